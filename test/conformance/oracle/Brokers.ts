@@ -29,6 +29,7 @@ const SETTINGS: Readonly<Record<string, string>> = {
   "group.initial.rebalance.delay.ms": "0",
   "group.consumer.min.assignment.interval.ms": "0",
   "group.consumer.assignment.interval.ms": "0",
+  "group.share.assignment.interval.ms": "0",
   "log.retention.check.interval.ms": "86400000"
 }
 

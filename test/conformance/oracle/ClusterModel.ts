@@ -49,7 +49,7 @@ export interface Producer {
 const TOPICS_MAX = 12
 const GONE_MAX = 12
 const INVALID_NAMES = ["", ".", "..", "a/b", "a b", "ä", "x".repeat(249), "x".repeat(250)]
-const OTHER_ID = "kkkkkkkkTTTTTTTTaaaaaQ"
+export const OTHER_ID = "kkkkkkkkTTTTTTTTaaaaaQ"
 
 export class ClusterModel {
   readonly run: Run

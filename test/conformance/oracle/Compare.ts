@@ -5,6 +5,7 @@
  * and ignores wording. It allows no exceptions: the rules in `Differences.ts` decide whether a difference is a known
  * one.
  */
+import { isDeepStrictEqual } from "node:util"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { CONTROL_FLAG, LOG_APPEND_TIME_FLAG } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -88,6 +89,10 @@ class Comparison {
     kafka: ReadonlyArray<unknown>,
     ours: ReadonlyArray<unknown>
   ): void {
+    if (meaningOf(this.#api, path, name, "array") === "whole") {
+      if (!isDeepStrictEqual(kafka, ours)) this.differ(path, place, kafka, ours)
+      return
+    }
     const keys = unordered[`${this.#api}.${path}`]
     if (keys !== undefined) return this.unordered(keys, element, name, path, place, kafka, ours)
     if (kafka.length !== ours.length) return this.differ(`${path}[]`, `${place}[]`, kafka, ours)

@@ -9,6 +9,7 @@ import { configRules } from "./rules/Configs.ts"
 import { groupRules } from "./rules/Groups.ts"
 import { nodeRules } from "./rules/Nodes.ts"
 import { recordRules } from "./rules/Records.ts"
+import { shareGroupRules } from "./rules/ShareGroups.ts"
 import { transactionRules } from "./rules/Transactions.ts"
 
 export type { Rule, UntestedCase } from "./Rule.ts"
@@ -19,6 +20,7 @@ export const sections: ReadonlyMap<string, ReadonlyArray<Rule>> = new Map([
   ["Producing and fetching", recordRules],
   ["Transactions", transactionRules],
   ["Consumer groups", groupRules],
+  ["Share groups", shareGroupRules],
   ["Configs", configRules],
   ["Clusters", nodeRules]
 ])
@@ -47,7 +49,7 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "it was set. Compaction and deletion work the same in both."
   },
   {
-    what: "A request sets configs of share groups or streams groups.",
+    what: "A request sets configs of streams groups.",
     reason: "Kafka accepts them. chronik-effect has no such groups and rejects the configs as unknown."
   },
   {

@@ -17,7 +17,7 @@ responses field by field. This page lists every known difference with its reason
 const NOT_TESTED = `The test does not send these requests, because it could not tell the known difference from a bug, or because Kafka's
 response is not deterministic.`
 
-const ONLY_IN_KAFKA = `These configs are for Kerberos, a broker's own SASL login, Java's TLS implementation, share groups, streams groups, KRaft,
+const ONLY_IN_KAFKA = `These configs are for Kerberos, a broker's own SASL login, Java's TLS implementation, the share coordinator, streams groups, KRaft,
 tiered storage, telemetry and Java plugins. Each entry is a name prefix. chronik-effect may have some configs with the prefix, but
 not all of Kafka's.`
 

@@ -15,6 +15,8 @@ export type Meaning =
   | "wording"
   /** The current time on each broker's clock. Any other time is compared literally. */
   | "present"
+  /** A list that is compared as one value, so that a rule sees all of it. */
+  | "whole"
   | "host"
   | "port"
   | { readonly id: Kind }
@@ -23,6 +25,8 @@ const byName: Readonly<Record<string, Meaning>> = {
   throttleTimeMs: "ignored",
   errorMessage: "wording",
   batchIndexErrorMessage: "wording",
+  acknowledgeErrorMessage: "wording",
+  acquiredRecords: "whole",
   documentation: "wording",
   host: "host",
   port: "port",
@@ -105,6 +109,15 @@ export const unordered: Readonly<Record<string, ReadonlyArray<string>>> = {
   "ConsumerGroupHeartbeat.assignment.topicPartitions.partitions": [],
   "ConsumerGroupDescribe.groups.members.assignment.topicPartitions.partitions": [],
   "ConsumerGroupDescribe.groups.members.targetAssignment.topicPartitions.partitions": [],
+  "ShareGroupHeartbeat.assignment.topicPartitions.partitions": [],
+  "ShareGroupDescribe.groups": ["groupId"],
+  "ShareGroupDescribe.groups.members": ["memberId"],
+  "ShareGroupDescribe.groups.members.subscribedTopicNames": [],
+  "ShareGroupDescribe.groups.members.assignment.topicPartitions.partitions": [],
+  "ShareFetch.responses": ["topicId"],
+  "ShareFetch.responses.partitions": ["partitionIndex"],
+  "DescribeShareGroupOffsets.groups.topics.partitions": ["partitionIndex"],
+  "AlterShareGroupOffsets.responses.partitions": ["partitionIndex"],
   "DescribeClientQuotas.entries": ["entity"],
   "DescribeClientQuotas.entries.values": ["key"],
   "DescribeClientQuotas.entries.entity": ["entityType"],

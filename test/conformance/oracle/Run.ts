@@ -39,6 +39,7 @@ export interface Asked<Res> {
   readonly version: number
   /** Whether chronik-effect's response was the same, without even a known difference. */
   readonly same: boolean
+  readonly differences: ReadonlyArray<Difference>
 }
 
 export interface Offered {
@@ -225,7 +226,7 @@ export class Run {
     request: Value,
     kafka: Response,
     ours: Response
-  ): { readonly response: Res | undefined; readonly same: boolean } {
+  ): Omit<Asked<Res>, "version"> {
     const read = (response: Response) =>
       typeof response === "string" ? undefined : decodeResponse(api, version, response, 0, response.length)
     const theirs = read(kafka)
@@ -244,7 +245,7 @@ export class Run {
       differences = compare(this.sides, api.name, api.response, version, theirs.value, mine.value)
     }
     const same = this.findings.compared(this.seed, step, api, version, request, differences)
-    return { response: theirs?.value, same: same && differences.length === 0 }
+    return { response: theirs?.value, same: same && differences.length === 0, differences }
   }
 }
 

@@ -160,6 +160,16 @@ const samples: Readonly<Record<string, Value>> = {
     topicPartitions: []
   },
   ConsumerGroupDescribe: { groupIds: [otherGroupId], includeAuthorizedOperations: true },
+  ShareGroupHeartbeat: { groupId, memberId: "nobody", memberEpoch: -1 },
+  ShareGroupDescribe: { groupIds: [groupId], includeAuthorizedOperations: true },
+  ShareFetch: { groupId, memberId: "nobody", shareSessionEpoch: 7, maxRecords: 1, batchSize: 1 },
+  ShareAcknowledge: { groupId, memberId: "nobody", shareSessionEpoch: 7 },
+  DescribeShareGroupOffsets: { groups: [{ groupId, topics: null }] },
+  AlterShareGroupOffsets: {
+    groupId,
+    topics: [{ topicName: topic, partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+  },
+  DeleteShareGroupOffsets: { groupId, topics: [{ topicName: topic }] },
   ListConfigResources: {},
   DescribeTopicPartitions: { topics: [{ name: topic }], responsePartitionLimit: 1 },
   AddRaftVoter: {

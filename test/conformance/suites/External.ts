@@ -9,7 +9,9 @@ import type { Case, Cases, Context, Outcome } from "./Suite.ts"
  * Returns the program's environment. If CASES is not empty, the program runs only the cases whose name contains one of
  * its lines.
  */
-export const caseFilter = (context: Context): Readonly<Record<string, string>> => ({ CASES: context.only.join("\n") })
+export const caseFilter = ({ only }: Pick<Context, "only">): Readonly<Record<string, string>> => ({
+  CASES: only.join("\n")
+})
 
 const LINE = /^(ok|not ok|skip) ([^:\t]+)(?:: (.*?))?\t([\d.]+)$/
 const OUTCOMES: Readonly<Record<string, Outcome>> = { ok: "passed", "not ok": "failed", skip: "skipped" }

@@ -66,6 +66,11 @@ export class Cases {
     this.#context = context
   }
 
+  /** The filter for case names; see `Context.only`. */
+  get only(): ReadonlyArray<string> {
+    return this.#context.only
+  }
+
   async add(name: string, body: () => Promise<void>): Promise<void> {
     const only = this.#context.only
     if (only.length > 0 && !only.some((part) => name.includes(part))) return

@@ -4,21 +4,17 @@
 import type { Value } from "../Compare.ts"
 import { codeAround, isEmpty, type Rule } from "../Rule.ts"
 
-/** The telemetry APIs, which Kafka supports and chronik-effect does not. */
-const NOT_SERVED: ReadonlySet<number> = new Set([71, 72])
-const SHARE_AND_STREAMS = [
-  [76, 79],
-  [83, 92]
-] as const
-
-const isNotServed = (entry: Value | undefined): boolean => {
-  const key = Number(entry?.apiKey)
-  return NOT_SERVED.has(key) || SHARE_AND_STREAMS.some(([first, last]) => key >= first && key <= last)
-}
+/** The keys of the APIs that Kafka supports and chronik-effect does not. */
+const NOT_SERVED: ReadonlySet<unknown> = new Set([71, 72, 83, 84, 85, 86, 87, 88, 89])
 
 const NEWER: ReadonlySet<unknown> = new Set([18, 28, 42])
 
-const SHARED_FEATURES: ReadonlySet<unknown> = new Set(["metadata.version", "group.version", "transaction.version"])
+const SHARED_FEATURES: ReadonlySet<unknown> = new Set([
+  "metadata.version",
+  "group.version",
+  "share.version",
+  "transaction.version"
+])
 
 export const administrationRules: ReadonlyArray<Rule> = [
   {
@@ -32,9 +28,9 @@ export const administrationRules: ReadonlyArray<Rule> = [
     api: "ApiVersions",
     path: "apiKeys[]",
     what:
-      "chronik-effect does not list the API keys 71 and 72 (client telemetry), or 76 to 79 and 83 to 92 (share " +
-      "groups and streams groups).",
-    when: ({ kafka, ours }) => ours === undefined && isNotServed(kafka as Value),
+      "chronik-effect does not list the API keys 71 and 72 (client telemetry), 83 to 87 (share state, which " +
+      "only Kafka's brokers call), or 88 and 89 (streams groups).",
+    when: ({ kafka, ours }) => ours === undefined && NOT_SERVED.has((kafka as Value).apiKey),
     reason: "These APIs are not implemented, and clients change their behavior as soon as a key is listed."
   },
   {
@@ -47,10 +43,10 @@ export const administrationRules: ReadonlyArray<Rule> = [
   {
     api: "ApiVersions",
     path: /^(supportedFeatures|finalizedFeatures)\[\]$/,
-    what: "chronik-effect lists only the features `metadata.version`, `group.version` and `transaction.version`.",
+    what: "chronik-effect lists only the features `metadata.version`, `group.version`, `share.version` and `transaction.version`.",
     when: ({ kafka, ours }) => ours === undefined && !SHARED_FEATURES.has((kafka as Value).name),
     reason:
-      "The other features announce share groups, streams groups, eligible leader replicas and KRaft voters, " +
+      "The other features announce streams groups, eligible leader replicas and KRaft voters, " +
       "which chronik-effect does not have."
   },
   {

@@ -40,7 +40,6 @@ export const UNSUPPORTED_PREFIXES = [
   "principal.builder.class",
   "early.start.listeners",
   "share.",
-  "group.share.",
   "group.streams.",
   "controller.",
   "metadata.",
@@ -169,10 +168,10 @@ export const configRules: ReadonlyArray<Rule> = [
   {
     api: "DescribeConfigs",
     path: "results.configs[]",
-    what: "chronik-effect does not list the group configs `share.*` and `streams.*`.",
+    what: "chronik-effect does not list the group configs `streams.*`.",
     when: (difference) =>
-      isOf(GROUP, difference) && difference.ours === undefined && /^(share|streams)\./.test(nameOf(difference)),
-    reason: "Share groups and streams groups are not supported."
+      isOf(GROUP, difference) && difference.ours === undefined && nameOf(difference).startsWith("streams."),
+    reason: "Streams groups are not supported."
   },
   {
     api: "DescribeConfigs",

@@ -72,6 +72,23 @@ const GROUP_SETTINGS: ReadonlyArray<Setting> = [
   ["consumer.session.timeout.ms", "1"],
   ["consumer.heartbeat.interval.ms", "6000"],
   ["consumer.heartbeat.interval.ms", "nonsense"],
+  ["share.auto.offset.reset", "earliest"],
+  ["share.auto.offset.reset", "by_duration:PT1H"],
+  ["share.auto.offset.reset", "by_duration:-PT1H"],
+  ["share.auto.offset.reset", "none"],
+  ["share.isolation.level", "read_committed"],
+  ["share.isolation.level", "nonsense"],
+  ["share.record.lock.duration.ms", "15000"],
+  ["share.record.lock.duration.ms", "14999"],
+  ["share.delivery.count.limit", "10"],
+  ["share.delivery.count.limit", "11"],
+  ["share.partition.max.record.locks", "100"],
+  ["share.partition.max.record.locks", "4001"],
+  ["share.session.timeout.ms", "60000"],
+  ["share.session.timeout.ms", "60001"],
+  ["share.heartbeat.interval.ms", "4999"],
+  ["share.assignment.interval.ms", "15000"],
+  ["share.renew.acknowledge.enable", "false"],
   ["no.such.config", "1"]
 ]
 

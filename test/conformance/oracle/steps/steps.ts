@@ -8,6 +8,8 @@ import { groupSteps } from "./Groups.ts"
 import { malformedSteps } from "./Malformed.ts"
 import { migrationSteps } from "./Migration.ts"
 import { produceSteps } from "./Produce.ts"
+import { shareDeliverySteps } from "./ShareDelivery.ts"
+import { shareGroupSteps } from "./ShareGroups.ts"
 import { topicSteps } from "./Topics.ts"
 import { transactionSteps } from "./Transactions.ts"
 
@@ -19,6 +21,8 @@ export const steps: ReadonlyArray<Step> = [
   ...groupSteps,
   ...consumerGroupSteps,
   ...migrationSteps,
+  ...shareGroupSteps,
+  ...shareDeliverySteps,
   ...adminSteps,
   ...configSteps,
   ...malformedSteps

@@ -14,6 +14,7 @@ import { nodesCases } from "./nodes.ts"
 import { recordCases } from "./records.ts"
 import { SECURED, securityCases } from "./security.ts"
 import { segmentCases } from "./segments.ts"
+import { shareCases } from "./share.ts"
 import { streamsCases } from "./streams.ts"
 import { topicCases } from "./topics.ts"
 import { transactionCases } from "./transactions.ts"
@@ -29,6 +30,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   topics: topicCases,
   configs: (cases, tools) => configCases(cases, tools, BROKER_ID),
   groups: groupCases,
+  share: shareCases,
   records: recordCases,
   transactions: transactionCases,
   streams: streamsCases,
@@ -42,6 +44,7 @@ const PARTS: Readonly<Record<string, Part>> = {
 /** Additional broker configs for some parts. */
 const CONFIGS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   security: SECURED,
+  share: { "group.share.min.record.lock.duration.ms": "1000" },
   segments: { "log.cleaner.backoff.ms": "200" }
 }
 

@@ -30,6 +30,7 @@ from confluent_kafka.admin import (
 )
 
 from cases import expect, run, topic_name, wait_for
+from confluent_share import SHARE_CASES
 from confluent_transactions import Confluent
 from transactions import transaction_cases
 
@@ -285,5 +286,6 @@ if __name__ == "__main__":
             ("describes the cluster and elects leaders", cluster),
             ("gets SECURITY_DISABLED without an authorizer", acls),
             *transaction_cases(Confluent()),
+            *SHARE_CASES,
         ]
     )

@@ -251,6 +251,9 @@ func main() {
 		{Name: "commits records and offsets together, and aborts them together", Run: together},
 		{Name: "shows an open transaction only to read_uncommitted consumers", Run: stillOpen},
 		{Name: "is fenced by a newer producer with the same transactional id", Run: younger},
+		{Name: "share group accepts, releases, rejects and renews", Run: withShareGroup(shareOutcomes)},
+		{Name: "share group splits a batch with a record limit", Run: withShareGroup(shareRecordLimit)},
+		{Name: "share group is described, reset and deleted", Run: withShareGroup(shareAdmin)},
 	})
 }
 
