@@ -50,6 +50,13 @@ export const administrationRules: ReadonlyArray<Rule> = [
       "which chronik-effect does not have."
   },
   {
+    api: "ApiVersions",
+    path: /^(supportedFeatures\.maxVersion|finalizedFeatures\.(min|max)VersionLevel)$/,
+    what: "The feature `share.version` has level 2. In Kafka 4.3.1, it has level 1.",
+    when: ({ kafka, ours, kafkaAround }) => kafka === 1 && ours === 2 && kafkaAround.at(-1)?.name === "share.version",
+    reason: "Level 2 enables the dead-letter topics of Kafka 4.4."
+  },
+  {
     api: "Metadata",
     path: /^topics(\.errorCode|\.topicId|\.partitions\[\])$/,
     what:

@@ -143,6 +143,13 @@ export const configRules: ReadonlyArray<Rule> = [
       "They configure features that chronik-effect does not have. A config that has no effect would be misleading."
   },
   {
+    api: "*",
+    path: /\.configs\[\]$/,
+    what: "chronik-effect lists the broker, topic and group configs `errors.deadletterqueue.*`. Kafka 4.3.1 does not.",
+    when: (difference) => difference.kafka === undefined && nameOf(difference).startsWith("errors.deadletterqueue."),
+    reason: "Dead-letter topics are part of Kafka 4.4."
+  },
+  {
     api: "DescribeConfigs",
     path: "results.configs[]",
     what: `chronik-effect also lists these broker configs: ${codeList(ADDED)}.`,

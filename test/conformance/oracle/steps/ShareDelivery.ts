@@ -149,6 +149,7 @@ const forgetPartition = async (scenario: ShareScenario): Promise<void> => {
   await session.fetch({ forgottenTopicsData }, [range(0, 0, ACCEPT)])
   await session.fetch({ topics: [] })
   await session.acknowledge([range(1, 2, ACCEPT)])
+  await session.fetch({ maxBytes: 0 })
   await session.fetch({ maxBytes: 1 })
 }
 

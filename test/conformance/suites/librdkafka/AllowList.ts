@@ -22,7 +22,7 @@ export interface AllowedTest {
   readonly config?: Readonly<Record<string, string>>
   /** A multiplier for the test's timeout, if that is too short for the Java tools that the test starts. */
   readonly timeFactor?: number
-  /** The kind of listener that the test needs. The test gets its own node with such a listener. */
+  /** The kind of listener that the test needs. The test gets its own nodes with such a listener. */
   readonly listener?: SecuredProtocol
   /** Subtests that check more with an authenticated client. They run a second time, over SASL_SSL. */
   readonly loginParts?: ReadonlyArray<string>

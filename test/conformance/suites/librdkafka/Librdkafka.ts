@@ -35,8 +35,11 @@ const withTarget = (context: Context, group: Group, use: (target: Target) => Pro
   const { listener, nodes } = group
   const config = { ...group.config, "auto.create.topics.enable": String(group.scenario === "default") }
   if (listener === undefined) return context.withBroker({ partitions: PARTITIONS, nodes, config }, use)
-  return withSecuredBroker(listener, { ...config, "num.partitions": String(PARTITIONS) }, (door) =>
-    withSecured(listener, door, use)
+  return withSecuredBroker(
+    listener,
+    { ...config, "num.partitions": String(PARTITIONS) },
+    (door) => withSecured(listener, door, use),
+    nodes
   )
 }
 
@@ -160,6 +163,7 @@ const runAll = async (context: Context, protocol: Protocol): Promise<ReadonlyArr
       if (context.jobs > 1 && verdicts.some((verdict) => verdict.outcome === "failed")) {
         again.push(group)
         context.say(`  ...  ${group.number} failed in parallel with others and will be retried alone`)
+        for (const { outcome, reason } of verdicts) if (outcome === "failed") context.say(`       ${reason}`)
       } else for (const verdict of [...verdicts, ...unlisted(ran, known)]) cases.push(verdict)
     }
   }

@@ -1,8 +1,11 @@
-/** Starts a chronik-effect node with TLS, a user, a client certificate and the keys of a token issuer. */
+/** Starts a chronik-effect node or cluster with TLS, a user, a client certificate and the keys of a token issuer. */
+import { randomUUID } from "node:crypto"
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { signedCertificates } from "../../../../packages/cli/src/commands/Cert.ts"
+import { freeNodePorts } from "../../../kafka/Launcher.ts"
+import { untilReady } from "../../../kafka/Ready.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../../support/BrokerProcess.ts"
 
 export const USER = "alice"
@@ -33,7 +36,8 @@ const tokenBy = (key: Parameters<SignJWT["sign"]>[0]): Promise<string> =>
 export const withSecuredBroker = async <A>(
   protocol: SecuredProtocol,
   config: Readonly<Record<string, string>>,
-  use: (door: SecuredBroker) => Promise<A>
+  use: (door: SecuredBroker) => Promise<A>,
+  nodes = 1
 ): Promise<A> => {
   const directory = temporaryDirectory()
   const at = (name: string) => join(directory, name)
@@ -45,12 +49,9 @@ export const withSecuredBroker = async <A>(
   const [known, foreign] = await Promise.all([generateKeyPair("RS256"), generateKeyPair("RS256")])
   const key = { ...(await exportJWK(known.publicKey)), kid: "a", alg: "RS256" }
   writeFileSync(at("keys.json"), JSON.stringify({ keys: [key] }))
-  const [port, asked] = [await freePort(), await freePort()]
   writeFileSync(
     at("server.properties"),
     [
-      // The second listener is for the readiness check.
-      `listeners=${protocol}://127.0.0.1:${port},PLAINTEXT://127.0.0.1:${asked}`,
       `ssl.keystore.location=${at("broker.pem")}`,
       `ssl.truststore.location=${at("ca.pem")}`,
       `sasl.jaas.config=required user_${USER}="${PASSWORD}";`,
@@ -58,14 +59,28 @@ export const withSecuredBroker = async <A>(
       ...Object.entries(config).map(([name, value]) => `${name}=${value}`)
     ].join("\n")
   )
-  // The listeners are set in the config file.
-  const broker = new BrokerProcess(asked, at("data"), ["--config", at("server.properties")], undefined, false)
-  const end = () => void broker.end()
+  writeFileSync(at("cluster.secret"), randomUUID(), { mode: 0o600 })
+  const ports = await freeNodePorts(nodes)
+  const peers = ports.flatMap(({ controller }, i) => ["--peer", `${i + 1}@127.0.0.1:${controller}`])
+  const brokers: Array<BrokerProcess> = []
+  for (const [i, { client }] of ports.entries()) {
+    // The second listener is for the readiness check.
+    const plain = await freePort()
+    const listeners = `listeners=${protocol}://127.0.0.1:${client},PLAINTEXT://127.0.0.1:${plain}`
+    const args = ["--config", at("server.properties"), "--set", listeners, "--admin-port", "0"]
+    if (nodes > 1) args.push("--node-id", String(i + 1), "--cluster-secret-file", at("cluster.secret"), ...peers)
+    brokers.push(new BrokerProcess(plain, at(`data-${i + 1}`), args, undefined, false))
+  }
+  const end = (): Promise<unknown> => Promise.all(brokers.map((broker) => broker.end()))
   process.once("exit", end)
   try {
-    await broker.start()
+    await Promise.all(brokers.map((broker) => broker.start()))
+    await untilReady(
+      brokers.map(({ port }) => port),
+      []
+    )
     return await use({
-      address: `127.0.0.1:${port}`,
+      address: `127.0.0.1:${ports[0]!.client}`,
       directory,
       ca: at("ca.pem"),
       certificate: at("client.pem"),
@@ -74,7 +89,7 @@ export const withSecuredBroker = async <A>(
     })
   } finally {
     process.off("exit", end)
-    await broker.end()
+    await end()
     rmSync(directory, { recursive: true, force: true })
   }
 }
