@@ -20,7 +20,6 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 import { offsetResponses, type PlannedOffsets, planOffsets } from "./OffsetsToCommit.ts"
 
-const GROUP_NOT_FOUND_FROM = 9
 const MEMBER_EPOCHS_FROM = 9
 const BY_ID_FROM = 10
 
@@ -31,7 +30,7 @@ export const make = Effect.gen(function* () {
     api: OffsetCommitApi,
     handle: (request, { apiVersion }) => {
       const planned = planOffsets(request.topics, metadata.image(), apiVersion >= BY_ID_FROM)
-      if (planned.offsets.length === 0) return Effect.succeed(respond(planned, [], apiVersion))
+      if (planned.offsets.length === 0) return Effect.succeed(respond(planned, []))
       const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch, retentionTimeMs } = request
       return Effect.map(
         groups.ask({
@@ -44,19 +43,14 @@ export const make = Effect.gen(function* () {
           retentionTimeMs,
           offsets: planned.offsets
         }),
-        ({ errorCodes }) => respond(planned, errorCodes, apiVersion)
+        ({ errorCodes }) => respond(planned, errorCodes)
       )
     }
   }
   return handler
 })
 
-const respond = (planned: PlannedOffsets, errorCodes: ReadonlyArray<ErrorCode>, apiVersion: number) => ({
+const respond = (planned: PlannedOffsets, errorCodes: ReadonlyArray<ErrorCode>) => ({
   throttleTimeMs: 0,
-  topics: offsetResponses(planned, (slot) => inVersion(errorCodes[slot] ?? ErrorCode.UNKNOWN_SERVER_ERROR, apiVersion))
+  topics: offsetResponses(planned, (slot) => errorCodes[slot] ?? ErrorCode.UNKNOWN_SERVER_ERROR)
 })
-
-const inVersion = (errorCode: ErrorCode, apiVersion: number): ErrorCode =>
-  errorCode === ErrorCode.GROUP_ID_NOT_FOUND && apiVersion < GROUP_NOT_FOUND_FROM
-    ? ErrorCode.ILLEGAL_GENERATION
-    : errorCode
