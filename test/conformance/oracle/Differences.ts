@@ -53,6 +53,45 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
     reason: "Kafka accepts them. chronik-effect has no such groups and rejects the configs as unknown."
   },
   {
+    what: "DescribeShareGroupOffsets names a partition that does not exist, or an empty group id.",
+    reason:
+      "Kafka 4.3.1 does not respond to the first within 15 s, and returns `UNKNOWN_SERVER_ERROR` for the second." +
+      " chronik-effect answers both."
+  },
+  {
+    what: "A share consumer holds one record while the group works far past it.",
+    reason:
+      "Kafka applies `share.partition.max.record.locks` to the distance from the start offset, so the partition " +
+      "stalls. chronik-effect counts only unfinished records."
+  },
+  {
+    what: "A member of a share group is silent for two heartbeat intervals, and for at least 10 s.",
+    reason:
+      "Kafka keeps its assignment until the session expires. chronik-effect assigns its partitions to other " +
+      "members."
+  },
+  {
+    what: "A member joins a share group within `share.assignment.interval.ms` of the last assignment.",
+    reason: "Kafka makes the member wait for a later heartbeat. chronik-effect assigns partitions at once."
+  },
+  {
+    what: "A partition is added to a topic that a share group reads.",
+    reason:
+      "Kafka applies `share.auto.offset.reset`. chronik-effect starts at the first record, so that none is " +
+      "skipped."
+  },
+  {
+    what: "A share request names the same group or partition twice.",
+    reason:
+      "chronik-effect describes the group once in ShareGroupDescribe, and uses the last offset in " +
+      "AlterShareGroupOffsets. It returns `INVALID_REQUEST` in DescribeShareGroupOffsets and for " +
+      "acknowledgements."
+  },
+  {
+    what: "AlterShareGroupOffsets sets an offset below -1, or beyond the end of the log.",
+    reason: "chronik-effect rejects the first, and starts at the end of the log for the second."
+  },
+  {
     what: "The first OffsetCommit for a new group has only offsets that are rejected.",
     reason: "Kafka keeps an empty group until its next check for expired offsets. chronik-effect creates no group."
   },

@@ -1,11 +1,12 @@
 /**
  * Differences in share groups.
  */
+import { isDeepStrictEqual } from "node:util"
 import { CONTROL_FLAG } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchView, batchesOf } from "../Batches.ts"
 import { OTHER_ID } from "../ClusterModel.ts"
 import type { Difference, Value } from "../Compare.ts"
-import { anyStruct, type Rule } from "../Rule.ts"
+import { anyStruct, codeList, type Rule } from "../Rule.ts"
 
 interface Acquired {
   readonly firstOffset: number
@@ -13,6 +14,7 @@ interface Acquired {
   readonly deliveryCount: number
 }
 
+const GROUP_ONLY = ["share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"]
 const ACQUIRED = "responses.partitions.acquiredRecords"
 
 /** Lists each acquired offset with its delivery count. */
@@ -47,6 +49,16 @@ const hasBatch = (request: Value, wanted: (batch: Acquired, previous: Acquired |
   )
 
 const deliveryRules: ReadonlyArray<Rule> = [
+  {
+    api: "DescribeShareGroupOffsets",
+    path: "groups.topics.partitions.startOffset",
+    what: "After an acknowledgement, Kafka can report a lower start offset than chronik-effect. The lag is the same.",
+    when: ({ kafka, ours }, request) =>
+      Number(kafka) >= 0 &&
+      Number(kafka) < Number(ours) &&
+      anyStruct(request, ({ groupId }) => /share-((re)?delivery|limit|acknowledgements)/.test(String(groupId))),
+    reason: "Kafka stores the start offset from before the acknowledgement, and chronik-effect the one after it."
+  },
   {
     api: "ShareFetch",
     path: ACQUIRED,
@@ -100,6 +112,17 @@ const deliveryRules: ReadonlyArray<Rule> = [
     reason: "Clients put the message into their exceptions."
   },
   {
+    api: "ShareFetch",
+    path: "responses[]",
+    what: "If `MaxBytes` is 0, Kafka omits a partition that is new in the session. chronik-effect lists it without records.",
+    when: ({ kafka, ours }, { maxBytes, isRenewAck }) =>
+      maxBytes === 0 &&
+      !isRenewAck &&
+      kafka === undefined &&
+      !anyStruct(ours as Value, (each) => "deliveryCount" in each),
+    reason: "A new partition is always reported once."
+  },
+  {
     api: "ShareAcknowledge",
     path: "responses[]",
     what: "If a partition has no acknowledgements, Kafka omits it from the response. chronik-effect lists it.",
@@ -109,6 +132,30 @@ const deliveryRules: ReadonlyArray<Rule> = [
 ]
 
 const coordinatorRules: ReadonlyArray<Rule> = [
+  {
+    api: "*",
+    path: /(topics|configResources|replicaElectionResults)\[\]$/,
+    what: "chronik-effect has no topic `__share_group_state`.",
+    when: ({ place, ours }) => ours === undefined && place.endsWith('"__share_group_state"]'),
+    reason: "The group coordinator stores the delivery state in `__consumer_offsets`."
+  },
+  {
+    api: "DescribeConfigs",
+    path: "results.configs.synonyms[]",
+    what: `Kafka lists the default value as a synonym of these group configs: ${codeList(GROUP_ONLY)}.`,
+    when: ({ kafka, ours, kafkaAround }) =>
+      GROUP_ONLY.includes(String(kafkaAround.at(-1)!.name)) &&
+      isDeepStrictEqual((kafka as ReadonlyArray<Value>).slice(0, -1), ours),
+    reason: "They have no broker config to fall back to. The value and its source are the same."
+  },
+  {
+    api: "ShareGroupHeartbeat",
+    path: "assignment",
+    what: "If a member sends its previous epoch, chronik-effect repeats the assignment. Kafka does not.",
+    when: ({ kafka, kafkaAround }, { memberEpoch }) =>
+      kafka === null && Number(memberEpoch) < Number(kafkaAround[0]!.memberEpoch),
+    reason: "The member has missed the response with that assignment."
+  },
   {
     api: "ShareGroupHeartbeat",
     path: "assignment.topicPartitions[]",

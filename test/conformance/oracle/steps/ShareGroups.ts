@@ -98,6 +98,7 @@ const changeOffsets = async (scenario: ShareScenario): Promise<void> => {
   const groupId = random.chance(0.05) ? "" : scenario.groupId
   const topicName = random.chance(0.15) ? "unknown" : scenario.topic.name
   const indexes = random.pick([[0], [0], [0, 1], [0, 7]])
+  const existing = indexes.filter((index) => index < scenario.topic.partitions.length)
   const partitions = indexes.map((partitionIndex) => ({
     partitionIndex,
     startOffset: partitionIndex === 0 ? random.below(4) : 0
@@ -107,7 +108,7 @@ const changeOffsets = async (scenario: ShareScenario): Promise<void> => {
     () => scenario.ask(DeleteShareGroupOffsetsApi, { groupId, topics: random.chance(0.1) ? [] : [{ topicName }] }),
     () =>
       scenario.ask(DescribeShareGroupOffsetsApi, {
-        groups: [{ groupId, topics: [{ topicName, partitions: indexes }] }]
+        groups: [{ groupId: scenario.groupId, topics: [{ topicName, partitions: existing }] }]
       })
   ])()
   await scenario.describeOffsets()
