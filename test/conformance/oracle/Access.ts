@@ -7,6 +7,7 @@
  * SASL (`ScramUsers.ts`), the two clients are User:admin and User:guest.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -15,6 +16,8 @@ import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_Ini
 import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_DescribeAcls.ts"
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
+import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
+import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { SAMPLES } from "../../access/Samples.ts"
 import type { Findings } from "./Findings.ts"
@@ -88,7 +91,8 @@ class Scenario {
     const first = { transactionalId: null, transactionTimeoutMs: 10_000 }
     await run.waitUntil("the first producer", InitProducerIdApi, first, ({ errorCode }) => errorCode === 0, 4)
     for (const name of this.names) {
-      const topic = { name, numPartitions: 1, replicationFactor: 1 }
+      // The sample records are old, so Kafka's first retention check would delete them.
+      const topic = { name, numPartitions: 1, replicationFactor: 1, configs: [{ name: "retention.ms", value: "-1" }] }
       const { response } = await run.ask(CreateTopicsApi, { topics: [topic], timeoutMs: 20_000 }, { version: 7 })
       this.#ids.set(name, response!.topics[0]!.topicId)
       for (const keyType of [0, 1]) {
@@ -101,18 +105,32 @@ class Scenario {
           4
         )
       }
-      const commit = { groupId: name, topics: [{ name, partitions: [{ partitionIndex: 0, committedOffset: 0 }] }] }
-      const committed = run.waitUntil(
-        "a commit",
-        OffsetCommitApi,
-        commit,
-        ({ topics }) => topics[0]!.partitions[0]!.errorCode === 0,
-        8
-      )
+      await this.createClassicGroup(name)
       const producer = { transactionalId: name, transactionTimeoutMs: 10_000 }
-      await committed
       await run.waitUntil("a producer", InitProducerIdApi, producer, ({ errorCode }) => errorCode === 0, 4)
     }
+  }
+
+  private async createClassicGroup(name: string): Promise<void> {
+    const commit = { groupId: name, topics: [{ name, partitions: [{ partitionIndex: 0, committedOffset: 0 }] }] }
+    await this.run.waitUntil(
+      "a commit",
+      OffsetCommitApi,
+      commit,
+      ({ topics }) => topics[0]!.partitions[0]!.errorCode === 0,
+      8
+    )
+  }
+
+  private async createShareGroup(name: string): Promise<void> {
+    const topics = [{ topicName: name, partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+    await this.run.ask(AlterShareGroupOffsetsApi, { groupId: name, topics })
+  }
+
+  private async deleteGroups(): Promise<void> {
+    await this.run.waitUntil("the groups are deleted", DeleteGroupsApi, { groupsNames: this.names }, ({ results }) =>
+      results.every(({ errorCode }) => errorCode === ErrorCode.GROUP_ID_NOT_FOUND)
+    )
   }
 
   async allow(who: Guest, rights: ReadonlyArray<Right>): Promise<void> {
@@ -135,12 +153,21 @@ class Scenario {
     )
   }
 
-  /** Calls every API as this client. */
-  async callAll({ on }: Guest): Promise<void> {
+  /** Calls every API as this client. For the share APIs, the groups are replaced by share groups with the same names. */
+  async callAll(guest: Guest): Promise<void> {
+    await this.call(guest, false)
+    await this.deleteGroups()
+    for (const name of this.names) await this.createShareGroup(name)
+    await this.call(guest, true)
+    await this.deleteGroups()
+    for (const name of this.names) await this.createClassicGroup(name)
+  }
+
+  private async call({ on }: Guest, shareApis: boolean): Promise<void> {
     for (const [key, sample] of SAMPLES) {
       const api = apis.get(key)!
       const offered = this.run.offered.get(key)
-      if (offered === undefined) continue
+      if (offered === undefined || api.name.includes("Share") !== shareApis) continue
       for (let version = offered.min; version <= Math.min(offered.max, sample.maxVersion ?? 99); version++) {
         if (!api.serves(version)) continue
         for (const name of this.names) {

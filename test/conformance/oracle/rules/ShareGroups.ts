@@ -114,9 +114,9 @@ const deliveryRules: ReadonlyArray<Rule> = [
   {
     api: "ShareFetch",
     path: "responses[]",
-    what: "If `MaxBytes` is 0, Kafka omits a partition that is new in the session. chronik-effect lists it without records.",
-    when: ({ kafka, ours }, { maxBytes, isRenewAck }) =>
-      maxBytes === 0 &&
+    what: "If `MaxBytes` or `MaxRecords` is 0, Kafka omits a partition that is new in the session. chronik-effect lists it without records.",
+    when: ({ kafka, ours }, { maxBytes, maxRecords = 0, isRenewAck }) =>
+      (maxBytes === 0 || maxRecords === 0) &&
       !isRenewAck &&
       kafka === undefined &&
       !anyStruct(ours as Value, (each) => "deliveryCount" in each),
@@ -161,9 +161,7 @@ const coordinatorRules: ReadonlyArray<Rule> = [
     path: "assignment.topicPartitions[]",
     what: "The first member that subscribes to a topic gets its partitions at once. Kafka assigns them in a later heartbeat.",
     when: ({ kafka }, { groupId, memberEpoch }) =>
-      memberEpoch === 0 &&
-      (kafka as ReadonlyArray<Value>).length === 0 &&
-      /share-new|^(mine|other)/.test(String(groupId)),
+      memberEpoch === 0 && (kafka as ReadonlyArray<Value>).length === 0 && String(groupId).includes("share-new"),
     reason:
       "Kafka first initializes the partitions at its share coordinator. chronik-effect stores their state with the group."
   }
