@@ -21,8 +21,8 @@ const UNIT_ISOLATED = [
 ]
 /** A real broker and a real client. */
 const SMOKE = ["test/smoke/**/*.test.ts"]
-/** The test kit and the queue library, from source. Their brokers run inside the test process. */
-const TEST_KIT = ["test/{testkit,queue}/**/*.test.ts", "test/share/**/*.test.ts"]
+/** The test kit, share groups and the queue library, from source. Their brokers run inside the test process. */
+const TEST_KIT = ["test/{testkit,queue,share}/**/*.test.ts"]
 /** The simulators and the crash-at-every-write tests: virtual time, simulated disks and fixed seeds. */
 const SIMULATION = ["test/simulation/**/*.test.ts", "test/durability/*Everywhere.test.ts"]
 /** All other tests. They use real sockets, disks and processes, and some need programs such as kcat or Chromium. */
