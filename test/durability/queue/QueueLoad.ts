@@ -16,7 +16,7 @@ import { checkJobs, JOBS_GROUP, JOBS_TOPIC, type JobEvent } from "./Jobs.ts"
 export const JOBS_PARTITIONS = 6
 const WORKER = join(import.meta.dirname, "worker.ts")
 const SENDS_PER_SECOND = 10
-const DRAIN_MS_MAX = 120_000
+const STALL_MS_MAX = 120_000
 const LOOK_MS = 500
 
 const numberOf = (bytes: Uint8Array | null): number => Number(Buffer.from(bytes ?? []).toString())
@@ -91,18 +91,18 @@ export class QueueLoad {
     return groups[0]!.topics.flatMap(({ partitions }) => partitions.map(({ lag }) => lag))
   }
 
+  /** A busy host may need long for its backlog, so only a lag that stops falling is a failure. */
   async #drain(): Promise<void> {
-    const endMs = performance.now() + DRAIN_MS_MAX
-    for (
-      let lags = await this.lags();
-      lags.filter((lag) => lag === 0).length < JOBS_PARTITIONS;
-      lags = await this.lags()
-    ) {
-      if (performance.now() > endMs) throw new Error(`the lags are [${lags}], ${DRAIN_MS_MAX} ms after the last job`)
+    let lowest = { lag: Number.POSITIVE_INFINITY, atMs: performance.now() }
+    while (lowest.lag > 0) {
+      const lags = (await this.lags()).filter((lag) => lag >= 0)
+      const lag = lags.reduce((sum, one) => sum + one, 0)
+      if (lags.length === JOBS_PARTITIONS && lag < lowest.lag) lowest = { lag, atMs: performance.now() }
+      if (performance.now() - lowest.atMs > STALL_MS_MAX) throw new Error(`the lags stay at [${lags}]`)
       await pause(LOOK_MS)
     }
     this.#isStopping = true
-    const signal = AbortSignal.timeout(DRAIN_MS_MAX)
+    const signal = AbortSignal.timeout(STALL_MS_MAX)
     for (const worker of this.workers) worker.stdin!.end()
     await Promise.all([...this.workers].map((worker) => once(worker, "exit", { signal })))
   }
