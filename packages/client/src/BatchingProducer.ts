@@ -25,7 +25,8 @@ interface Pending {
   readonly stored: Deferred.Deferred<Stored, ClientError>
 }
 
-const BATCH_BYTES_MAX = 512 * 1024
+/** Batches are small because a share fetch gets the whole batch, even for one record. */
+const BATCH_BYTES_MAX = 32 * 1024
 const PENDING_BYTES_MAX = 64 * 1024 * 1024
 const RECORD_OVERHEAD_BYTES = 64
 const SLOW_SEND_MS = 250

@@ -28,7 +28,8 @@ export type Content = Pick<ReadRecord, "key" | "value" | "headers">
 
 const sizeOf = ({ key, value, headers }: Content): number =>
   headers.reduce(
-    (sum, header) => sum + utf8Bytes(header.key).length + (header.value?.length ?? 0) + HEADER_OVERHEAD_BYTES,
+    (sum, header) =>
+      sum + (header.keyBytes ?? utf8Bytes(header.key)).length + (header.value?.length ?? 0) + HEADER_OVERHEAD_BYTES,
     (key?.length ?? 0) + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES
   )
 
@@ -36,6 +37,8 @@ export class DeadLetterBatch {
   readonly builder: BatchBuilder
   readonly #source: DeadLetterSource
   readonly #bytesMax: number
+  /** Most header texts repeat in every record. */
+  readonly #encoded = new Map<string, Uint8Array>()
 
   constructor(source: DeadLetterSource, maxMessageBytes: number, timestamp: number) {
     this.builder = new BatchBuilder(timestamp)
@@ -52,7 +55,11 @@ export class DeadLetterBatch {
     const { group, topic, partition } = this.#source
     const fields = { topic, partition, offset, group, "delivery.count": range.deliveryCount, message }
     const own = Object.entries(fields).map(
-      ([name, value]): RecordHeader => ({ key: PREFIX + name, value: utf8Bytes(String(value)) })
+      ([name, value]): RecordHeader => ({
+        key: PREFIX + name,
+        keyBytes: this.#bytesOf(PREFIX + name),
+        value: this.#bytesOf(String(value))
+      })
     )
     const copy = typeof original === "object" ? original : undefined
     // A producer must not be able to forge the headers that say where a dead letter came from.
@@ -65,5 +72,10 @@ export class DeadLetterBatch {
     if (builder.count > 0 && builder.sizeInBytes + size > Math.min(this.#bytesMax, BATCH_BYTES)) return false
     builder.append(record)
     return true
+  }
+
+  #bytesOf(text: string): Uint8Array {
+    if (!this.#encoded.has(text)) this.#encoded.set(text, utf8Bytes(text))
+    return this.#encoded.get(text)!
   }
 }

@@ -12,6 +12,8 @@ import type { SessionPartition, ShareSession } from "./ShareSessions.ts"
 const LOADING_WAIT_MS = 2_000
 /** The bytes of a group's responses that may wait for a commit. Further fetches acquire records after that commit. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024
+/** The disk reads that one fetch waits for. Each keeps its data in memory. */
+const PENDING_READS_MAX = 4
 
 export const NOT_AUTHORIZED: ShareError = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
 
@@ -43,6 +45,7 @@ export class WaitingFetch {
   #records = 0
   #isAlone = false
   #isLoading = false
+  #pendingReads = 0
 
   constructor(
     context: FetchContext,
@@ -73,13 +76,15 @@ export class WaitingFetch {
     let hasNewError = false
     this.dueAt = this.#deadline + (isOverdue ? LOADING_WAIT_MS : 0)
     this.#isLoading = false
+    this.#pendingReads = 0
     for (const target of this.#targets) {
       const led = target.source
       if (this.#isAlone || this.#records >= maxRecords || this.#bytes >= maxBytes) break
       if (led instanceof LedPartition) {
         if (!led.log.isCurrent) target.source = NOT_LEADER
         else if (led.records === undefined) this.#isLoading ||= led.claimError === undefined
-        else if (mayAcquire && led.hasAvailable(readsCommitted)) this.#acquire(target, led, now)
+        else if (mayAcquire && this.#pendingReads < PENDING_READS_MAX && led.hasAvailable(readsCommitted))
+          this.#acquire(target, led, now)
       }
       if (target.source instanceof LedPartition) hasSource = true
       else hasNewError ||= target.source.errorCode !== target.entry.reported
@@ -108,6 +113,7 @@ export class WaitingFetch {
     const limits = { maxRecords: maxRecords - this.#records, batchSize, isRecordLimit }
     const acquisition = new Acquisition(this.#request.memberId, limits, settings, this.#records === 0)
     const delivery = deliver(led, acquisition, maxBytes - this.#bytes, this.#bytes === 0, settings.readsCommitted)
+    if (delivery.interruption === "pending") this.#pendingReads++
     if (acquisition.count === 0) {
       if (delivery.interruption === "failed") target.source = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
       else if (delivery.interruption === "pending" || delivery.interruption === "unfinished") this.#isLoading = true

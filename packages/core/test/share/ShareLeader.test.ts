@@ -106,6 +106,15 @@ describe("acquiring", () => {
     expect(log.batchesRead).toBe(100)
   })
 
+  test("one fetch reads only a few partitions from disk at a time", () => {
+    const { driver, a } = setUp([])
+    const reading = new Set<number>()
+    for (let i = 0; i < 20; i++)
+      driver.logs.push(Object.assign(new MemoryLog(), { read: () => reading.add(i) && "pending" }))
+    for (const log of driver.logs.slice(1)) log.append(1)
+    expect([a.fetch().text, reading.size]).toEqual(["waiting", 4])
+  })
+
   test("waits for MinBytes, but not beyond MaxWaitMs", () => {
     const { driver, a, log } = setUp([2])
     const first = a.fetch({ ...WAIT, minBytes: 30 })

@@ -51,7 +51,8 @@ export class ShareGroups extends Context.Service<
 
 const make = Effect.gen(function* () {
   const actors = new Map<string, ShareActor>()
-  const connections = new WeakSet<ShareRequest["connection"]>()
+  /** The group that a connection uses, or null if it uses several. */
+  const connections = new WeakMap<ShareRequest["connection"], string | null>()
   const services = yield* makeServices(actors)
   const start = (groupId: string): ShareActor => {
     const actor = new ShareActor(groupId, services, () => actors.delete(groupId))
@@ -76,11 +77,14 @@ const make = Effect.gen(function* () {
   return ShareGroups.of({
     request: (groupId, request) =>
       Effect.suspend(() => {
-        connections.add(request.connection)
+        const known = connections.get(request.connection)
+        if (known !== groupId) connections.set(request.connection, known === undefined ? groupId : null)
         return (actors.get(groupId) ?? start(groupId)).request(request)
       }),
     disconnected: (connection) => {
-      if (connections.has(connection)) wakeAll()
+      const groupId = connections.get(connection)
+      if (groupId === null) wakeAll()
+      else if (groupId !== undefined) actors.get(groupId)?.wake()
     },
     beginShutdown: Effect.sync(() => {
       services.isStopping = true

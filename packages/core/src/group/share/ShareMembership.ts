@@ -16,6 +16,8 @@ import type { ShareTable } from "./ShareTable.ts"
 
 /** With a short heartbeat interval, a brief pause must not move partitions. */
 const SILENCE_MS_MIN = 10_000
+/** In a larger group, an assignment for each join would block the event loop when all members start together. */
+const PROMPT_MEMBERS_MAX = 200
 
 export interface Subscriber {
   readonly subscribedTopicNames: ReadonlyArray<string>
@@ -80,7 +82,8 @@ export const refreshTarget = (
   if (epoch === group.targetEpoch) return
   // The previous coordinator's clock may have been ahead of this one.
   const ageMs = target === null ? Number.POSITIVE_INFINITY : Math.abs(builder.now - target.assignmentTimestamp)
-  if (!isJoin && ageMs < table.environment.shareSettingsOf(groupId).assignmentIntervalMs) return
+  const isUrgent = isJoin && group.members.size <= PROMPT_MEMBERS_MAX
+  if (!isUrgent && ageMs < table.environment.shareSettingsOf(groupId).assignmentIntervalMs) return
   const active = new Map([...group.members].filter(([id]) => !group.silent.has(id) || !group.targets.has(id)))
   const members = Array.from(active, ([memberId, member]) => ({
     memberId,
