@@ -147,5 +147,5 @@ it("groups end up in the partitions that Kafka's rule selects, wherever the upgr
     else formats.add(format)
   }
   expect(boundary).toBeGreaterThan(20)
-  expect([...formats].sort()).toEqual(Array.from({ length: FORMAT - 1 }, (_, step) => step + 2))
+  expect([...formats].sort((a, b) => a - b)).toEqual(Array.from({ length: FORMAT - 1 }, (_, step) => step + 2))
 }, 120_000)
