@@ -69,6 +69,9 @@ describe("the same seed", () => {
 
 describe("seeds", () => {
   it.each(Array.from({ length: FIRST_SEEDS }, (_, i) => i + 1))("%i passes", (seed) => void pass({ seed, sets: [] }))
+  it("a run passes in which a share partition's locks end with a new epoch of the same leader", () => {
+    pass({ seed: 17984244230003, sets: [] })
+  })
   it("a run passes in which a node loses its disk", () => {
     const faults = ["faultEveryMs=1000", "crashWeight=0", "crashAllWeight=0", "wipeWeight=5", "wipesMax=1"]
     const sets = ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "removesNode=false", "bias=none", ...faults]

@@ -9,6 +9,7 @@ import { encodeDeliveryState } from "./DeliveryState.ts"
 import type { ShareLog } from "./ShareLog.ts"
 import type { SharePartition } from "./SharePartition.ts"
 import type { ShareError } from "./ShareRequest.ts"
+import type { ShareStatistics } from "./ShareStatistics.ts"
 import type { SharePartitionId, WriteShareState } from "./StateCommands.ts"
 
 /** Called with undefined once the state is committed, or with the reason why that is unknown. */
@@ -30,6 +31,7 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
   bytesPerRecord = 256
   /** The size of a range of the log, which saves fetches with a minimum size from reading it after each append. */
   counted = { firstOffset: -1, endOffset: -1, bytes: 0 }
+  readonly #statistics: ShareStatistics
   #records: SharePartition | undefined
   #owner = ""
   #sequence = 0
@@ -38,7 +40,8 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
   #waiters: Array<CommitWaiter> = []
   #write: { readonly waiters: ReadonlyArray<CommitWaiter>; readonly deadLettersEnd: number } | undefined
 
-  constructor({ topicId, partition }: SharePartitionId, log: Log) {
+  constructor({ topicId, partition }: SharePartitionId, log: Log, statistics: ShareStatistics) {
+    this.#statistics = statistics
     this.topicId = topicId
     this.partition = partition
     this.log = log
@@ -64,6 +67,7 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
   }
 
   load(records: SharePartition, owner: string, sequence: number): void {
+    this.#statistics.loads++
     this.#records = records
     this.#owner = owner
     this.#sequence = sequence
@@ -104,6 +108,7 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
 
   /** Discards the state. A write in progress still reports its outcome. */
   unload(error: ShareError): void {
+    if (this.#records !== undefined) this.#statistics.unloads++
     this.#hadDeadLetters = (this.#records?.deadLetters.size ?? 0) > 0
     this.#records = undefined
     for (const waiter of this.#waiters.splice(0)) waiter(error)

@@ -142,7 +142,7 @@ export class ShareLeader<Log extends ShareLog> {
     if (known !== undefined) this.#remove(known)
     const log = this.#environment.openLog(id)
     if (typeof log === "number") return { errorCode: log }
-    const led = new LedPartition(id, log)
+    const led = new LedPartition(id, log, this.#environment.statistics)
     this.#partitions.set(key, led)
     return led
   }

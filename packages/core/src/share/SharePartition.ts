@@ -58,7 +58,6 @@ export class SharePartition {
   constructor(state: DeliveryState, settings: () => ShareGroupSettings, statistics: ShareStatistics) {
     this.#settings = settings
     this.#statistics = statistics
-    statistics.loads++
     this.#runs = state.unfinished.map((range) => ({
       ...range,
       holder: undefined,

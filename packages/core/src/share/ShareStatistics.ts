@@ -3,8 +3,9 @@ export class ShareStatistics {
   /** The open share sessions, and the partitions in them. */
   sessions = 0
   sessionPartitions = 0
-  /** How often the delivery state of a partition was loaded. Each load starts without locks. */
+  /** How often the delivery state of a partition was loaded, and discarded along with its locks. */
   loads = 0
+  unloads = 0
   /** Counts of records since the node started. */
   acquired = 0
   accepted = 0

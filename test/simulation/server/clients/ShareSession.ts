@@ -118,10 +118,11 @@ export class ShareSession {
     })
   }
 
-  /** A node loses locks when it restarts or loads a partition again, which no response reveals. */
+  /** A node loses locks when it restarts or discards a partition's state, which no response reveals. */
   #term(): string | undefined {
     const { services, lives } = this.#world.cluster.node(this.#node)
-    return services && `${this.#node} ${lives} ${Context.get(services, ShareGroups).statistics().loads}`
+    const statistics = services && Context.get(services, ShareGroups).statistics()
+    return statistics && `${this.#node} ${lives} ${statistics.loads} ${statistics.unloads}`
   }
 
   #exchange<P extends { readonly partitionIndex: number }>(
