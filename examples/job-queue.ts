@@ -4,7 +4,7 @@ import { startBroker } from "chronik-effect/testing"
 const broker = await startBroker() // In production, run `chronik-effect serve` instead.
 const queue = await connectQueue({ brokers: broker.brokers })
 
-for (const to of ["alice@example.com", "busy@example.com", "nobody"]) await queue.send("emails", { to })
+for (const to of ["alice@example.com", "busy@example.com", "invalid"]) await queue.send("emails", { to })
 
 await queue.work<{ to: string }>(
   "emails",

@@ -101,8 +101,8 @@ it("lists and describes a share group only as a share group", async () => {
 
 it("reports -1 and no error for offsets that do not exist", async () => {
   const none = { partitions: [{ ...OK, startOffset: -1, lag: -1 }] }
-  expect(await offsets("nobody")).toMatchObject({ ...OK, topics: [] })
-  expect(await offsets("nobody", ["missing", "open"])).toMatchObject({ ...OK, topics: [none, none] })
+  expect(await offsets("unknown")).toMatchObject({ ...OK, topics: [] })
+  expect(await offsets("unknown", ["missing", "open"])).toMatchObject({ ...OK, topics: [none, none] })
   expect(await offsets("busy")).toMatchObject({ ...OK, topics: [none, none] })
 })
 

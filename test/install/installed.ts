@@ -98,7 +98,7 @@ function includesDocumentation(cwd: string): void {
 async function jobQueue(cwd: string, node: string | undefined): Promise<void> {
   const beganMs = performance.now()
   cpSync(join(REPOSITORY, "examples/job-queue.ts"), join(cwd, "job-queue.mts"))
-  match(await run("node", ["job-queue.mts"], { cwd, node }), /busy@example.com in attempt 3.*Dead letter:.*nobody/s)
+  match(await run("node", ["job-queue.mts"], { cwd, node }), /busy@example.com in attempt 3.*Dead letter:.*invalid/s)
   pass("the job queue, without effect", beganMs)
 }
 

@@ -160,10 +160,10 @@ const samples: Readonly<Record<string, Value>> = {
     topicPartitions: []
   },
   ConsumerGroupDescribe: { groupIds: [otherGroupId], includeAuthorizedOperations: true },
-  ShareGroupHeartbeat: { groupId, memberId: "nobody", memberEpoch: -1 },
+  ShareGroupHeartbeat: { groupId, memberId: "unknown", memberEpoch: -1 },
   ShareGroupDescribe: { groupIds: [groupId], includeAuthorizedOperations: true },
-  ShareFetch: { groupId, memberId: "nobody", shareSessionEpoch: 7, maxRecords: 1, batchSize: 1 },
-  ShareAcknowledge: { groupId, memberId: "nobody", shareSessionEpoch: 7 },
+  ShareFetch: { groupId, memberId: "unknown", shareSessionEpoch: 7, maxRecords: 1, batchSize: 1 },
+  ShareAcknowledge: { groupId, memberId: "unknown", shareSessionEpoch: 7 },
   DescribeShareGroupOffsets: { groups: [{ groupId, topics: null }] },
   AlterShareGroupOffsets: {
     groupId,

@@ -6,13 +6,13 @@
  * clients use it to discover the supported versions. A body that cannot be parsed also closes the connection, with the
  * reason in the log. Produce and Fetch (the `hot` handlers) run in the socket callback. All other handlers run in their
  * own fiber, so that a handler that waits (such as CreateTopics or JoinGroup) blocks nothing. The connection puts the
- * responses back in request order.
+ * responses back in request order. ShareFetch and ShareAcknowledge are `hot` too, but start their own fibers.
  *
  * A response with a `throttleTimeMs` mutes the connection for that time, whichever quota caused it. While a CPU time
  * quota is set, the client is charged for the synchronous part of each request. Only that part delays other clients,
  * because the part in the fiber merely waits.
  *
- * A handler's fiber runs under the request's server span. Produce and Fetch have no live span (see `RequestSpans`).
+ * A handler's fiber runs under the request's server span. The `hot` handlers have no live span (see `RequestSpans`).
  */
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"

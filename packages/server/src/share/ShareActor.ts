@@ -8,6 +8,7 @@
 import { printable, shortened } from "@chronik-effect/core/base/Printable.ts"
 import { type ShareGroupSettings, shareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { DEAD_LETTERS_MAX } from "@chronik-effect/core/share/DeadLetterQueue.ts"
 import { ShareLeader } from "@chronik-effect/core/share/ShareLeader.ts"
 import { failedResult, type ShareRequest, type ShareResult } from "@chronik-effect/core/share/ShareRequest.ts"
 import type { ShareWork, WorkResult } from "@chronik-effect/core/share/ShareWork.ts"
@@ -173,6 +174,9 @@ export class ShareActor {
     const now = this.#services.now()
     if (now < this.#warnedAt + WARNING_INTERVAL_MS) return Effect.void
     this.#warnedAt = now
-    return Effect.logWarning(`The dead letters of ${this.#actor.name} are waiting for the topic ${topic}. ${reason}`)
+    return Effect.logWarning(
+      `The dead letters of ${this.#actor.name} are waiting for the topic ${topic}. ${reason} ` +
+        `A partition with ${DEAD_LETTERS_MAX} of them delivers no new records.`
+    )
   }
 }

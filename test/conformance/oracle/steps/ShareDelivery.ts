@@ -128,7 +128,7 @@ const badSessions = async (scenario: ShareScenario): Promise<void> => {
     const fault = random.pick<Parameters<ShareSession["acknowledge"]>[1]>([
       { shareSessionEpoch: random.pick([0, -2, session.epoch + 1, session.epoch - 1]) },
       { shareSessionEpoch: 0, topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }] },
-      { memberId: "nobody", shareSessionEpoch: random.pick([1, -1]) },
+      { memberId: "unknown", shareSessionEpoch: random.pick([1, -1]) },
       { memberId: random.pick([null, "", "m".repeat(37)]) },
       { groupId: random.pick([null, "", "unknown-group"]) },
       { topics: [] },

@@ -67,7 +67,7 @@ const membership = async (scenario: ShareScenario): Promise<void> => {
       { memberEpoch: 0, subscribedTopicNames: random.pick([[name], []]) },
       { subscribedTopicNames: random.pick([[name], [name, name], [name, "unknown"], ["unknown"], []]) },
       { rackId: random.pick(["rack", ""]) },
-      { memberId: random.pick(["", "nobody"]), memberEpoch: 1 },
+      { memberId: random.pick(["", "unknown"]), memberEpoch: 1 },
       { groupId: random.pick(["", "unknown-group"]), memberEpoch: random.pick([1, -1]) }
     ]
     await member.heartbeat(member.epoch === 0 || random.chance(0.3) ? {} : random.pick(changes))

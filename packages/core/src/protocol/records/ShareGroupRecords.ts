@@ -71,7 +71,7 @@ export const SharePartitionValue = message("SharePartitionValue", VALUE, {
   /** The topic's partition count when the group first used it. */
   initialPartitions: int32("0+"),
   leaderEpoch: int32("0+"),
-  /** The id of the latest claim, or null if nobody may write. */
+  /** The id of the latest claim, or null if the partition is unclaimed. */
   owner: string("0+", { nullable: true }),
   sequence: int64("0+"),
   /** An encoded `DeliveryState`. */
