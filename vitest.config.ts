@@ -35,7 +35,7 @@ const shared = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
   expect: { poll: { timeout: 30_000 } },
-  setupFiles: ["test/support/compileCacheSetup.ts", "test/support/seedSetup.ts"]
+  setupFiles: ["test/support/compileCacheSetup.ts", "test/support/seedSetup.ts", "test/support/assertionSetup.ts"]
 }
 /** Node loads the sources itself. Vite's module runner, which `vi.mock` needs, turns every use of an import into a getter call. */
 const native = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } }

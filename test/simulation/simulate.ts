@@ -14,6 +14,7 @@
  *
  * Exit codes: 0 if nothing failed, 1 if a run failed, 2 for invalid arguments.
  */
+import "../support/assertionSetup.ts"
 import { writeFileSync } from "node:fs"
 import { availableParallelism } from "node:os"
 import { parseArgs } from "node:util"

@@ -2,6 +2,7 @@
  * `npm run simulate:storage`: runs many seeds, or one seed with its history. `docs/internals/simulation.md` lists the
  * options.
  */
+import "../../support/assertionSetup.ts"
 import { setImmediate as nextTurn } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { kindOf, parseSteps, showSteps, shrink, simulate, stepsOf } from "./StorageSimulation.ts"

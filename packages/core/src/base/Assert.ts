@@ -16,3 +16,15 @@ export function assert(condition: boolean, message: string): asserts condition {
 export function unreachable(value: never): never {
   throw new AssertionError(`unexpected value ${String(value)}`)
 }
+
+/** Call this first in a `catch` that turns an exception into a value, so that it cannot hide a failed assertion. */
+export function rethrowAssertion(error: unknown): void {
+  if (error instanceof AssertionError) throw error
+}
+
+/** Whether to check the invariants that take more than constant time. Only tests and simulators turn this on. */
+export let costlyAssertions: boolean = false
+
+export function enableCostlyAssertions(): void {
+  costlyAssertions = true
+}
