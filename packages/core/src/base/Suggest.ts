@@ -43,3 +43,18 @@ export function didYouMean(written: string, known: Iterable<string>, prefix = ""
   const name = nearest(written, known)
   return name === undefined ? "" : ` Did you mean "${prefix}${name}"?`
 }
+
+/**
+ * Returns the known name that an unknown field or option most likely misspells. It is stricter than `nearest`, because
+ * a match rejects the input. Apart from case, separators and the unit `Ms`, the names may differ by one edit from four
+ * letters on, and by two from eight.
+ */
+export function nearMiss(written: string, known: Iterable<string>): string | undefined {
+  const plain = (name: string): string => name.replace(/Ms$|_ms$|[-_. ]/g, "").toLowerCase()
+  const word = plain(written)
+  const byPlain = new Map(Array.from(known, (name) => [plain(name), name]))
+  const closest = nearest(word, byPlain.keys())
+  if (closest === undefined) return undefined
+  const editsMax = Math.min(2, Math.floor(Math.max(word.length, closest.length) / 4))
+  return editDistance(word, closest) <= editsMax ? byPlain.get(closest) : undefined
+}
