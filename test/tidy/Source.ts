@@ -23,6 +23,16 @@ export interface LongFunction {
   readonly lines: number
 }
 
+/** A `catch` clause, or a call that catches exceptions. */
+export interface Handler {
+  readonly line: number
+  /** The name of the caught value, if it has one. */
+  readonly parameter: string
+  readonly text: string
+  /** What the guarded code calls, if that code is written in place. */
+  readonly calls: ReadonlyArray<string> | undefined
+}
+
 export interface Source {
   /** The path from the repository root, with forward slashes. */
   readonly path: string
@@ -31,6 +41,7 @@ export interface Source {
   /** `Date.now`, `process.env`, and free identifiers in call position such as `setTimeout`. */
   readonly mentions: ReadonlyArray<{ readonly name: string; readonly line: number }>
   readonly functions: ReadonlyArray<LongFunction>
+  readonly handlers: ReadonlyArray<Handler>
   /** The fields and setters that code outside their class can assign. */
   readonly publicMutables: ReadonlyArray<{ readonly name: string; readonly line: number }>
 }
@@ -116,6 +127,34 @@ function isPublicMutable(node: Node): boolean {
   )
 }
 
+/** Returns the handler and the guarded code, if the node catches exceptions. `Effect.catch` sees only typed errors. */
+function catchingParts(node: Node): readonly [handler: Node, guarded?: Node | undefined] | undefined {
+  if (node.type === "TryStatement" && isNode(node.handler)) return [node.handler, node.block as Node]
+  if (node.type !== "CallExpression") return undefined
+  const method = nameOf((node.callee as Node).property)
+  const last = (node.arguments as ReadonlyArray<Node>).at(-1) ?? node
+  if (/^try(Promise)?$/.test(method)) {
+    const option = (name: string) =>
+      (last.properties as Array<Node> | undefined)?.find(({ key }) => nameOf(key) === name)?.value as Node | undefined
+    return [option("catch") ?? (node.callee as Node), (option("try") ?? last).body as Node | undefined]
+  }
+  const isOfPromise = method === "catch" && !/^(Effect|Stream|Layer)\./.test(mentionOf(node.callee))
+  return isOfPromise || /^(catchCause|catchDefect|matchCause)/.test(method) ? [last] : undefined
+}
+
+function handlerOf(node: Node, text: string, lineAt: (position: number) => number): Handler | undefined {
+  const [handler, guarded] = nameOf(node.property) === "ignoreCause" ? [node] : (catchingParts(node) ?? [])
+  if (handler === undefined) return undefined
+  const callOf = ([{ callee }]: readonly [Node, unknown]) =>
+    isNode(callee) && callee.type !== "CallExpression" ? [mentionOf(callee) || `.${nameOf(callee.property)}`] : []
+  return {
+    line: lineAt(handler.start),
+    parameter: nameOf(handler.param ?? (handler.params as Array<Node> | undefined)?.[0]),
+    text: text.slice(handler.start, handler.end).replace(/\/\/ .*/g, ""),
+    calls: guarded && [...walk(guarded, undefined)].flatMap(callOf)
+  }
+}
+
 export function sourceOf(path: string, text: string): Source {
   const starts = [0]
   for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) starts.push(at + 1)
@@ -133,10 +172,13 @@ export function sourceOf(path: string, text: string): Source {
   const mentions: Array<{ name: string; line: number }> = []
   const functions: Array<LongFunction> = []
   const publicMutables: Array<{ name: string; line: number }> = []
+  const handlers: Array<Handler> = []
   const program = parseAst(text, { lang: path.endsWith("x") ? "tsx" : "ts" }) as unknown as Node
   for (const [node, parent] of walk(program, undefined)) {
     const found = importOf(node, lineAt)
     if (found !== undefined) imports.push(found)
+    const handler = handlerOf(node, text, lineAt)
+    if (handler !== undefined) handlers.push(handler)
     if (node.type === "MemberExpression") mentions.push({ name: mentionOf(node), line: lineAt(node.start) })
     if (node.type === "CallExpression" || node.type === "NewExpression") {
       const name = mentionOf(node.callee)
@@ -151,7 +193,7 @@ export function sourceOf(path: string, text: string): Source {
     }
   }
   const lines = text.endsWith("\n") ? starts.length - 1 : starts.length
-  return { path, lines, imports, mentions, functions, publicMutables }
+  return { path, lines, imports, mentions, functions, handlers, publicMutables }
 }
 
 export const REPOSITORY = join(import.meta.dirname, "../..")

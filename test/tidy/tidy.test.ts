@@ -2,6 +2,7 @@
  * Runs the code convention checks on the whole repository, and tests each check on a deliberate violation.
  */
 import { describe, expect, it } from "vitest"
+import { catchProblems } from "./catchChecks.ts"
 import * as Checks from "./checks.ts"
 import { listFiles, readSource, type Source, sourceOf } from "./Source.ts"
 import * as Storage from "./storageChecks.ts"
@@ -22,6 +23,7 @@ describe("the repository", () => {
   it("has no public mutable fields in storage", () => expect(Storage.mutableFieldProblems(product)).toEqual([]))
   it("respects the order of the storage folders", () => expect(Storage.folderOrderProblems(product)).toEqual([]))
   it("loads the code for old formats on demand", () => expect(Storage.legacyProblems(product)).toEqual([]))
+  it("hides no failed assertion", () => expect(catchProblems(product)).toEqual([]))
   it("keeps core pure", () => expect(Checks.purityProblems(product)).toEqual([]))
   it("imports Node in io and the command line only", () => expect(Checks.nodeProblems(product)).toEqual([]))
   it("gets time and randomness through ports", () => expect(Checks.runtimeProblems(product)).toEqual([]))
@@ -215,4 +217,26 @@ describe("waiting, on a deliberate violation", () => {
     expect(Checks.sleepProblems(fixture("packages/server/src/storage/X.ts", poll))).toHaveLength(1)
     expect(Checks.sleepProblems(fixture("packages/cli/src/X.ts", poll))).toEqual([])
   })
+})
+
+describe("exception handlers, on a deliberate violation", () => {
+  it.each([
+    "try { read() } catch { fallBack() }",
+    "try { JSON.parse(read()) } catch (error) { throw new Invalid(error.message) }",
+    "Effect.try({ try: read, catch: () => invalid })",
+    "Result.try(() => read())",
+    "Effect.catchCause(read, (cause) => Effect.logDebug(cause))",
+    "read.pipe(Effect.catchDefect(() => Effect.void))",
+    "read.pipe(Effect.ignoreCause)",
+    "read().catch(() => -1)"
+  ])("detects %s", (text) => {
+    expect(catchProblems(fixture(LOW, text))).toEqual([expect.stringContaining("may hide a failed assertion")])
+  })
+
+  it.each([
+    "try { read() } catch (error) { rethrowAssertion(error) }",
+    "try { read() } catch (error) { if (!(error instanceof Invalid)) throw error }",
+    "try { JSON.parse(text) } catch { fallBack() }",
+    "Effect.catch(read, () => Effect.void)"
+  ])("lets %s pass", (text) => expect(catchProblems(fixture(LOW, text))).toEqual([]))
 })

@@ -9,6 +9,8 @@
  * **Bytes** The records in a decoded response are views of its frame. Frames are not reused, so callers may keep the
  * views. With `reuseFrames`, they are valid only until the next request.
  */
+
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
@@ -349,7 +351,10 @@ const apiVersions = (
         resume(
           Effect.try({
             try: () => decodeResponse(ApiVersionsApi, version, bytes, start, end).value,
-            catch: (error) => clientError("protocol", `${connection.address} is not a Kafka broker: ${String(error)}`)
+            catch: (error) => {
+              rethrowAssertion(error)
+              return clientError("protocol", `${connection.address} is not a Kafka broker: ${String(error)}`)
+            }
           })
         )
       },

@@ -5,6 +5,8 @@
  * connection. `makeProducer` is the high-level API: it builds the batch, finds the leader, assigns sequence numbers for
  * an idempotent producer, and retries with the same sequence number if the response is lost.
  */
+
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -109,6 +111,7 @@ export class ProduceLane {
     try {
       response = decodeResponse(ProduceApi, this.version, bytes, start, end).value
     } catch (error) {
+      rethrowAssertion(error)
       return clientError("protocol", `Cannot decode the Produce response: ${String(error)}`)
     }
     const entry = response.responses[0]?.partitionResponses[0]

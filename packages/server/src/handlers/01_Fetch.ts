@@ -31,6 +31,7 @@ import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Cause, Context, Effect, type Scope, Semaphore } from "effect"
+import { logAssertion } from "../actor/Assertions.ts"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { type EndOfTickTask, EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
@@ -323,7 +324,7 @@ class PendingFetch implements EndOfTickTask, Handling {
       Effect.ensuring(Effect.sync(() => this.#services.runningColdReads--)),
       Effect.map((all) => this.#respond(all)),
       Effect.catchCause((cause) =>
-        Effect.sync(() => {
+        Effect.map(logAssertion(cause), () => {
           if (this.#request.connection.isOpen) this.#fail(Cause.pretty(cause))
         })
       )

@@ -390,7 +390,8 @@ class Connections implements ConnectionHandler {
     try {
       this.notify(connection)
     } catch (cause) {
-      this.traffic.warn("handler", `Cannot clean up after closed connection ${connection.id}: ${String(cause)}.`)
+      const text = cause instanceof Error ? cause.stack : String(cause)
+      this.traffic.warn("handler", `Cannot clean up after closed connection ${connection.id}: ${text}`)
     }
     this.report()
   }

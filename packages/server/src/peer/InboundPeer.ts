@@ -6,6 +6,7 @@
  */
 
 import type { ClientSocket } from "@chronik-effect/client/io/NetClient.ts"
+import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
 import { type ConnectionKind, encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { NetSocket } from "../io/Net.ts"
 import { type Credentials, HandshakeAcceptor, type Step } from "./PeerAuthentication.ts"
@@ -74,8 +75,10 @@ export class InboundPeer {
     } catch (error) {
       const who = this.peer === undefined ? this.#socket.remoteAddress : `node ${this.peer.node}`
       this.#events.warn(
-        `Closed the connection from ${who}: it does not use the chronik-effect peer protocol ` +
-          `(${error instanceof Error ? error.message : error}).`
+        error instanceof AssertionError
+          ? `Closed the connection from ${who} because of a bug in this node; please report it. ${error.stack}`
+          : `Closed the connection from ${who}: it does not use the chronik-effect peer protocol ` +
+              `(${error instanceof Error ? error.message : error}).`
       )
       this.#socket.destroy()
       return false

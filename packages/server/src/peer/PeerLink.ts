@@ -14,6 +14,7 @@ import {
   type ConnectFailed,
   connectSocket
 } from "@chronik-effect/client/io/NetClient.ts"
+import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
@@ -264,6 +265,7 @@ export const feedFrames = (frames: IncomingFrames, bytes: Uint8Array, end: (mess
       frames.read(count)
     }
   } catch (error) {
+    if (error instanceof AssertionError) return end(`This node has a bug; please report it. ${error.stack}`)
     end(
       "The other side does not use the chronik-effect peer protocol: " +
         `${error instanceof Error ? error.message : error}.`

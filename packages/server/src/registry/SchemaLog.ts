@@ -12,6 +12,7 @@ import { type Fetched, fetchOnce, recordsOf, visitBatches } from "@chronik-effec
 import { md5 } from "@chronik-effect/client/io/Secret.ts"
 import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -261,6 +262,7 @@ export class SchemaLog {
         if (problem !== undefined) this.#warn(reader.offset, problem)
         if (record !== undefined) replayed.state.replay(record, key)
       } catch (error) {
+        rethrowAssertion(error)
         this.#warn(reader.offset, `is malformed, and is skipped: ${reasonOf(error)}`)
       }
     }

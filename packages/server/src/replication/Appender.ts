@@ -8,8 +8,10 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { lastOffsetDelta, maxTimestamp, NO_PRODUCER_ID, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
+import { logAssertion } from "../actor/Assertions.ts"
 import type { Read } from "../storage/log/LogReader.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
+import { StorageError } from "../storage/segment/StorageError.ts"
 import type { Append, QueueReason } from "./Append.ts"
 import type { CommitPath } from "./CommitPath.ts"
 import type { PartitionState } from "./PartitionState.ts"
@@ -138,8 +140,11 @@ const storedTime = (store: PartitionStore, baseOffset: number, endOffset: number
   try {
     const read = store.read(baseOffset, endOffset, 1, true)
     if (read.cold === undefined) return timeIn(read)
-    return Effect.catchCause(Effect.map(store.readCold(read.cold), timeIn), () => Effect.succeed(-1))
-  } catch {
+    return Effect.catchCause(Effect.map(store.readCold(read.cold), timeIn), (cause) =>
+      Effect.as(logAssertion(cause), -1)
+    )
+  } catch (error) {
+    if (!(error instanceof StorageError)) throw error
     return -1
   }
 }

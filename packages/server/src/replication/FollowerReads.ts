@@ -15,6 +15,7 @@ import {
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Cause, Effect } from "effect"
+import { logAssertion } from "../actor/Assertions.ts"
 import { emptyRead, type Read } from "../storage/log/LogReader.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import { StorageError } from "../storage/segment/StorageError.ts"
@@ -180,7 +181,9 @@ export class FollowerReads implements CatchUpReader {
           })
         ),
         Effect.asVoid,
-        Effect.catchCause((cause) => (isAwaited() && !Cause.hasInterruptsOnly(cause) ? failed(cause) : Effect.void))
+        Effect.catchCause((cause) =>
+          isAwaited() && !Cause.hasInterruptsOnly(cause) ? failed(cause) : logAssertion(cause)
+        )
       )
     )
   }

@@ -9,6 +9,7 @@ import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { Actor } from "../actor/Actor.ts"
+import { logAssertion } from "../actor/Assertions.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Measures } from "../observe/Measures.ts"
@@ -60,7 +61,8 @@ const makeParts = Effect.gen(function* () {
   const scope = yield* Effect.scope
   const clock = yield* Effect.clockWith(Effect.succeed)
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
-  const fork: Fork = (effect) => void runFork(Effect.forkIn(effect, scope, { startImmediately: true }))
+  const fork: Fork = (effect) =>
+    void runFork(Effect.forkIn(Effect.tapCause(effect, logAssertion), scope, { startImmediately: true }))
   return {
     wal: yield* Wal,
     proposer: yield* BatchProposer,

@@ -6,6 +6,7 @@
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { decodePendingUser } from "@chronik-effect/core/security/PendingUser.ts"
 import { Effect, Queue } from "effect"
+import { logAssertion } from "../actor/Assertions.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { Disk, DiskError, readWhole } from "../io/Disk.ts"
 import { watchFolder } from "../io/FolderWatch.ts"
@@ -36,7 +37,12 @@ export const importUsers = Effect.fnUntraced(function* (directory: string) {
       disk.list(folder).filter((name) => name.endsWith(".json")),
       (name) =>
         importFile(name).pipe(
-          Effect.catchCause((cause) => Effect.logWarning(`Cannot import the user file ${name} from ${folder}.`, cause))
+          Effect.catchCause((cause) =>
+            Effect.andThen(
+              logAssertion(cause),
+              Effect.logWarning(`Cannot import the user file ${name} from ${folder}.`, cause)
+            )
+          )
         ),
       { discard: true }
     )

@@ -1,6 +1,7 @@
 /** The test kit's use of the schema registry. The kit loads this module when a test first needs a schema. */
 
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import { Effect } from "effect"
@@ -21,7 +22,10 @@ const NO_REGISTRY =
 const servingRegistry = (harness: Harness) =>
   Effect.tryPromise({
     try: () => harness.nodes.find(({ isServing }) => isServing)?.run(nodeRegistry) ?? Promise.reject(NO_NODE),
-    catch: () => NO_NODE
+    catch: (error) => {
+      rethrowAssertion(error)
+      return NO_NODE
+    }
   })
 
 /** Chooses a node for each request, because a wait outlasts restarts and failovers. */

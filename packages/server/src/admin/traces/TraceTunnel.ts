@@ -5,6 +5,7 @@
 
 import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import { Effect } from "effect"
+import { logAssertion } from "../../actor/Assertions.ts"
 import type { TraceCall } from "./OtherNodes.ts"
 import type { tunnelHandler } from "./TraceHandlers.ts"
 
@@ -26,7 +27,9 @@ export const serveTraces = Effect.gen(function* () {
       void run(
         respond(request!).pipe(
           Effect.map(data),
-          Effect.catchCause((cause) => Effect.logDebug("A node's request for traces failed", cause)),
+          Effect.catchCause((cause) =>
+            Effect.andThen(logAssertion(cause), Effect.logDebug("A node's request for traces failed", cause))
+          ),
           Effect.ensuring(Effect.sync(() => closed("the call is complete")))
         )
       ),

@@ -8,6 +8,7 @@
  * full disk, a failed WAL) are not handled here.
  */
 import { Cause, Effect } from "effect"
+import { logAssertion } from "../../actor/Assertions.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { isShortage } from "../segment/StorageError.ts"
 import { WalFailed } from "../wal/Wal.ts"
@@ -38,7 +39,9 @@ export class Unflushed {
       const error = Cause.squash(cause)
       const affectsAll = Cause.hasInterrupts(cause) || error instanceof WalFailed
       if (affectsAll || (error instanceof Error && isShortage(error))) return Effect.failCause(cause)
-      return Effect.sync(() => this.#recordFailure(store, error instanceof Error ? error.message : String(error)))
+      return Effect.map(logAssertion(cause), () =>
+        this.#recordFailure(store, error instanceof Error ? error.message : String(error))
+      )
     })
 
   #recordFailure(store: PartitionStore, reason: string): undefined {

@@ -3,6 +3,8 @@
  * replica's failure across restarts. The log's next incarnation has another directory, so the marker never
  * applies to it.
  */
+
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
@@ -41,6 +43,7 @@ export const savedFailure = ({ context: { disk }, segments: { directory } }: Log
     // doubt.
     return { kind: kind === "damaged" || kind === "broken" ? "damaged" : "incomplete", reason: String(reason) }
   } catch (error) {
+    rethrowAssertion(error)
     return { kind: "incomplete", reason: `Cannot read ${path}: ${String(error)}` }
   }
 }

@@ -10,6 +10,7 @@ import type { KeptDirectory } from "@chronik-effect/core/log/Edit.ts"
 import { PRODUCER_BYTES, ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Effect, Layer, Queue } from "effect"
+import { logAssertion } from "../../actor/Assertions.ts"
 import { SkippedTime } from "../../actor/SkippedTime.ts"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { attemptDisk, Disk, type DiskError } from "../../io/Disk.ts"
@@ -223,7 +224,10 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
   yield* Effect.addFinalizer(() =>
     saveAll.pipe(
       Effect.catchCause((cause) =>
-        Effect.logWarning("Cannot write a checkpoint at shutdown, so the next start will read the WAL.", cause)
+        Effect.andThen(
+          logAssertion(cause),
+          Effect.logWarning("Cannot write a checkpoint at shutdown, so the next start will read the WAL.", cause)
+        )
       ),
       Effect.ensuring(Effect.sync(() => context.handles.closeAll()))
     )
