@@ -12,6 +12,7 @@ import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { replayProducers } from "@chronik-effect/server/storage/log/ProducerRecovery.ts"
 import { Effect, Fiber, Logger } from "effect"
 import { expect, it } from "vitest"
+import { until } from "../support/Until.ts"
 import {
   type CleaningRun,
   compactedTopic,
@@ -94,10 +95,6 @@ const shown = (world: World) =>
   })
 
 const filesOf = ({ stack }: World) => partitionOf(stack).store.segments.files
-
-/** Waits for a condition, because files are removed in the background. */
-const until = (holds: () => boolean) =>
-  Effect.whileLoop({ while: () => !holds(), body: () => Effect.yieldNow, step: () => {} })
 
 it("keeps the newest value of each key at its offset, and merges small files", () =>
   onNode({}, (world) =>
@@ -452,6 +449,6 @@ it("lets a read of removed records finish, and returns nothing to the next read"
       for (const lease of read.leases) lease.release()
       const late = yield* store.readCold(other)
       expect(late.bytes).toBe(0)
-      yield* until(() => !world.disk.service.exists(logPath))
+      yield* until("the file is removed", () => !world.disk.service.exists(logPath))
     })
   ))

@@ -8,6 +8,8 @@
  *
  *   npm run bench:failover -- [--signal SIGKILL,SIGTERM,SIGSTOP] [--times 20] [--partitions 12] [--pace-ms 5]
  */
+
+import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { balanced, makeTopic, makeWriters, statusOf } from "./cluster/Cluster.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
@@ -40,8 +42,6 @@ export interface FailoverReport {
   /** The number of leader changes without a fault. */
   readonly leaderChangesInCalm: number
 }
-
-const pause = (ms: number): Promise<void> => new Promise((next) => setTimeout(next, ms))
 
 /** Waits until each partition has acknowledged another record. */
 const flows = async (writers: ReadonlyArray<Writer>): Promise<void> => {

@@ -6,6 +6,7 @@
  */
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
+import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { createTopic } from "@chronik-effect/client/Admin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -25,8 +26,6 @@ const AFTERMATH_MS = 2_000
 /** The clock tick of `/proc`. */
 const TICK_MS = 10
 const MIB = 1024 * 1024
-
-const pause = (ms: number): Promise<void> => new Promise((next) => setTimeout(next, ms))
 
 const processorMs = (pid: number): number => {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ")

@@ -11,6 +11,8 @@
  *   npm run kill:cluster -- [--minutes 10 | --rounds N] [--seed N] [--faults kill,sleep] [--stands-ms 40000]
  *     [--partitions 12]
  */
+
+import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ACCOUNTS_TOPIC, Bank } from "./cluster/Bank.ts"
@@ -65,8 +67,6 @@ export interface ClusterReport {
   readonly metadataEntries: number
   readonly silences: Outages
 }
-
-const pause = (ms: number): Promise<void> => new Promise((next) => setTimeout(next, ms))
 
 class FaultRun {
   readonly silences = new Outages()

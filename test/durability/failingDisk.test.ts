@@ -3,6 +3,7 @@ import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Effect, Exit, Fiber, Logger } from "effect"
 import { describe, expect, it } from "vitest"
+import { turns } from "../support/Until.ts"
 import { DurabilityModel, makeBatch, type Outcome, readAll, submitBatch } from "./DurabilityModel.ts"
 import { creation } from "./Script.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
@@ -39,8 +40,6 @@ const readable = Effect.fnUntraced(function* (partition: Partition, promises: Du
   const bytes = yield* readAll(partition, start, end)
   expect(Buffer.compare(bytes, log.between(start, end))).toBe(0)
 })
-
-const turns = (count: number) => Effect.repeat(Effect.yieldNow, { times: count - 1 })
 
 describe("a failed WAL sync", () => {
   for (const loss of ["killed", "lost", "torn"] as const) {

@@ -7,7 +7,6 @@
 import type { Prng } from "../../packages/core/src/base/Prng.ts"
 import type { MetadataImage } from "../../packages/core/src/metadata/MetadataImage.ts"
 import type { Entry, HardState, Snapshot } from "../../packages/core/src/raft/Entry.ts"
-import type { Message } from "../../packages/core/src/raft/Message.ts"
 import type { Raft } from "../../packages/core/src/raft/Raft.ts"
 import type { ReplicaWrite } from "../../packages/core/src/replication/Output.ts"
 import type { Replica } from "../../packages/core/src/replication/Replica.ts"
@@ -137,5 +136,3 @@ export interface LoggedBatch {
   readonly epoch: number
   readonly batch: SimBatch
 }
-
-export type RaftEnvelope = Message

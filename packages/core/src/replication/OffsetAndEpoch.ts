@@ -16,9 +16,6 @@ export const ORIGIN: OffsetAndEpoch = { epoch: 0, offset: 0 }
 export const comparePositions = (a: OffsetAndEpoch, b: OffsetAndEpoch): number =>
   a.epoch - b.epoch || a.offset - b.offset
 
-export const samePosition = (a: OffsetAndEpoch, b: OffsetAndEpoch): boolean =>
-  a.epoch === b.epoch && a.offset === b.offset
-
 /** A position before every log. It means that nothing is held, or nothing is known to be durable yet. */
 export const NO_POSITION: OffsetAndEpoch = { epoch: -1, offset: -1 }
 

@@ -76,10 +76,6 @@ export const inapplicableField = (match: RequestMatch): string | undefined => {
   return undefined
 }
 
-/** Returns what is wrong with a filter for the request log, if anything. */
-export const logFilterProblem = (filter: LogFilter): string | undefined =>
-  fields(LOG_FILTER_CHECKS)(filter, "filter") ?? inapplicableField(filter)
-
 const ACTION_FIELDS: ReadonlyMap<string, Readonly<Record<string, Check>>> = new Map([
   ["error", { error: required(errorName) }],
   ["delay", { ms: required(integer(0)) }],

@@ -25,8 +25,6 @@ export type { Advertised, ListenerSetting } from "./Listeners.ts"
 export {
   DEFAULT_ADMIN,
   defaultNodeConfig,
-  LOG_FORMATS,
-  LOG_LEVELS,
   type LogFormat,
   type LogLevel
 } from "./NodeDefaults.ts"

@@ -49,14 +49,6 @@ export class CertificateRejected extends Data.TaggedError("CertificateRefused")<
   }
 }
 
-/** The identity of the client, as far as TLS knows it. */
-export interface TlsPeer {
-  /**
-   * The subject of the client's certificate in Kafka's format (`CN=alice,O=Shop`), or undefined if it presented none.
-   */
-  readonly subject: string | undefined
-}
-
 export interface TlsServer {
   readonly clients: ClientCertificates
   /** Wraps a socket of a Kafka listener in TLS. The `onSecured` event reports the end of the handshake. */

@@ -7,6 +7,7 @@ import { describe, expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { startCountingCalls } from "../../../../test/support/CallCount.ts"
+import { turns } from "../../../../test/support/Until.ts"
 import { creation, layerManual, ManualLog, registration, startNode, topicId } from "./MetadataHarness.ts"
 
 const manual = <A, E>(
@@ -17,8 +18,6 @@ const manual = <A, E>(
     return yield* body(yield* MetadataStore, log)
   }).pipe(Effect.provide(layerManual(log)))
 }
-
-const turns = (count: number) => Effect.repeat(Effect.yieldNow, { times: count })
 
 describe("proposals over the WAL", () => {
   it.live("are applied once durable, and return their result", () =>
@@ -160,7 +159,7 @@ describe("waiters", () => {
         log.hasSpace = false
         const stays = yield* Effect.forkChild(store.propose(creation("b", 2), 60_000), { startImmediately: true })
         const givesUp = yield* Effect.forkChild(store.propose(creation("a", 1)), { startImmediately: true })
-        yield* turns(5)
+        yield* turns(6)
         yield* Fiber.interrupt(givesUp)
         log.makeSpace()
         expect(yield* Fiber.join(stays)).toEqual({ _tag: "Applied" })

@@ -18,6 +18,7 @@ import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionSto
 import { Wal, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Layer, Logger, type Scope } from "effect"
+import { turns, until } from "../../../../test/support/Until.ts"
 import { SETTINGS } from "../storage/log/PartitionStoreWorld.ts"
 import type { DiskFaulty } from "../support/DiskFaulty.ts"
 
@@ -119,13 +120,4 @@ export const readOffsets = (partition: Partition): ReadonlyArray<number> => {
   return offsets
 }
 
-export const until = (what: string, holds: () => boolean): Effect.Effect<void> =>
-  Effect.gen(function* () {
-    for (let turns = 0; turns < 5_000; turns++) {
-      if (holds()) return
-      yield* Effect.yieldNow
-    }
-    throw new Error(`never came: ${what}`)
-  })
-
-export const turns = (count: number) => Effect.repeat(Effect.yieldNow, { times: count - 1 })
+export { turns, until }

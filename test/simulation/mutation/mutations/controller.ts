@@ -29,9 +29,9 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 14",
     what: "Positions are compared by offset, whatever their epoch is.",
     file: "packages/core/src/replication/OffsetAndEpoch.ts",
-    find: "export const samePosition",
+    find: "export const minPosition",
     replace:
-      "export const compareOffsets = (a: OffsetAndEpoch, b: OffsetAndEpoch): number => a.offset - b.offset\nexport const samePosition",
+      "export const compareOffsets = (a: OffsetAndEpoch, b: OffsetAndEpoch): number => a.offset - b.offset\nexport const minPosition",
     also: [
       {
         file: `${CONTROLLER}/LeaderSelection.ts`,

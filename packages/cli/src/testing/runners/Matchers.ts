@@ -10,6 +10,7 @@ import {
   recordOf,
   satisfying
 } from "@chronik-effect/core/base/Arguments.ts"
+import { plural } from "../../render/plural.ts"
 import type {
   Fault,
   Group,
@@ -77,8 +78,6 @@ function checkTopicCall(caller: string, topic: Topic, options: unknown, more: Re
 }
 
 const isTimeout = (error: unknown): error is Error => Object(error).name === "WaitTimeoutError"
-
-const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`
 
 const lineOf = ({ partition, offset, key, value }: TopicRecord): string =>
   `\n  partition ${partition}, offset ${offset}: ${JSON.stringify({ key, value }).slice(0, 200)}`

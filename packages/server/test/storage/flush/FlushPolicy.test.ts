@@ -1,5 +1,6 @@
 import { Effect, Logger } from "effect"
 import { expect, it } from "vitest"
+import { until } from "../../../../../test/support/Until.ts"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { appendWaiting, makeBatch, openStream, start, type World } from "../log/PartitionStoreWorld.ts"
 
@@ -7,11 +8,6 @@ const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
 const sealed = (world: World) => world.wal.segments().filter((segment) => segment.sealed).length
-
-const until = (condition: () => boolean) =>
-  Effect.gen(function* () {
-    while (!condition()) yield* Effect.yieldNow
-  })
 
 it("copies nothing that is deleted before its flush is due, and the rest when it is", () =>
   run(
@@ -29,7 +25,7 @@ it("copies nothing that is deleted before its flush is due, and the rest when it
       yield* world.flusher.idle
       expect(world.flusher.stats).toMatchObject({ segments: 3, flushedBytes: 0 })
       yield* fill
-      yield* until(() => sealed(world) === 0)
+      yield* until("the sealed segments are released", () => sealed(world) === 0)
       expect(world.flusher.stats.segments).toBeGreaterThanOrEqual(6)
       expect(world.flusher.stats.flushedBytes).toBeGreaterThan(500_000)
       yield* world.close

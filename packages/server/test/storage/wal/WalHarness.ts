@@ -11,6 +11,7 @@ import {
 } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { make } from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Effect, Exit, Scope } from "effect"
+import { turns, until } from "../../../../../test/support/Until.ts"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
 
 export const DIRECTORY = "/data/wal"
@@ -103,16 +104,7 @@ export function recoveredOf(node: WalNode): Array<number> {
   return numbers
 }
 
-export const until = (what: string, holds: () => boolean): Effect.Effect<void> =>
-  Effect.gen(function* () {
-    for (let turns = 0; turns < 5000; turns++) {
-      if (holds()) return
-      yield* Effect.yieldNow
-    }
-    throw new Error(`never came: ${what}`)
-  })
-
-export const turns = (count: number) => Effect.repeat(Effect.yieldNow, { times: count - 1 })
+export { turns, until }
 
 export const manual = (seed = 1) => {
   const disk = new DiskFaulty(seed)

@@ -1,0 +1,18 @@
+/** Waits for other fibers without reading a clock. */
+import { Effect } from "effect"
+
+/** Only catches hangs. */
+const TURNS_MAX = 5_000
+
+/** Yields until the condition holds. */
+export const until = (what: string, holds: () => boolean): Effect.Effect<void> =>
+  Effect.gen(function* () {
+    for (let turn = 0; turn < TURNS_MAX; turn++) {
+      if (holds()) return
+      yield* Effect.yieldNow
+    }
+    throw new Error(`timed out waiting for: ${what}`)
+  })
+
+/** Yields `count` times. */
+export const turns = (count: number): Effect.Effect<void> => Effect.repeat(Effect.yieldNow, { times: count - 1 })
