@@ -6,25 +6,24 @@
  * data and the next sync succeeds, as in real kernels.
  *
  * **Crashes.** The test chooses the kind of loss. `lost` drops everything unsynced. `some` keeps or drops each unsynced
- * write and name change independently. `torn` does that for each 512-byte sector. `killed` is a process crash: the page
- * cache survives, and unsynced data stays unsynced.
- *
- * Unlike `packages/server/test/support/DiskFaulty.ts`, this disk can rename directories and lose their names, and it
- * treats a truncation as unsynced like a write. Content faults such as bit flips are only in that file.
+ * write and name change independently. `torn` does that for each 512-byte sector. `uneven` is like `torn`, but each
+ * file may also keep everything or nothing. `killed` is a process crash: the page cache survives, and unsynced data
+ * stays unsynced.
  */
 import { crc32 } from "node:zlib"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Disk, DiskError, type DiskFile, type DiskOperation, type DiskSpace } from "@chronik-effect/server/io/Disk.ts"
 import { FileContent } from "./FileContent.ts"
 
+/** The losses that the simulators choose from. A change here changes the run of every recorded seed. */
 export const LOSSES = ["lost", "some", "torn", "killed"] as const
-export type Loss = (typeof LOSSES)[number]
+export type Loss = (typeof LOSSES)[number] | "uneven"
 
 const SECTOR_BYTES = 512
 const SYNC_TURNS_MAX = 3
 
 type Change =
-  | { readonly _tag: "Write"; readonly position: number; readonly bytes: Uint8Array }
+  | { readonly _tag: "Write"; readonly operation: DiskOperation; readonly position: number; readonly bytes: Uint8Array }
   | { readonly _tag: "Truncate"; readonly length: number }
 
 interface Inode {
@@ -50,6 +49,9 @@ interface Naming {
 interface PendingSync {
   readonly path: string
   readonly inode: Inode
+  readonly saves: ReadonlySet<Change>
+  /** The kind of the last write that the sync covers. */
+  readonly operation: DiskOperation | undefined
   /** The error of an overlapping sync of the file. Linux reports a failed write-back on every open descriptor. */
   failure?: string
   readonly done: (error: DiskError | undefined) => void
@@ -101,7 +103,16 @@ export class SimulatedDisk {
    */
   reject: (operation: DiskOperation, path: string) => string | undefined = () => undefined
   /** Called before a file grows. Returning false fails the operation with `ENOSPC`. */
-  mayGrow: (bytes: number) => boolean = () => true
+  mayGrow: (bytes: number) => boolean = (bytes) =>
+    this.capacityBytes === undefined || this.usedBytes + bytes <= this.capacityBytes
+  /** The limit for `usedBytes`, unless `mayGrow` is replaced. */
+  capacityBytes: number | undefined
+  /** If true, a file sync completes only through `finishSync`. */
+  manualSyncs = false
+  /** The file syncs in progress, oldest first. */
+  readonly pendingSyncs: Array<PendingSync> = []
+  /** The maximum number of concurrent file syncs. */
+  mostSyncs = 0
   /** The size and the free space that the disk reports, if any. */
   space: () => DiskSpace | undefined = () => undefined
   /** The number of boundaries passed: changes of bytes and names, and the starts and ends of syncs. */
@@ -127,7 +138,6 @@ export class SimulatedDisk {
   readonly #root: Directory
   /** The unsynced name changes, oldest first. */
   #namings: Array<Naming>
-  readonly #pending = new Set<PendingSync>()
   #dead = false
 
   constructor(seed: number, root: Directory = rootWithData(), namings: Array<Naming> = []) {
@@ -162,9 +172,26 @@ export class SimulatedDisk {
     return new SimulatedDisk(seed, survivors(this.#root, this.#namings, loss, new Prng(seed)))
   }
 
+  /** Completes the nth pending sync, with an error if a code is given. */
+  finishSync(index = 0, code?: string): void {
+    const [sync] = this.pendingSyncs.splice(index, 1)
+    if (sync === undefined) throw new Error(`sync number ${index} is not pending`)
+    this.#endSync(sync, code)
+  }
+
+  /** Flips the bits of `mask` in one byte, on the medium and in the page cache. */
+  damage(path: string, position: number, mask: number): void {
+    const inode = this.#find(path)
+    if (inode === undefined || inode instanceof Directory) throw new Error(`no file ${path}`)
+    const byte = new Uint8Array(1)
+    inode.now.read(byte, 0, 1, position)
+    byte[0]! ^= mask
+    inode.now.write(position, byte)
+    inode.durable.write(position, byte)
+  }
+
   #respondToDead(): void {
-    for (const sync of this.#pending) sync.done(this.#error("datasync", sync.path, "EIO"))
-    this.#pending.clear()
+    for (const sync of this.pendingSyncs.splice(0)) sync.done(this.#error("datasync", sync.path, "EIO"))
   }
 
   #error(operation: DiskOperation, path: string, code: string): DiskError {
@@ -192,33 +219,40 @@ export class SimulatedDisk {
   #write(operation: DiskOperation, path: string, inode: Inode, position: number, bytes: Uint8Array): void {
     const code = this.#dead ? "EIO" : this.reject(operation, path)
     if (code === "ESHORT") {
-      this.#change(inode, { _tag: "Write", position, bytes: bytes.slice(0, bytes.length >> 1) })
+      this.#change(inode, { _tag: "Write", operation, position, bytes: bytes.slice(0, bytes.length >> 1) })
     }
     if (code !== undefined) throw this.#error(operation, path, code)
     const growth = position + bytes.length - inode.now.size
     if (growth > 0 && !this.mayGrow(growth)) throw this.#error(operation, path, "ENOSPC")
-    this.#change(inode, { _tag: "Write", position, bytes })
+    this.#change(inode, { _tag: "Write", operation, position, bytes })
     this.onWrite(path, position, bytes)
     this.#passed(operation, path)
   }
 
   #datasync(path: string, inode: Inode, done: (error: DiskError | undefined) => void): void {
     if (this.#dead) return this.later("close", () => done(this.#error("datasync", path, "EIO")))
-    const saves = new Set(inode.unsynced)
-    const sync: PendingSync = { path, inode, done }
-    this.#pending.add(sync)
+    const operation = inode.unsynced.findLast((change) => change._tag === "Write")?.operation
+    const sync: PendingSync = { path, inode, saves: new Set(inode.unsynced), operation, done }
+    this.mostSyncs = Math.max(this.mostSyncs, this.pendingSyncs.push(sync))
     this.#passed("datasync", path)
+    if (this.manualSyncs) return
     this.later("datasync", () => {
-      if (this.#dead || !this.#pending.delete(sync)) return
+      const index = this.pendingSyncs.indexOf(sync)
+      if (this.#dead || index < 0) return
+      this.pendingSyncs.splice(index, 1)
       const code = sync.failure ?? this.reject("datasync", path)
-      if (code !== undefined) for (const other of this.#pending) if (other.inode === inode) other.failure = code
-      if (code === undefined) for (const change of inode.unsynced) if (saves.has(change)) apply(inode.durable, change)
-      inode.unsynced = inode.unsynced.filter((change) => !saves.has(change))
-      this.#passed("datasync", path)
-      if (!this.#dead) return done(code === undefined ? undefined : this.#error("datasync", path, code))
-      // The data is on the medium, but the process crashed before it learned that.
-      done(this.#error("datasync", path, "EIO"))
+      if (code !== undefined) for (const other of this.pendingSyncs) if (other.inode === inode) other.failure = code
+      this.#endSync(sync, code)
     })
+  }
+
+  #endSync({ path, inode, saves, done }: PendingSync, code: string | undefined): void {
+    if (code === undefined) for (const change of inode.unsynced) if (saves.has(change)) apply(inode.durable, change)
+    inode.unsynced = inode.unsynced.filter((change) => !saves.has(change))
+    this.#passed("datasync", path)
+    // After a crash here, the data is on the medium, but the process does not learn that.
+    const reported = this.#dead ? "EIO" : code
+    done(reported === undefined ? undefined : this.#error("datasync", path, reported))
   }
 
   /** The write reaches the page cache at some point before its callback, which runs in a later tick. */
@@ -415,7 +449,7 @@ function survivors(root: Directory, namings: ReadonlyArray<Naming>, loss: Loss, 
     const known = survived.get(node)
     if (known !== undefined) return known
     if (!(node instanceof Directory)) {
-      const file = survivorOf(node, loss, bytesShare, random)
+      const file = survivorOf(node, loss, loss === "uneven" ? random.pick([0, 1, 0.5, 0.9]) : bytesShare, random)
       survived.set(node, file)
       return file
     }

@@ -449,6 +449,6 @@ it("lets a read of removed records finish, and returns nothing to the next read"
       for (const lease of read.leases) lease.release()
       const late = yield* store.readCold(other)
       expect(late.bytes).toBe(0)
-      yield* until("the file is removed", () => !world.disk.service.exists(logPath))
+      yield* until("the file is removed", () => !world.disk.service.exists(logPath), Infinity)
     })
   ))

@@ -2,6 +2,7 @@ import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
 import * as SnapshotFile from "@chronik-effect/server/metadata/SnapshotFile.ts"
 import { Effect, Logger } from "effect"
 import { describe, expect, it } from "vitest"
+import { until } from "../support/Until.ts"
 import { DurabilityModel, makeBatch } from "./DurabilityModel.ts"
 import { creation } from "./Script.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
@@ -177,14 +178,9 @@ const killedIn = Effect.fnUntraced(function* (
   }
   yield* Effect.raceFirst(
     Effect.exit(work),
-    untilTrue(() => killed !== undefined)
+    until("the kill", () => killed !== undefined, Infinity)
   )
   yield* stack.close
   if (killed === undefined) throw new Error(`the node never reached ${operation} ${paths}`)
   return killed
 })
-
-const untilTrue = (holds: () => boolean) =>
-  Effect.gen(function* () {
-    while (!holds()) yield* Effect.yieldNow
-  })

@@ -4,10 +4,10 @@ import { Effect } from "effect"
 /** Only catches hangs. */
 const TURNS_MAX = 5_000
 
-/** Yields until the condition holds. */
-export const until = (what: string, holds: () => boolean): Effect.Effect<void> =>
+/** Yields until the condition holds. If it depends on a real timer, pass `Infinity`. */
+export const until = (what: string, holds: () => boolean, turnsMax: number = TURNS_MAX): Effect.Effect<void> =>
   Effect.gen(function* () {
-    for (let turn = 0; turn < TURNS_MAX; turn++) {
+    for (let turn = 0; turn < turnsMax; turn++) {
       if (holds()) return
       yield* Effect.yieldNow
     }

@@ -3,7 +3,7 @@
  * process.
  *
  * A file is a sparse table of 64 KiB pages, so a preallocated log uses only as much memory as was written to it. This
- * disk deliberately simulates no faults; `test/support/DiskFaulty.ts` does that on top of the same pages.
+ * disk deliberately simulates no faults; `test/durability/SimulatedDisk.ts` does that.
  */
 import { crc32 } from "node:zlib"
 import { Layer } from "effect"

@@ -7,7 +7,7 @@ import { layer as nodeLayer } from "@chronik-effect/server/io/DiskNode.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { describe } from "vitest"
-import { DiskFaulty } from "../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 
 const real = Effect.gen(function* () {
   const root = yield* Effect.acquireRelease(
@@ -30,7 +30,7 @@ const codeOf = (run: () => unknown): string => {
 describe.each([
   ["a real disk", real],
   ["a disk in memory", Effect.sync(() => ({ disk: makeMemory(), root: "/root" }))],
-  ["a faulty disk that does not fail", Effect.sync(() => ({ disk: new DiskFaulty(1).service, root: "/root" }))]
+  ["a faulty disk that does not fail", Effect.sync(() => ({ disk: new SimulatedDisk(1).service, root: "/data" }))]
 ] as const)("%s", (_name, made) => {
   it.live("lists nothing for a file or a missing path", () =>
     Effect.gen(function* () {

@@ -9,7 +9,7 @@ import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { START_BLOCKS } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, References } from "effect"
-import { DiskFaulty } from "../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { CLUSTER, creation, type MetadataNode, registration, startNode, topicId } from "./MetadataHarness.ts"
 import { fillSegment, framesOf, recycle } from "./MetadataWal.ts"
 
@@ -79,14 +79,14 @@ describe("a restart", () => {
         const ends = new Set<string>()
         for (let seed = 1; seed <= 60; seed++) {
           const random = new Prng(seed)
-          const disk = new DiskFaulty(seed)
+          const disk = new SimulatedDisk(seed)
           const first = yield* startNode(disk.service)
           const snapshotAfter = random.between(0, HISTORY.length)
           const crashAt = disk.operations + random.between(1, 40)
           let responded = 0
-          let survivor: DiskFaulty | undefined
+          let survivor: SimulatedDisk | undefined
           disk.onOperation = () => {
-            if (disk.operations === crashAt) survivor = disk.crash(seed)
+            if (disk.operations === crashAt) survivor = disk.crash("uneven", seed)
           }
           const proposing = yield* Effect.forkChild(
             Effect.forEach(
@@ -102,7 +102,7 @@ describe("a restart", () => {
             { startImmediately: true }
           )
           yield* Effect.exit(Fiber.join(proposing))
-          survivor ??= disk.crash(seed)
+          survivor ??= disk.crash("uneven", seed)
           yield* Effect.exit(first.close)
           const second = yield* startNode(survivor.service)
           // The first entry of the second term follows the commands.
@@ -176,12 +176,12 @@ describe("snapshots", () => {
     quietly(
       Effect.gen(function* () {
         for (let seed = 1; seed <= 8; seed++) {
-          const disk = new DiskFaulty(seed)
+          const disk = new SimulatedDisk(seed)
           const node = yield* startNode(disk.service)
           for (let n = 0; n < 8; n++) yield* node.store.propose(creation(`t${n}`, n, 4_000), 60_000)
           yield* recycle(node)
           const before = bytesOf(node)
-          const survivor = disk.crash(seed)
+          const survivor = disk.crash("uneven", seed)
           yield* Effect.exit(node.close)
           const again = yield* startNode(survivor.service)
           expect(bytesOf(again), `seed ${seed}`).toBe(before)
@@ -195,11 +195,11 @@ describe("snapshots", () => {
     quietly(
       Effect.gen(function* () {
         for (let seed = 1; seed <= 20; seed++) {
-          const disk = new DiskFaulty(seed)
+          const disk = new SimulatedDisk(seed)
           const node = yield* startNode(disk.service)
           yield* node.store.propose(creation("t", 1))
           yield* settleAll(node)
-          const survivor = disk.crash(seed)
+          const survivor = disk.crash("uneven", seed)
           yield* Effect.exit(node.close)
           const again = yield* startNode(survivor.service)
           expect(again.log.snapshotOffset(), `seed ${seed}`).toBe(3)
@@ -299,7 +299,7 @@ describe("snapshots", () => {
 
   it.live("that the disk rejects fail the flusher's call and keep the older snapshot", () =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(7)
+      const disk = new SimulatedDisk(7)
       const node = yield* startNode(disk.service)
       yield* node.store.propose(creation("a", 1))
       yield* settleAll(node)

@@ -3,7 +3,7 @@ import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, References } from "effect"
-import { DiskFaulty } from "../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { creation, startNode } from "./MetadataHarness.ts"
 import { fillLog, fillSegment, framesOf, recycle, smallDisk } from "./MetadataWal.ts"
 
@@ -32,12 +32,12 @@ describe("a vote in a segment that is recycled (rule 31)", () => {
     quietly(
       Effect.gen(function* () {
         for (let seed = 1; seed <= 8; seed++) {
-          const disk = new DiskFaulty(seed)
+          const disk = new SimulatedDisk(seed)
           const node = yield* startNode(disk.service)
           yield* fillSegment(node)
           yield* recycle(node)
           const [head] = node.wal.segments()
-          const survivor = disk.crash(seed)
+          const survivor = disk.crash("uneven", seed)
           yield* Effect.exit(node.close)
           const again = yield* startNode(survivor.service)
           // A power failure may restore the recycled segment's name, but never loses the copy.

@@ -3,7 +3,7 @@ import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { METADATA_LOG_ID, readEntryRecord, readVoteRecord } from "@chronik-effect/server/metadata/RaftRecords.ts"
 import { expect } from "@effect/vitest"
 import { Effect } from "effect"
-import { DiskFaulty } from "../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import type { MetadataNode } from "./MetadataHarness.ts"
 
 interface FoundFrame {
@@ -43,7 +43,7 @@ export const fillSegment = (node: MetadataNode) =>
 
 /** Holds three WAL segments, the reserve and a snapshot. Only a full disk stops metadata, which may exceed `segmentsMax`. */
 export const smallDisk = () => {
-  const disk = new DiskFaulty(1)
+  const disk = new SimulatedDisk(1)
   disk.capacityBytes = (3 * 128 + 64 + 8) * 1024
   return disk.service
 }

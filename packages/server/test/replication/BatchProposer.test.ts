@@ -4,7 +4,7 @@ import { BatchProposer } from "@chronik-effect/server/replication/BatchProposer.
 import { type BatchNotification, WalEvents, WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect, Layer } from "effect"
 import { describe, expect, it } from "vitest"
-import { DiskFaulty } from "../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
 
 const notification = (logIds: Array<number>, endOffsets: Array<number>): BatchNotification => ({
@@ -32,7 +32,7 @@ describe("BatchProposer", () => {
   it("makes one proposal per group commit, however many producers and partitions are in it", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk)
         const partitions = [1, 2, 3, 4].map((stream) => node.partition(stream))
         yield* turns(20)
@@ -55,7 +55,7 @@ describe("BatchProposer", () => {
   it("puts writes that arrive during a sync into the next group commit", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk)
         const partition = node.partition(1)
         yield* turns(20)
@@ -178,7 +178,7 @@ describe("BatchProposer", () => {
   it("reports a failed sync to each producer once", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk)
         const partitions = [1, 2].map((stream) => node.partition(stream))
         yield* turns(20)

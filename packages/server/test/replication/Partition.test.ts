@@ -16,8 +16,8 @@ import {
 import { PartitionState } from "@chronik-effect/server/replication/PartitionState.ts"
 import { Deferred, Effect, Exit, Fiber } from "effect"
 import { describe, expect, it, vi } from "vitest"
+import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { append, makeBatch, openStream, SETTINGS, start as startStorage } from "../storage/log/PartitionStoreWorld.ts"
-import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { batchOf, Responses, readOffsets, run, startNode, turns, until } from "./PartitionHarness.ts"
 
 const { KAFKA_STORAGE_ERROR, OUT_OF_ORDER_SEQUENCE_NUMBER, UNKNOWN_TOPIC_OR_PARTITION } = ErrorCode
@@ -26,7 +26,7 @@ describe("Partition", () => {
   it("assigns consecutive offsets in call order, whoever the caller is, and responds in that order", () =>
     run(
       Effect.gen(function* () {
-        const node = yield* startNode(new DiskFaulty(1))
+        const node = yield* startNode(new SimulatedDisk(1))
         const partition = node.partition(1)
         const responses = new Responses()
         for (let i = 0; i < 200; i++) {
@@ -50,7 +50,7 @@ describe("Partition", () => {
   it("a new producer's later batches do not overtake a deferred batch", () =>
     run(
       Effect.gen(function* () {
-        const node = yield* startNode(new DiskFaulty(1))
+        const node = yield* startNode(new SimulatedDisk(1))
         const partition = node.partition(1)
         const responses = new Responses()
         const of = (sequence: number) => batchOf(1, 40, { id: 7, sequence })
@@ -77,7 +77,7 @@ describe("Partition", () => {
   it("acknowledges and exposes nothing before the sync", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk)
         const partition = node.partition(1)
         yield* turns(20)
@@ -129,7 +129,7 @@ describe("Partition", () => {
   it("lets a duplicate wait for the original's sync, and responds with the original's offset", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk)
         const partition = node.partition(1)
         yield* turns(20)
@@ -153,7 +153,7 @@ describe("Partition", () => {
   it("waits for space when the ring is full, keeps the order, and accepts everything once the disk is done", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk, { pendingBytesMax: 16 * 1024 })
         const partition = node.partition(1)
         yield* turns(20)
@@ -174,7 +174,7 @@ describe("Partition", () => {
   it("fails waiting appends once when it is closed, whether copied or not, and all later ones", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk, { pendingBytesMax: 16 * 1024 })
         const partition = node.partition(1)
         yield* turns(20)
@@ -206,7 +206,7 @@ describe("Partition", () => {
   it("has a fiber from its first append until it is closed", () =>
     run(
       Effect.gen(function* () {
-        const node = yield* startNode(new DiskFaulty(1))
+        const node = yield* startNode(new SimulatedDisk(1))
         const partition = node.partition(1)
         const listed = Effect.map(Fibers, (fibers) => fibers.list({ limit: 9, search: "partition t-1" }).fibers)
         const responses = new Responses()
@@ -223,7 +223,7 @@ describe("Partition", () => {
   it("rejects appends beyond its mailbox's capacity with a retriable error, and accepts the others in order", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk, { pendingBytesMax: 16 * 1024 })
         const partition = node.partition(1)
         yield* turns(20)
@@ -245,7 +245,7 @@ describe("Partition", () => {
   it("is not fully committed while an append that followed a commit is still in its mailbox", () =>
     run(
       Effect.gen(function* () {
-        const partition = (yield* startNode(new DiskFaulty(1))).partition(1)
+        const partition = (yield* startNode(new SimulatedDisk(1))).partition(1)
         yield* partition.appendBatch(batchOf(1))
         // The commit has resumed this fiber inside the actor, so the next append is queued.
         const responses = new Responses()
@@ -259,7 +259,7 @@ describe("Partition", () => {
   it("rejects a conditional append if another append has taken its offset", () =>
     run(
       Effect.gen(function* () {
-        const partition = (yield* startNode(new DiskFaulty(1))).partition(1)
+        const partition = (yield* startNode(new SimulatedDisk(1))).partition(1)
         const atZero = partition.appendBatch(batchOf(1), -1, (append) => {
           append.expectedOffset = 0
         })
@@ -272,7 +272,7 @@ describe("Partition", () => {
   it("fails DeleteRecords with KAFKA_STORAGE_ERROR if its fsync fails", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const partition = (yield* startNode(disk)).partition(1)
         yield* partition.appendBatch(batchOf(3))
         disk.manualSyncs = true
@@ -302,7 +302,7 @@ describe("Partition", () => {
     (_, send) =>
       run(
         Effect.gen(function* () {
-          const node = yield* startNode(new DiskFaulty(1))
+          const node = yield* startNode(new SimulatedDisk(1))
           const [sick, healthy] = [node.partition(4), node.partition(5)]
           const responses = new Responses()
           responses.send(sick, "before", batchOf(1))
@@ -326,7 +326,7 @@ describe("Partition", () => {
   it("wakes parked readers when the high watermark or the log start moves", () =>
     run(
       Effect.gen(function* () {
-        const node = yield* startNode(new DiskFaulty(1))
+        const node = yield* startNode(new SimulatedDisk(1))
         const partition = node.partition(1)
         const seen: Array<readonly [number, number]> = []
         const wait = new ByteWait(() => void seen.push([partition.logStartOffset, partition.highWatermark]))
@@ -349,7 +349,7 @@ describe("Partition", () => {
   it("wakes parked readers of either isolation when enough bytes are committed, and not for those in flight", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk)
         const partition = node.partition(1)
         const responses = new Responses()

@@ -18,9 +18,9 @@ import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionSto
 import { Wal, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Layer, Logger, type Scope } from "effect"
+import type { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { turns, until } from "../../../../test/support/Until.ts"
 import { SETTINGS } from "../storage/log/PartitionStoreWorld.ts"
-import type { DiskFaulty } from "../support/DiskFaulty.ts"
 
 export interface Node {
   readonly wal: Wal["Service"]
@@ -33,7 +33,7 @@ export interface Node {
 }
 
 export const startNode = (
-  disk: DiskFaulty,
+  disk: SimulatedDisk,
   options: Partial<WalOptions> = {}
 ): Effect.Effect<Node, unknown, Scope.Scope> =>
   Effect.gen(function* () {

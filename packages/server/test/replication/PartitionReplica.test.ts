@@ -15,8 +15,8 @@ import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.
 import { Effect, Logger, Queue } from "effect"
 import { TestClock } from "effect/testing"
 import { describe, expect, it } from "vitest"
+import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { append, makeBatch, openStream, SETTINGS, start, type World } from "../storage/log/PartitionStoreWorld.ts"
-import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { turns, until } from "./PartitionHarness.ts"
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
@@ -89,7 +89,7 @@ describe("a replica's log", () => {
     run(
       Effect.scoped(
         Effect.gen(function* () {
-          const disk = new DiskFaulty(3)
+          const disk = new SimulatedDisk(3)
           const world = yield* start(disk.service)
           const { store, replica, write } = yield* replicaOn(world)
           write({ _tag: "Batches", batches: [batchAt(0, 2), batchAt(10, 3)], endOffset: 20 })
@@ -109,7 +109,7 @@ describe("a replica's log", () => {
             [13, 16],
             [16, 17]
           ])
-          const next = disk.crash(1)
+          const next = disk.crash("uneven", 1)
           yield* world.close
           const again = yield* start(next.service)
           const { markers, logEndOffset } = recoveredReplica(openStream(again, 1))
@@ -128,7 +128,7 @@ describe("a replica's log", () => {
     run(
       Effect.scoped(
         Effect.gen(function* () {
-          const world = yield* start(new DiskFaulty(3).service)
+          const world = yield* start(new SimulatedDisk(3).service)
           const { store, write, writes } = yield* replicaOn(world)
           let hasSpace = false
           writes.put(() => hasSpace)
@@ -148,7 +148,7 @@ describe("a replica's log", () => {
     run(
       Effect.scoped(
         Effect.gen(function* () {
-          const disk = new DiskFaulty(3)
+          const disk = new SimulatedDisk(3)
           const world = yield* start(disk.service)
           const { store, write, writes } = yield* replicaOn(world)
           let hasSpace = false
@@ -162,7 +162,7 @@ describe("a replica's log", () => {
           yield* writes.written
           yield* world.wal.awaitDurable
           // This also holds before the drop record has found space in the WAL.
-          const next = disk.crash(1)
+          const next = disk.crash("uneven", 1)
           yield* world.close
           const again = yield* start(next.service)
           const found = openStream(again, 1)
@@ -176,7 +176,7 @@ describe("a replica's log", () => {
     run(
       Effect.scoped(
         Effect.gen(function* () {
-          const disk = new DiskFaulty(5)
+          const disk = new SimulatedDisk(5)
           const world = yield* start(disk.service)
           const { store, write } = yield* replicaOn(world)
           write({ _tag: "Batches", batches: [batchAt(0, 5)], endOffset: 5 })
@@ -188,7 +188,7 @@ describe("a replica's log", () => {
           yield* world.wal.awaitDurable
           const duplicate = { errorCode: 0, duplicate: { baseOffset: 48, endOffset: 50 } }
           expect(store.producers.check(batch, 0, 0)).toEqual(duplicate)
-          const next = disk.crash(1)
+          const next = disk.crash("uneven", 1)
           yield* world.close
           const again = yield* start(next.service)
           const found = openStream(again, 1)
@@ -203,7 +203,7 @@ describe("a replica's log", () => {
     run(
       Effect.scoped(
         Effect.gen(function* () {
-          const world = yield* start(new DiskFaulty(5).service)
+          const world = yield* start(new SimulatedDisk(5).service)
           const producer = { producerId: 7, producerEpoch: 0, baseSequence: 0, transactional: true }
           append(openStream(world, 1), buildBatch([{ value: new Uint8Array(1) }], producer))
           const { replica } = yield* replicaOn(world)
@@ -218,7 +218,7 @@ describe("a replica's log", () => {
     run(
       Effect.scoped(
         Effect.gen(function* () {
-          const world = yield* start(new DiskFaulty(4).service)
+          const world = yield* start(new SimulatedDisk(4).service)
           const { store, replica, write } = yield* replicaOn(world)
           write({ _tag: "Batches", batches: [batchAt(0, 5)], endOffset: 5 })
           write({ _tag: "Reset", to: { epoch: 3, offset: 55 }, unclean: true, state: undefined })
@@ -237,12 +237,12 @@ describe("a replica's log", () => {
 
   /** Five records in a segment file that has not been read recently, and a follower that lacks them. */
   const withColdFile = (
-    reject: DiskFaulty["reject"],
+    reject: SimulatedDisk["reject"],
     use: (replica: PartitionReplica, told: { readable: number }, leased: () => number) => Effect.Effect<void>
   ) =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(6)
+        const disk = new SimulatedDisk(6)
         const world = yield* start(disk.service, { warmBytes: 0 })
         const told = { readable: 0 }
         const { store, replica, write } = yield* replicaOn(world, () => void told.readable++)

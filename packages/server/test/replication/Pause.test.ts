@@ -13,7 +13,7 @@ import { recoveredReplica } from "@chronik-effect/server/replication/ReplicaWrit
 import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
 import { Effect, Queue } from "effect"
 import { describe, expect, it, vi } from "vitest"
-import { DiskFaulty } from "../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
 
 const SELF = { node: 1, directoryId: "here" }
@@ -59,7 +59,7 @@ const assignment: Assignment = {
 /** A leader that is the whole quorum. The test controls its contact with the controller. */
 const lead = (waitMsMax: number) =>
   Effect.gen(function* () {
-    const node = yield* startNode(new DiskFaulty(1))
+    const node = yield* startNode(new SimulatedDisk(1))
     const world = { cutOff: false, doubted: false, waiting: new Waiting(), responses: new Responses() }
     const writes = new ReplicaWrites(node.wal, yield* Queue.unbounded<void>(), nothing)
     const state = node.state(1)

@@ -4,7 +4,7 @@ import { make } from "@chronik-effect/server/io/DiskMemory.ts"
 import { FORMAT, openNodeFile, replaceNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 
 const on = (disk: Disk["Service"]) => Effect.provideService(Disk, disk)
 
@@ -35,11 +35,11 @@ it.effect("a directory whose damaged files are half moved aside opens only with 
 
 it.effect("an incarnation is never reused after a crash", () =>
   Effect.gen(function* () {
-    let disk = new DiskFaulty(1)
+    let disk = new SimulatedDisk(1)
     for (let incarnation = 1; incarnation <= 20; incarnation++) {
       const opened = yield* openNodeFile("/data", { nodeId: 3 }).pipe(on(disk.service))
       expect(opened.incarnation).toBe(incarnation)
-      disk = disk.crash(incarnation)
+      disk = disk.crash("uneven", incarnation)
     }
   })
 )

@@ -1,7 +1,7 @@
 import { Effect, Logger } from "effect"
 import { expect, it } from "vitest"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { until } from "../../../../../test/support/Until.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { appendWaiting, makeBatch, openStream, start, type World } from "../log/PartitionStoreWorld.ts"
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
@@ -12,7 +12,7 @@ const sealed = (world: World) => world.wal.segments().filter((segment) => segmen
 it("copies nothing that is deleted before its flush is due, and the rest when it is", () =>
   run(
     Effect.gen(function* () {
-      const world = yield* start(new DiskFaulty(1).service)
+      const world = yield* start(new SimulatedDisk(1).service)
       const store = openStream(world, 1)
       world.flusher.start()
       const fill = Effect.gen(function* () {
@@ -25,7 +25,7 @@ it("copies nothing that is deleted before its flush is due, and the rest when it
       yield* world.flusher.idle
       expect(world.flusher.stats).toMatchObject({ segments: 3, flushedBytes: 0 })
       yield* fill
-      yield* until("the sealed segments are released", () => sealed(world) === 0)
+      yield* until("the sealed segments are released", () => sealed(world) === 0, Infinity)
       expect(world.flusher.stats.segments).toBeGreaterThanOrEqual(6)
       expect(world.flusher.stats.flushedBytes).toBeGreaterThan(500_000)
       yield* world.close

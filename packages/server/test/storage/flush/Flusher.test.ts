@@ -1,7 +1,7 @@
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   appendWaiting,
   ModelLog,
@@ -79,7 +79,7 @@ describe("Flusher", () => {
   it("and its WAL do all blocking disk work in the thread pool", () =>
     run(
       Effect.gen(function* () {
-        const { disk, waits } = watched(new DiskFaulty(1).service)
+        const { disk, waits } = watched(new SimulatedDisk(1).service)
         const world = yield* start(disk, { directBytesMin: 10_000 })
         const logs = newLogs(6)
         for (const logId of logs.keys()) openStream(world, logId)
@@ -103,7 +103,7 @@ describe("Flusher", () => {
   it("flushes a busy partition, relocates quiet ones, and every read stays the same", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const world = yield* start(disk.service)
         const logs = newLogs(6)
         for (const logId of logs.keys()) openStream(world, logId)
@@ -124,7 +124,7 @@ describe("Flusher", () => {
   it("comes back after a clean shutdown and after a crash with the same logs", () =>
     run(
       Effect.gen(function* () {
-        let disk = new DiskFaulty(2)
+        let disk = new SimulatedDisk(2)
         const logs = newLogs(5)
         for (let life = 0; life < 6; life++) {
           const world = yield* start(disk.service)
@@ -137,7 +137,7 @@ describe("Flusher", () => {
           yield* check(world, logs)
           if (life % 2 === 0) yield* world.close
           else {
-            const next = disk.crash(life)
+            const next = disk.crash("uneven", life)
             yield* world.close
             disk = next
           }

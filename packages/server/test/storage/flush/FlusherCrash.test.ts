@@ -1,6 +1,6 @@
 import { Effect, Exit, Logger } from "effect"
 import { describe, expect, it } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   appendWaiting,
   ModelLog,
@@ -77,10 +77,10 @@ const verify = (world: World, truth: Truth, what: string) =>
 
 const crashAt = (operation: number, seed: number) =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(seed)
-    let next: DiskFaulty | undefined
+    const disk = new SimulatedDisk(seed)
+    let next: SimulatedDisk | undefined
     disk.onOperation = () => {
-      if (disk.operations === operation) next = disk.crash(seed)
+      if (disk.operations === operation) next = disk.crash("uneven", seed)
     }
     const truth = new Truth(STREAMS)
     const started = yield* Effect.exit(start(disk.service))
@@ -103,7 +103,7 @@ const crashAt = (operation: number, seed: number) =>
     // The second run flushes what the first run started, and also ends with a crash.
     const last = yield* Effect.exit(script(again, truth))
     expect(Exit.isSuccess(last), what).toBe(true)
-    const third = next.crash(seed + 1)
+    const third = next.crash("uneven", seed + 1)
     yield* again.close
     const world = yield* start(third.service)
     truth.flushed()
@@ -138,7 +138,7 @@ describe("a crash while flushing", () => {
           ["datasync", "EIO"],
           ["open", "EMFILE"]
         ] as const) {
-          const disk = new DiskFaulty(5)
+          const disk = new SimulatedDisk(5)
           const world = yield* start(disk.service)
           const truth = new Truth(STREAMS)
           let rejected = 0

@@ -1,6 +1,6 @@
 import { Effect } from "effect"
 import { expect, it, vi } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   appendWaiting,
   ModelLog,
@@ -18,7 +18,7 @@ it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
   (code) =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const broken = (path: string) => path.includes(topicIdOf(2))
         disk.reject = (operation, path) => (operation === "open" && broken(path) ? code : undefined)
         const world = yield* start(disk.service)
@@ -60,7 +60,7 @@ it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
 it("a truncation that fails on one partition's files blocks no other, and is not forgotten", () =>
   run(
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const world = yield* start(disk.service)
       const truncation = openStream(world, 1)
       const other = openStream(world, 2)
@@ -84,7 +84,7 @@ it("a truncation that fails on one partition's files blocks no other, and is not
       yield* write(other, logs[1], 1_500)
       expect(other.segments.files.length).toBeGreaterThan(0)
       expect(world.wal.segments().length).toBeLessThan(4)
-      const next = yield* start(disk.kill(1).service)
+      const next = yield* start(disk.crash("killed", 1).service)
       for (const [logId, log] of [
         [1, logs[0]],
         [2, logs[1]]

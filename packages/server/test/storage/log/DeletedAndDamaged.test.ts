@@ -7,13 +7,13 @@ import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retentio
 import { segmentName } from "@chronik-effect/server/storage/segment/Names.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { run, until } from "../../replication/PartitionHarness.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { COMPACTS, cleanerOf } from "../cleaning/CleanerWorld.ts"
 import { appendWaiting, type BatchShape, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
 
 /** Starts a node with one log. Batches of 10 kB or more go straight to files, and every snapshot is a file. */
-const nodeOn = Effect.fnUntraced(function* (disk: DiskFaulty, settings = SETTINGS) {
+const nodeOn = Effect.fnUntraced(function* (disk: SimulatedDisk, settings = SETTINGS) {
   const options = { directBytesMin: 10_000, inlineSnapshotBytesMax: 0, chunkBytes: 256 * 1024 }
   const world = yield* Effect.acquireRelease(start(disk.service, options), ({ close }) => close)
   const store = openStream(world, 1, settings)
@@ -27,7 +27,7 @@ const nodeOn = Effect.fnUntraced(function* (disk: DiskFaulty, settings = SETTING
 it("a kept file stays until the copy has its last offset, whatever unlisted file lies next to it", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, put } = yield* nodeOn(new DiskFaulty(1), { ...SETTINGS, segmentBytes: 50_000 })
+      const { disk, world, store, put } = yield* nodeOn(new SimulatedDisk(1), { ...SETTINGS, segmentBytes: 50_000 })
       for (let i = 0; i < 5; i++) yield* put(20_000)
       const paths = store.segments.files.map(({ logPath }) => logPath)
       expect(store.segments.files.map(({ baseOffset }) => baseOffset)).toEqual([0, 2, 4])
@@ -55,14 +55,14 @@ it("a kept file stays until the copy has its last offset, whatever unlisted file
 it("a batch may straddle the log start while deleted batches wait for a producer snapshot", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, put } = yield* nodeOn(new DiskFaulty(1))
+      const { disk, world, store, put } = yield* nodeOn(new SimulatedDisk(1))
       yield* put(10, { records: 3, producer: { id: 7, epoch: 0, sequence: 0 } })
       store.startAt(3)
       expect(store.manifest.awaitsSnapshot).toBe(true)
       const filler = fillerBatch(1, 6, 0)
       expect(store.append(filler, 0, filler.length, 1, 0, 0)).toBeGreaterThanOrEqual(0)
       yield* world.wal.awaitDurable
-      const next = (yield* nodeOn(disk.image(1))).store
+      const next = (yield* nodeOn(disk.snapshot("uneven", 1))).store
       expect([next.failure, next.read(3, 6, 1e6, true).nextOffset, next.producers.epochOf(7)]).toEqual([
         undefined,
         6,
@@ -74,13 +74,13 @@ it("a batch may straddle the log start while deleted batches wait for a producer
 it("a damaged header of a large batch does not become producer state", () =>
   run(
     Effect.gen(function* () {
-      const { disk, store, put } = yield* nodeOn(new DiskFaulty(1))
+      const { disk, store, put } = yield* nodeOn(new SimulatedDisk(1))
       yield* put(70_000, { producer: { id: 7, epoch: 0, sequence: 0 } })
       yield* put(10)
       yield* store.context.journal.proven
-      const intact = (yield* nodeOn(disk.image(1))).store
+      const intact = (yield* nodeOn(disk.snapshot("uneven", 1))).store
       expect([intact.failure, intact.producers.epochOf(7)]).toEqual([undefined, 0])
-      const left = disk.image(1)
+      const left = disk.snapshot("uneven", 1)
       const PRODUCER_EPOCH_AT = 52
       left.damage(store.segments.files[0]!.logPath, PRODUCER_EPOCH_AT, 1)
       const next = (yield* nodeOn(left)).store
@@ -93,7 +93,7 @@ it.each(["offsetForTimestamp", "maxTimestamp"] as const)(
   (search) =>
     run(
       Effect.gen(function* () {
-        const { disk, world, store, put } = yield* nodeOn(new DiskFaulty(1))
+        const { disk, world, store, put } = yield* nodeOn(new SimulatedDisk(1))
         for (const timestamp of [1000, 2000, 3000, 5000]) yield* put(100, { timestamp })
         world.flusher.start()
         yield* world.flusher.flushNow(store)
@@ -112,7 +112,7 @@ it("a file that compaction has emptied expires with the records after it", () =>
   run(
     Effect.gen(function* () {
       const settings = { ...COMPACTS, deletes: true, retentionMs: 60_000, segmentBytes: 1_500 }
-      const { world, store } = yield* nodeOn(new DiskFaulty(1), settings)
+      const { world, store } = yield* nodeOn(new SimulatedDisk(1), settings)
       const timestamp = store.context.nowMillis() - 50_000
       world.flusher.start()
       for (const key of [1, 1, 2]) {
@@ -139,7 +139,7 @@ it.each([true, false])(
     run(
       Effect.gen(function* () {
         const settings = { ...COMPACTS, segmentBytes: 1_000 }
-        const { disk, world, store } = yield* nodeOn(new DiskFaulty(1), settings)
+        const { disk, world, store } = yield* nodeOn(new SimulatedDisk(1), settings)
         const batchOf = (producerId: number, baseSequence: number) =>
           buildBatch([{ timestamp: 1000, key: Uint8Array.of(baseSequence), value: new Uint8Array(1_000) }], {
             producerId,
@@ -166,7 +166,7 @@ it.each([true, false])(
         // Producer 2 loses all its remembered batches, so the state is rebuilt from the log.
         store.truncateTo(4)
         yield* world.wal.awaitDurable
-        const next = (yield* nodeOn(disk.image(1), settings)).store
+        const next = (yield* nodeOn(disk.snapshot("uneven", 1), settings)).store
         expect([store, next].map(({ producers }) => producers.transactions.firstUnstable(4))).toEqual([-1, -1])
       })
     )

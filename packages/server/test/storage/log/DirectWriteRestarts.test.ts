@@ -6,7 +6,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { Effect, Logger } from "effect"
 import { expect, it } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   appendWaiting,
   DATA,
@@ -44,7 +44,7 @@ const RUNS = [
 ] as const
 
 interface Crash {
-  readonly disk: DiskFaulty
+  readonly disk: SimulatedDisk
   readonly durableEnd: number
 }
 
@@ -92,7 +92,7 @@ const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: Mo
     disk.onOperation = () => {
       // Each operation is equally likely to be sampled.
       const place = operations++ < CRASHES ? crashes.length : random.below(operations)
-      if (place < CRASHES) crashes[place] = { disk: disk.image(random.uint32()), durableEnd: durable }
+      if (place < CRASHES) crashes[place] = { disk: disk.snapshot("uneven", random.uint32()), durableEnd: durable }
     }
   }
   if (random.chance(0.4)) flushAndCrash()
@@ -116,13 +116,13 @@ const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: Mo
   }
   yield* world.flusher.idle
   yield* world.close
-  return [...crashes, { disk: disk.image(0), durableEnd: durable }]
+  return [...crashes, { disk: disk.snapshot("uneven", 0), durableEnd: durable }]
 })
 
 const lives = Effect.fnUntraced(function* (seed: number) {
   const random = new Prng(seed)
   const model = new ModelLog()
-  let next: Crash = { disk: new DiskFaulty(seed), durableEnd: 0 }
+  let next: Crash = { disk: new SimulatedDisk(seed), durableEnd: 0 }
   for (let life = 0; life < LIVES; life++) {
     const crashes = yield* live(next, model, random)
     next = random.pick(crashes)
@@ -134,13 +134,13 @@ it("nothing is lost if a truncation older than the checkpoint is recycled betwee
   Effect.runPromise(
     Effect.gen(function* () {
       const model = new ModelLog()
-      const first = new DiskFaulty(1)
+      const first = new SimulatedDisk(1)
       const world = yield* start(first.service, OPTIONS)
       const store = openStream(world, 1)
       for (const [count, bytes] of [BACKLOG, LARGE]) for (let i = 0; i < count; i++) yield* append(world, model, bytes)
       yield* world.wal.awaitDurable
-      const images: Array<DiskFaulty> = []
-      world.flusher.dependent("crash", () => Effect.sync(() => void images.push(first.image(1))))
+      const images: Array<SimulatedDisk> = []
+      world.flusher.dependent("crash", () => Effect.sync(() => void images.push(first.snapshot("uneven", 1))))
       world.flusher.start()
       yield* world.flusher.flushNow(store, model.end)
       yield* world.flusher.idle
@@ -151,7 +151,7 @@ it("nothing is lost if a truncation older than the checkpoint is recycled betwee
       yield* verified(again, model, model.end)
       yield* appendWaiting(again, openStream(again, 2), makeBatch({ records: 1, bytes: 100 }))
       yield* again.wal.awaitDurable
-      second.onOperation = () => void images.push(second.image(images.length))
+      second.onOperation = () => void images.push(second.snapshot("uneven", images.length))
       again.flusher.start()
       yield* again.flusher.idle
       yield* again.close
@@ -162,7 +162,7 @@ it("nothing is lost if a truncation older than the checkpoint is recycled betwee
 it("a truncated batch is not a duplicate after a crash, though a producer snapshot had it", () =>
   Effect.runPromise(
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const world = yield* start(disk.service, OPTIONS)
       const [store, model] = [openStream(world, 1), new ModelLog()]
       yield* append(world, model, 10)
@@ -174,7 +174,7 @@ it("a truncated batch is not a duplicate after a crash, though a producer snapsh
       store.truncateTo(1)
       yield* append(world, model, 10)
       yield* world.wal.awaitDurable
-      const again = yield* start(disk.image(1).service, OPTIONS)
+      const again = yield* start(disk.snapshot("uneven", 1).service, OPTIONS)
       expect(openStream(again, 1).producers.check(truncation, 0, Date.now()).duplicate).toBeUndefined()
       yield* verified(again, model, 2)
       yield* Effect.all([again.close, world.close])
@@ -184,7 +184,7 @@ it("a truncated batch is not a duplicate after a crash, though a producer snapsh
 it("a start has space for its own WAL records if a crash has left a spare segment empty", () =>
   Effect.runPromise(
     Effect.gen(function* () {
-      const { service } = new DiskFaulty(1)
+      const { service } = new SimulatedDisk(1)
       service.makeDirectory(`${DATA}/wal`)
       service.open(`${DATA}/wal/${liveName(0)}`, "create").close()
       const world = yield* start(service, OPTIONS)

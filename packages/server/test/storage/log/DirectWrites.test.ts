@@ -1,7 +1,7 @@
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { Effect, Logger } from "effect"
 import { describe, expect, it } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   append,
   appendWaiting,
@@ -47,7 +47,7 @@ describe("a large batch", () => {
   it("is written once, into its partition's file, together with small ones before it", () =>
     run(
       Effect.gen(function* () {
-        const { disk, bytes } = counting(new DiskFaulty(1).service)
+        const { disk, bytes } = counting(new SimulatedDisk(1).service)
         const world = yield* start(disk, OPTIONS)
         const store = openStream(world, 1)
         const model = new ModelLog()
@@ -71,7 +71,7 @@ describe("a large batch", () => {
   it("from an idempotent producer is soon covered by a snapshot, so that recovery need not read it", () =>
     run(
       Effect.gen(function* () {
-        const world = yield* start(new DiskFaulty(1).service, OPTIONS)
+        const world = yield* start(new SimulatedDisk(1).service, OPTIONS)
         world.flusher.start()
         const store = openStream(world, 1, { ...SETTINGS, segmentBytes: 1_000_000 })
         for (let sequence = 0; sequence < 9; sequence++) {
@@ -88,7 +88,7 @@ describe("a large batch", () => {
   it("after more small batches than it can write along with itself has them flushed, so that later ones are written once", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const world = yield* start(disk.service, OPTIONS)
         world.flusher.start()
         const store = openStream(world, 1)
@@ -101,7 +101,7 @@ describe("a large batch", () => {
           yield* world.wal.awaitDurable
           yield* world.flusher.idle
         }
-        const next = disk.crash(1)
+        const next = disk.crash("uneven", 1)
         yield* world.close
         const again = yield* start(next.service, OPTIONS)
         const read = yield* readAll(openStream(again, 1), 0, model.end, 50_000)
@@ -113,7 +113,7 @@ describe("a large batch", () => {
   it("is not read by a reader that wants the next batch", () =>
     run(
       Effect.gen(function* () {
-        const { disk, bytes } = counting(new DiskFaulty(1).service)
+        const { disk, bytes } = counting(new SimulatedDisk(1).service)
         const world = yield* start(disk, OPTIONS)
         const store = openStream(world, 1)
         const batches: Array<Uint8Array> = []
@@ -137,7 +137,7 @@ describe("a large batch", () => {
       Effect.gen(function* () {
         const ends = new Set<number>()
         for (let seed = 0; seed < 40; seed++) {
-          let disk = new DiskFaulty(seed)
+          let disk = new SimulatedDisk(seed)
           const model = new ModelLog()
           for (let life = 0; life < 3; life++) {
             const world = yield* start(disk.service, OPTIONS)
@@ -159,7 +159,7 @@ describe("a large batch", () => {
             append(store, makeBatch({ ...LARGE, ...sequence() }))
             // Its group commit starts in the next event-loop ticks, and the host crashes before it completes.
             for (let turn = 0; turn < 3; turn++) yield* Effect.yieldNow
-            const next = disk.crash(seed)
+            const next = disk.crash("uneven", seed)
             yield* world.close
             disk = next
           }
@@ -172,7 +172,7 @@ describe("a large batch", () => {
   it("goes through the log when its files reject it", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const world = yield* start(disk.service, OPTIONS)
         const store = openStream(world, 1)
         const model = new ModelLog()

@@ -2,14 +2,14 @@ import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { COMPACTS, cleanerOf, recordsOf, run } from "../cleaning/CleanerWorld.ts"
 import { append, ModelLog, makeBatch, openStream, readAll, start, type World } from "./PartitionStoreWorld.ts"
 
 // A new replica of an old compacted log receives billions of offsets in a few fillers.
 it("reads, recovers, flushes and truncates a log whose batches in the WAL span more than 2^32 offsets", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     const log = new ModelLog()
     const check = Effect.fnUntraced(function* (world: World) {
       const store = openStream(world, 1)
@@ -41,7 +41,7 @@ it("reads, recovers, flushes and truncates a log whose batches in the WAL span m
 
 it("compacts away every record of a segment that has the maximum of 2^31 offsets", () =>
   Effect.gen(function* () {
-    const world = yield* start(new DiskFaulty(1).service)
+    const world = yield* start(new SimulatedDisk(1).service)
     world.flusher.start()
     const store = openStream(world, 1, COMPACTS)
     const record = () => buildBatch([{ key: Buffer.from("k"), value: Buffer.from("v"), timestamp: 1_000 }])

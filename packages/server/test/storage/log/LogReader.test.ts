@@ -1,10 +1,10 @@
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { appendWaiting, makeBatch, openStream, start } from "./PartitionStoreWorld.ts"
 
 const written = Effect.gen(function* () {
-  const disk = new DiskFaulty(1)
+  const disk = new SimulatedDisk(1)
   const world = yield* start(disk.service, { verifiesRecent: true })
   yield* Effect.addFinalizer(() => world.close)
   const store = openStream(world, 1)

@@ -3,8 +3,8 @@ import { DiskError } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it } from "vitest"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { startCountingCalls } from "../../../../../test/support/CallCount.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import {
   append,
   appendWaiting,
@@ -33,7 +33,7 @@ describe("recovery of partition logs", () => {
   it("epochs, marks, log start and high watermark survive the recycling of the segments that held them", () =>
     run(
       Effect.gen(function* () {
-        let disk = new DiskFaulty(3)
+        let disk = new SimulatedDisk(3)
         for (const end of ["stop", "crash"] as const) {
           const first = yield* start(disk.service)
           first.flusher.start()
@@ -50,7 +50,7 @@ describe("recovery of partition logs", () => {
           store.noteHighWatermark(5)
           yield* pushOut(first, 3)
           if (end === "crash") {
-            const next = disk.crash(1)
+            const next = disk.crash("uneven", 1)
             yield* first.close
             disk = next
           } else yield* first.close
@@ -70,7 +70,7 @@ describe("recovery of partition logs", () => {
   it("a dropped replica leaves only its promise and the metadata offset at which it ended", () =>
     run(
       Effect.gen(function* () {
-        let disk = new DiskFaulty(5)
+        let disk = new SimulatedDisk(5)
         for (const rounds of [0, 3]) {
           const first = yield* start(disk.service)
           first.flusher.start()
@@ -80,7 +80,7 @@ describe("recovery of partition logs", () => {
           first.stores.drop(store, 40 + rounds)
           // With the segments that held all of it recycled, or not.
           yield* pushOut(first, rounds)
-          const next = disk.crash(1)
+          const next = disk.crash("uneven", 1)
           yield* first.close
           disk = next
           const world = yield* start(disk.service)
@@ -88,7 +88,7 @@ describe("recovery of partition logs", () => {
           const again = openStream(world, 1)
           expect([again.logStartOffset, again.logEndOffset, again.manifest.state.promised]).toEqual([0, 0, 7])
           expect(again.epochs.size).toBe(0)
-          const last = disk.crash(2)
+          const last = disk.crash("uneven", 2)
           yield* world.close
           disk = last
         }
@@ -98,7 +98,7 @@ describe("recovery of partition logs", () => {
   it("a truncation of flushed files persists after the WAL has recycled its record", () =>
     run(
       Effect.gen(function* () {
-        let disk = new DiskFaulty(4)
+        let disk = new SimulatedDisk(4)
         let world = yield* start(disk.service)
         world.flusher.start()
         const store = openStream(world, 1)
@@ -111,7 +111,7 @@ describe("recovery of partition logs", () => {
         log.truncateTo(37)
         log.add(append(store, makeBatch({ records: 1, bytes: 50 }))!)
         yield* pushOut(world, 3)
-        const next = disk.crash(9)
+        const next = disk.crash("uneven", 9)
         yield* world.close
         disk = next
         world = yield* start(disk.service)
@@ -125,7 +125,7 @@ describe("recovery of partition logs", () => {
   it("relocated copies are not mistaken for the end of a log whose rest was flushed", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(8)
+        const disk = new SimulatedDisk(8)
         let world = yield* start(disk.service)
         const store = openStream(world, 1)
         const filler = openStream(world, 99)
@@ -146,7 +146,7 @@ describe("recovery of partition logs", () => {
         expect([store.segments.endOffset, store.index.size]).toEqual([12, 0])
         while (world.wal.segments().length > 1) yield* Effect.yieldNow
         for (let i = 0; i < 50; i++) yield* Effect.yieldNow
-        const next = disk.crash(4)
+        const next = disk.crash("uneven", 4)
         yield* world.close
         world = yield* start(next.service)
         const again = openStream(world, 1)
@@ -177,7 +177,7 @@ describe("recovery of partition logs", () => {
   it("a damaged checkpoint stops the start with a message", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(5)
+        const disk = new SimulatedDisk(5)
         const world = yield* start(disk.service)
         append(openStream(world, 1), makeBatch({ records: 1, bytes: 10 }))
         yield* world.close
@@ -192,7 +192,7 @@ describe("recovery of partition logs", () => {
   it("a replica that loses its last file keeps its log end, even if the WAL has forgotten the records", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(6)
+        const disk = new SimulatedDisk(6)
         const first = yield* start(disk.service, { hasPeers: true })
         first.flusher.start()
         const store = openStream(first, 1)
@@ -202,7 +202,7 @@ describe("recovery of partition logs", () => {
         yield* pushOut(first, 2)
         const last = store.segments.files.at(-1)!
         expect(last.endOffset).toBe(100)
-        const next = disk.crash(4).service
+        const next = disk.crash("uneven", 4).service
         yield* first.close
         next.remove(last.logPath)
         for (const life of ["after the crash", "after a stop"]) {
@@ -243,7 +243,7 @@ describe("recovery of partition logs", () => {
   it("a directory that is missing after a crash can be put back", () =>
     run(
       Effect.gen(function* () {
-        const first = new DiskFaulty(7)
+        const first = new SimulatedDisk(7)
         let world = yield* start(first.service)
         world.flusher.start()
         const store = openStream(world, 1)
@@ -253,7 +253,7 @@ describe("recovery of partition logs", () => {
         yield* pushOut(world, 2)
         log.add(append(store, makeBatch({ records: 1, bytes: 50 }))!)
         yield* world.wal.awaitDurable
-        const disk = first.crash(1).service
+        const disk = first.crash("uneven", 1).service
         yield* world.close
         const { directory } = store.segments
         const list = (path: string) => disk.list(path).filter((name) => disk.join(path, name) !== directory)
@@ -295,7 +295,7 @@ describe("recovery of partition logs", () => {
   it("duplicates are known after a crash, whether the first copy is in files or in the WAL", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(6)
+        const disk = new SimulatedDisk(6)
         const world = yield* start(disk.service)
         world.flusher.start()
         const store = openStream(world, 1)
@@ -306,7 +306,7 @@ describe("recovery of partition logs", () => {
         }
         yield* pushOut(world, 2)
         expect(store.index.size).toBe(0)
-        const next = disk.crash(2)
+        const next = disk.crash("uneven", 2)
         yield* world.close
         const second = yield* start(next.service)
         const again = openStream(second, 1)
@@ -351,11 +351,11 @@ it.each([0, 1])(
   (behind) =>
     run(
       Effect.gen(function* () {
-        let disk = new DiskFaulty(1)
+        let disk = new SimulatedDisk(1)
         let world = yield* start(disk.service, { hasPeers: true })
         const crash = Effect.gen(function* () {
           yield* world.wal.awaitDurable
-          const left = disk.crash(1)
+          const left = disk.crash("uneven", 1)
           yield* world.close
           disk = left
           world = yield* start(disk.service, { hasPeers: true })

@@ -17,7 +17,7 @@ import type { PartitionStore } from "@chronik-effect/server/storage/log/Partitio
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Context, Effect, Layer } from "effect"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   append,
   appendWaiting,
@@ -69,14 +69,14 @@ const storedAt = (store: PartitionStore, batch: Uint8Array) =>
 
 const begin = Effect.fnUntraced(function* (
   settings: TopicSettings = SETTINGS,
-  disk = new DiskFaulty(1),
+  disk = new SimulatedDisk(1),
   options: WorldOptions = OPTIONS
 ) {
   const world = yield* start(disk.service, options)
   const store = openStream(world, 1, settings)
   world.flusher.start()
   const crashed = Effect.suspend(() =>
-    Effect.map(start(disk.image(1).service, OPTIONS), (next) => openStream(next, 1, settings))
+    Effect.map(start(disk.snapshot("uneven", 1).service, OPTIONS), (next) => openStream(next, 1, settings))
   )
   return { disk, world, store, crashed }
 })
@@ -252,19 +252,19 @@ describe("the producer state from deleted records", () => {
 
 it.live("a producer snapshot has no effect before the truncation that it follows is durable", () =>
   Effect.gen(function* () {
-    const { disk, world, store } = yield* begin(SETTINGS, new DiskFaulty(1), { inlineSnapshotBytesMax: 0 })
+    const { disk, world, store } = yield* begin(SETTINGS, new SimulatedDisk(1), { inlineSnapshotBytesMax: 0 })
     yield* put(world, store, record("a", by(7, 0)))
     yield* world.flusher.flushNow(store)
     yield* put(world, store, record("old", by(9, 0)))
-    const images = [disk.image(0)]
-    disk.onOperation = () => void images.push(disk.image(images.length))
+    const images = [disk.snapshot("uneven", 0)]
+    disk.onOperation = () => void images.push(disk.snapshot("uneven", images.length))
     store.truncateTo(1)
     append(store, record("new", by(8, 0)))
     yield* store.writeProducers()
     yield* world.wal.awaitDurable
     disk.onOperation = () => {}
     const found = new Set<string>()
-    for (const image of [...images, disk.image(0)]) {
+    for (const image of [...images, disk.snapshot("uneven", 0)]) {
       const next = yield* start(image.service)
       const after = openStream(next, 1)
       const kept = yield* texts(after)
@@ -279,7 +279,7 @@ it.live("a producer snapshot has no effect before the truncation that it follows
 
 it.live("the clean checkpoint of an empty node does not hide what is written after it", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     yield* (yield* start(disk.service)).close
     const { world, store, crashed } = yield* begin(SETTINGS, disk)
     yield* put(world, store, record("a"))

@@ -4,8 +4,8 @@ import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { StorageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it, vi } from "vitest"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { countCalls } from "../../../../../test/support/CallCount.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import {
   append,
   appendWaiting,
@@ -23,12 +23,12 @@ const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
 const withWorld = <A>(
-  use: (world: World, disk: DiskFaulty) => Effect.Effect<A, unknown>,
+  use: (world: World, disk: SimulatedDisk) => Effect.Effect<A, unknown>,
   options: Parameters<typeof start>[1] = {}
 ) =>
   run(
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const world = yield* start(disk.service, options)
       world.flusher.start()
       yield* use(world, disk)
@@ -172,7 +172,7 @@ describe("a flipped bit", () => {
   it("in an index is detected, and the index is rebuilt", () =>
     run(
       Effect.gen(function* () {
-        let disk = new DiskFaulty(1)
+        let disk = new SimulatedDisk(1)
         let world = yield* start(disk.service)
         world.flusher.start()
         const { store, log } = yield* flushed(world, 60, 1500)
@@ -191,7 +191,7 @@ describe("a flipped bit", () => {
           for (const offset of [1, 30, 59, 77]) {
             expect(Buffer.compare(yield* readAll(again, offset, log.end, 5_000), log.from(offset))).toBe(0)
           }
-          const next = disk.crash(1)
+          const next = disk.crash("uneven", 1)
           yield* world.close
           disk = next
         }

@@ -3,7 +3,7 @@ import type { PartitionStore } from "@chronik-effect/server/storage/log/Partitio
 import { Effect, Logger } from "effect"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   appendWaiting,
   ModelLog,
@@ -173,7 +173,7 @@ const apply = (world: World, model: Expected, target: PartitionStore, step: Step
 
 const play = (seed: number, script: ReadonlyArray<Step>, options: WorldOptions) =>
   Effect.gen(function* () {
-    let disk = new DiskFaulty(seed)
+    let disk = new SimulatedDisk(seed)
     const begin = Effect.gen(function* () {
       const started = yield* start(disk.service, options)
       for (let logId = 1; logId <= LOGS; logId++) store(started, logId)
@@ -194,7 +194,7 @@ const play = (seed: number, script: ReadonlyArray<Step>, options: WorldOptions) 
         world = yield* begin
         yield* adopt(world, expected)
       } else if (step.do === "crash") {
-        const next = disk.crash(step.seed)
+        const next = disk.crash("uneven", step.seed)
         yield* world.close
         disk = next
         world = yield* begin

@@ -7,7 +7,7 @@ import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionSto
 import { snapshotPath } from "@chronik-effect/server/storage/log/ProducerSnapshots.ts"
 import { Context, Effect, Layer, Logger } from "effect"
 import { expect, it } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { appendWaiting, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
@@ -41,9 +41,9 @@ const pushOut = Effect.fnUntraced(function* (world: World) {
   yield* world.flusher.idle
 })
 
-const crash = Effect.fnUntraced(function* (disk: DiskFaulty, world: World) {
+const crash = Effect.fnUntraced(function* (disk: SimulatedDisk, world: World) {
   yield* world.wal.awaitDurable
-  const left = disk.crash(1)
+  const left = disk.crash("uneven", 1)
   yield* world.close
   return left
 })
@@ -59,7 +59,7 @@ const scrubOnce = Effect.fnUntraced(function* ({ stores }: World) {
 
 /** A first snapshot file has producer 1's transaction as open, and the listed one as aborted. The WAL holds no batch. */
 const twoSnapshots = Effect.gen(function* () {
-  const disk = new DiskFaulty(1)
+  const disk = new SimulatedDisk(1)
   const world = yield* start(disk.service, { inlineSnapshotBytesMax: 0 })
   // The first checkpoint is older than the first producer.
   yield* write(world, [makeBatch({ records: 1, bytes: 30_000 })])
@@ -79,7 +79,7 @@ const stateOf = ({ producers }: PartitionStore) => ({
 })
 const STATE = { aborted: [[1, 4]], open: [-1, 5, -1], duplicate: 7 }
 
-const stateAfterStart = Effect.fnUntraced(function* (disk: DiskFaulty) {
+const stateAfterStart = Effect.fnUntraced(function* (disk: SimulatedDisk) {
   const world = yield* start(disk.service)
   const state = stateOf(open(world))
   yield* world.close
@@ -153,7 +153,7 @@ it("saves no state that was rebuilt from a damaged file, so that restoring the f
       const { position } = file.locate(4)
       yield* write(world, records(3))
       const left = yield* crash(disk, world)
-      const setMagic = ({ service }: DiskFaulty, magic: number) => {
+      const setMagic = ({ service }: SimulatedDisk, magic: number) => {
         const handle = service.open(file.logPath, "write")
         handle.write(Uint8Array.of(magic), 0, 1, position + 16)
         handle.datasyncNow()

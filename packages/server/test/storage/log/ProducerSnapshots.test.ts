@@ -1,7 +1,7 @@
 import { PRODUCERS_PER_TABLE, type ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { Effect, Logger } from "effect"
 import { describe, expect, it } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { append, appendWaiting, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
@@ -34,7 +34,7 @@ describe("producer snapshots", () => {
   it("are consistent if the log grew while they were written", () =>
     run(
       Effect.gen(function* () {
-        const disk = new DiskFaulty(7)
+        const disk = new SimulatedDisk(7)
         const world = yield* start(disk.service, { chunkBytes: 1024 * 1024 })
         world.flusher.start()
         const store = openStream(world, 1, REMEMBERING)
@@ -61,7 +61,7 @@ describe("producer snapshots", () => {
         yield* world.wal.awaitDurable
         const known = told(store.producers)
         expect(known.size).toBe(producers)
-        const left = disk.crash(2)
+        const left = disk.crash("uneven", 2)
         yield* world.close
         const again = yield* start(left.service, { chunkBytes: 1024 * 1024 })
         expect(told(openStream(again, 1, REMEMBERING).producers)).toEqual(known)

@@ -3,14 +3,14 @@ import type { Lease } from "@chronik-effect/server/io/Slabs.ts"
 import { readSpan } from "@chronik-effect/server/storage/log/SpanReader.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { appendWaiting, ModelLog, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
 
 const filled = Effect.gen(function* () {
   const random = new Prng(1)
   const below = (limit: number) => random.uint32() % limit
   const clock = { micros: 0 }
-  const world = yield* start({ ...new DiskFaulty(1).service, sendsFiles: () => true, nowMicros: () => clock.micros })
+  const world = yield* start({ ...new SimulatedDisk(1).service, sendsFiles: () => true, nowMicros: () => clock.micros })
   yield* Effect.addFinalizer(() => world.close)
   const store = openStream(world, 1, { ...SETTINGS, segmentBytes: 1_500_000 })
   const model = new ModelLog()

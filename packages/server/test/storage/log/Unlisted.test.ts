@@ -4,13 +4,13 @@ import type { PartitionStore } from "@chronik-effect/server/storage/log/Partitio
 import { sizeOnDisk } from "@chronik-effect/server/storage/segment/FileCheck.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { until } from "../../replication/PartitionHarness.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { COMPACTS, cleanerOf } from "../cleaning/CleanerWorld.ts"
 import { append, ModelLog, makeBatch, openStream, readAll, SETTINGS, start } from "./PartitionStoreWorld.ts"
 
 const begin = Effect.fnUntraced(function* (settings = SETTINGS) {
-  const disk = new DiskFaulty(1)
+  const disk = new SimulatedDisk(1)
   const world = yield* Effect.acquireRelease(start(disk.service, { inlineSnapshotBytesMax: 0 }), ({ close }) => close)
   const [store, model] = [openStream(world, 1, settings), new ModelLog()]
   world.flusher.start()
@@ -44,7 +44,7 @@ const begin = Effect.fnUntraced(function* (settings = SETTINGS) {
     expect(files.map(({ logPath }) => sizeOnDisk(disk.service, logPath))).toEqual(files.map(({ size }) => size))
     yield* expectModel(store)
     yield* world.wal.awaitDurable
-    const next = yield* Effect.acquireRelease(start(disk.image(1).service), ({ close }) => close)
+    const next = yield* Effect.acquireRelease(start(disk.snapshot("uneven", 1).service), ({ close }) => close)
     const recovered = openStream(next, 1, settings)
     yield* expectModel(recovered)
     return recovered

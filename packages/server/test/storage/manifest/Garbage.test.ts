@@ -6,7 +6,7 @@ import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retentio
 import { expect, it } from "@effect/vitest"
 import { Effect, Logger } from "effect"
 import { TestClock } from "effect/testing"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   append,
   appendWaiting,
@@ -81,12 +81,12 @@ it.effect("a clean shutdown leaves nothing that the next start would not find", 
 
 it.live("the remains of removed files after a crash are deleted at the next start", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     let world = yield* start(disk.service)
     const { store, paths } = yield* inFiles(world, 60_000)
     applyRetention(store, 1e9)
     yield* world.wal.awaitDurable
-    const left = disk.crash(1)
+    const left = disk.crash("uneven", 1)
     yield* world.close
     expect(paths.some((path) => left.service.exists(path))).toBe(true)
     world = yield* start(left.service)
@@ -135,7 +135,7 @@ it.live.each([true, false])(
   "files that retention removes on a full WAL are not missed after a crash (peers: %s)",
   (hasPeers) =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       let world = yield* start(disk.service, { hasPeers })
       const { store, paths } = yield* inFiles(world, 0)
       yield* world.stores.context.journal.checkpoint()
@@ -152,7 +152,7 @@ it.live.each([true, false])(
         yield* until("the files are gone", () => !paths.slice(0, offset).some((path) => disk.service.exists(path)))
       }
       disk.service.syncDirectory(store.segments.directory)
-      const left = disk.crash(1)
+      const left = disk.crash("uneven", 1)
       yield* world.close
       world = yield* start(left.service, { hasPeers })
       const { failure, logStartOffset, logEndOffset } = openStream(world, 1)
@@ -167,7 +167,7 @@ it.effect.each(STATES.flatMap((state) => ["records", "topic"].map((deleted) => (
   "deleting the $deleted frees a full disk, with a producer state that is $state",
   ({ state, deleted }) =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       let world = yield* start(disk.service)
       const settings = { ...SETTINGS, fileDeleteDelayMs: 0, producerExpirationMs: Number.MAX_SAFE_INTEGER }
       const [store, other] = [openStream(world, 1, settings), openStream(world, 2)]
@@ -197,7 +197,7 @@ it.effect.each(STATES.flatMap((state) => ["records", "topic"].map((deleted) => (
       for (let i = 0; i < 20 && paths.some(disk.service.exists); i++)
         yield* Effect.andThen(TestClock.adjust("1 second"), turns(50))
       expect(paths.filter(disk.service.exists)).toEqual([])
-      const left = disk.crash(1)
+      const left = disk.crash("uneven", 1)
       yield* world.close
       world = yield* start(left.service)
       const { failure, logStartOffset, logEndOffset, producers } = openStream(world, 1, settings)

@@ -10,8 +10,8 @@ import { flushBelow } from "@chronik-effect/server/storage/flush/Portions.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Effect, Fiber, Queue, Scheduler } from "effect"
 import { describe, expect, it } from "vitest"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { run, until } from "../../replication/PartitionHarness.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { COMPACTS, cleanerOf } from "../cleaning/CleanerWorld.ts"
 import {
   append,
@@ -31,7 +31,7 @@ const DIRECT = 20_000
 const LASTING = { ...SETTINGS, segmentBytes: 50_000, producerExpirationMs: Number.MAX_SAFE_INTEGER }
 
 /** Starts a node with one log. `put` appends to the log and the model, and waits for the disk. */
-const nodeOn = Effect.fnUntraced(function* (disk: DiskFaulty, model = new ModelLog()) {
+const nodeOn = Effect.fnUntraced(function* (disk: SimulatedDisk, model = new ModelLog()) {
   const options = { directBytesMin: 10_000, inlineSnapshotBytesMax: 0 }
   const world = yield* Effect.acquireRelease(start(disk.service, options), ({ close }) => close)
   const store = openStream(world, 1, LASTING)
@@ -53,7 +53,7 @@ const garbageRemoved = ({ context }: PartitionStore) =>
 it("removing a file's unlisted end spares the records that follow a truncation to that file", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, model, put } = yield* nodeOn(new DiskFaulty(1))
+      const { disk, world, store, model, put } = yield* nodeOn(new SimulatedDisk(1))
       for (const bytes of [DIRECT, 2 * DIRECT]) yield* put(bytes)
       yield* world.close
       const { directory, files } = store.segments
@@ -72,7 +72,7 @@ it("removing a file's unlisted end spares the records that follow a truncation t
 it("records that are appended after a file was found missing do not go into that file", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, model, put } = yield* nodeOn(new DiskFaulty(1))
+      const { disk, world, store, model, put } = yield* nodeOn(new SimulatedDisk(1))
       yield* put(DIRECT)
       disk.service.remove(store.segments.files[0]!.logPath)
       store.fail({ kind: "damaged", reason: "The file is missing." })
@@ -85,13 +85,13 @@ it("records that are appended after a file was found missing do not go into that
 it("a lost checkpoint stops the start if it alone knew that a direct write was torn", () =>
   run(
     Effect.gen(function* () {
-      const { disk, store, put } = yield* nodeOn(new DiskFaulty(1))
+      const { disk, store, put } = yield* nodeOn(new SimulatedDisk(1))
       yield* put(DIRECT)
-      const torn = disk.image(1)
+      const torn = disk.snapshot("uneven", 1)
       torn.damage(store.segments.files[0]!.logPath, 1_000, 1)
       const next = yield* nodeOn(torn)
       yield* next.put(100)
-      const left = torn.image(1)
+      const left = torn.snapshot("uneven", 1)
       left.service.remove(`${DATA}/${CHECKPOINT_FILE}`)
       const started = Effect.map(nodeOn(left), ({ store }) => `It started with ${store.logEndOffset} records.`)
       expect(yield* Effect.catch(started, (error) => Effect.succeed(String(error)))).toContain("edits are missing")
@@ -101,9 +101,9 @@ it("a lost checkpoint stops the start if it alone knew that a direct write was t
 it("a direct write that could not be verified does not fail the copy that replaces its replica", () =>
   run(
     Effect.gen(function* () {
-      const { disk, put } = yield* nodeOn(new DiskFaulty(1))
+      const { disk, put } = yield* nodeOn(new SimulatedDisk(1))
       yield* put(DIRECT)
-      const left = disk.image(1)
+      const left = disk.snapshot("uneven", 1)
       left.reject = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
       const { world, store } = yield* nodeOn(left)
       expect(store.failure?.kind).toBe("damaged")
@@ -115,7 +115,7 @@ it("a direct write that could not be verified does not fail the copy that replac
 it("a slow producer snapshot does not replace a newer one", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, put } = yield* nodeOn(new DiskFaulty(1))
+      const { disk, world, store, put } = yield* nodeOn(new SimulatedDisk(1))
       const putFrom = (id: number) => put(10, { producer: { id, epoch: 0, sequence: 0 } })
       yield* putFrom(1)
       const isSnapshot = ({ path }: { readonly path: string }) => path.endsWith(".snapshot")
@@ -131,7 +131,7 @@ it("a slow producer snapshot does not replace a newer one", () =>
       disk.finishSync(disk.pendingSyncs.push(held!) - 1)
       yield* Fiber.join(slow)
       yield* world.wal.awaitDurable
-      const { producers } = (yield* nodeOn(disk.image(1))).store
+      const { producers } = (yield* nodeOn(disk.snapshot("uneven", 1))).store
       expect([producers.epochOf(1), producers.epochOf(2)]).toEqual([0, 0])
     })
   ))
@@ -139,7 +139,7 @@ it("a slow producer snapshot does not replace a newer one", () =>
 it("retries that change nothing do not use up the space that a full WAL keeps for deletions", () =>
   run(
     Effect.gen(function* () {
-      const { world, store, put } = yield* nodeOn(new DiskFaulty(1))
+      const { world, store, put } = yield* nodeOn(new SimulatedDisk(1))
       const { journal } = store.context
       yield* put(100)
       yield* journal.proven
@@ -156,7 +156,7 @@ it("retries that change nothing do not use up the space that a full WAL keeps fo
 it("a truncation between any two steps of a flush does not fail the replica", () =>
   run(
     Effect.gen(function* () {
-      const { store } = yield* nodeOn(new DiskFaulty(1))
+      const { store } = yield* nodeOn(new SimulatedDisk(1))
       for (let steps = 0, isFlushed = false; !isFlushed; steps++) {
         for (let i = 0; i < 5; i++) append(store, makeBatch({ records: 1, bytes: 10 }))
         const stepwise = Effect.provideService(
@@ -178,7 +178,7 @@ it("a truncation between any two steps of a flush does not fail the replica", ()
 describe("a truncation inside a compacted range that spans the start of an epoch", () => {
   /** Returns a log whose offsets 0 to 5 are one filler, in which epoch 2 starts at offset 3. */
   const compacted = Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     const world = yield* Effect.acquireRelease(start(disk.service), ({ close }) => close)
     const store = openStream(world, 1, COMPACTS)
     const record = { timestamp: 1000, key: Uint8Array.of(1), value: Uint8Array.of(1) }
@@ -211,7 +211,7 @@ describe("a truncation inside a compacted range that spans the start of an epoch
         const { disk, world, store } = yield* compacted
         store.truncateTo(4, 2)
         yield* world.wal.awaitDurable
-        const next = (yield* nodeOn(disk.image(1))).store
+        const next = (yield* nodeOn(disk.snapshot("uneven", 1))).store
         expect([next.logEndOffset, next.epochs.toPairs()]).toEqual([0, [1, 0]])
       })
     ))
@@ -220,13 +220,13 @@ describe("a truncation inside a compacted range that spans the start of an epoch
 it("a durable run keeps its records in a power failure that follows a run without fsync", () =>
   run(
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const unsafe = yield* startNode(disk.service, { durability: "unsafe-no-fsync" })
       yield* writeAll(unsafe, 0, 19, 2_000)
       yield* unsafe.close
       const durable = yield* Effect.acquireRelease(startNode(disk.service), ({ close }) => close)
       yield* writeAll(durable, 20, 20, 100)
-      const next = yield* Effect.acquireRelease(startNode(disk.image(1).service), ({ close }) => close)
+      const next = yield* Effect.acquireRelease(startNode(disk.snapshot("uneven", 1).service), ({ close }) => close)
       expect(recoveredOf(next)).toEqual(Array.from({ length: 21 }, (_, i) => i))
     })
   ))

@@ -2,8 +2,8 @@ import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber, Logger } from "effect"
 import { TestClock } from "effect/testing"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { run, turns, until } from "../../replication/PartitionHarness.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { append, makeBatch, openStream, start, type World } from "../log/PartitionStoreWorld.ts"
 
 it.each([
@@ -12,7 +12,7 @@ it.each([
 ])("a segment is not covered by a checkpoint that %s", (_, error) =>
   run(
     Effect.gen(function* () {
-      const disk = new DiskFaulty(7)
+      const disk = new SimulatedDisk(7)
       const world = yield* start(disk.service)
       const store = openStream(world, 1)
       append(store, makeBatch({ records: 5, bytes: 100 }))
@@ -60,7 +60,7 @@ it.effect.each(["space", "a checkpoint", "both at once"] as const)(
   "edits that find the WAL full take effect at once, hold back batches, and are saved in order by %s",
   (savedBy) =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const world = yield* start(disk.service)
       const { journal } = world.stores.context
       const [store, other] = [openStream(world, 1), openStream(world, 2)]
@@ -89,12 +89,12 @@ it.effect.each(["space", "a checkpoint", "both at once"] as const)(
         yield* Fiber.join(checkpoint)
         expect(journal.drain()).toBe(true)
       }
-      const images = savedBy === "space" ? [] : [disk.image(1)]
+      const images = savedBy === "space" ? [] : [disk.snapshot("uneven", 1)]
       disk.reject = () => undefined
       while (append(other, small()) === undefined) yield* TestClock.adjust("1 second")
       other.notePromise(4)
       yield* journal.durable
-      for (const image of [...images, disk.image(2)]) {
+      for (const image of [...images, disk.snapshot("uneven", 2)]) {
         const next = yield* start(image.service)
         const { logEndOffset, epochs } = openStream(next, 1)
         expect([logEndOffset, epochs.toPairs()]).toEqual([3, [0, 0, 2, 3]])
@@ -108,7 +108,7 @@ it.effect.each(["space", "a checkpoint", "both at once"] as const)(
 it("a small batch, copy or mark that would fit does not overtake a large edit that waits", () =>
   run(
     Effect.gen(function* () {
-      const world = yield* start(new DiskFaulty(1).service)
+      const world = yield* start(new SimulatedDisk(1).service)
       const { journal } = world.stores.context
       const store = openStream(world, 1)
       const batch = append(store, makeBatch({ records: 1, bytes: 1 }))!

@@ -11,8 +11,8 @@ import { sizeOnDisk } from "@chronik-effect/server/storage/segment/FileCheck.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { run, until } from "../../replication/PartitionHarness.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import {
   append,
   appendWaiting,
@@ -25,7 +25,7 @@ import {
 } from "../log/PartitionStoreWorld.ts"
 
 /** Starts a node with one log. `put` appends to the log and the model, and waits for the disk. */
-const nodeOn = Effect.fnUntraced(function* (disk: DiskFaulty, model = new ModelLog()) {
+const nodeOn = Effect.fnUntraced(function* (disk: SimulatedDisk, model = new ModelLog()) {
   const world = yield* Effect.acquireRelease(start(disk.service, { directBytesMin: 10_000 }), ({ close }) => close)
   const store = openStream(world, 1)
   const put = Effect.fnUntraced(function* (bytes = 100) {
@@ -40,7 +40,7 @@ const nodeOn = Effect.fnUntraced(function* (disk: DiskFaulty, model = new ModelL
   return { disk, world, store, model, put, checkpoint }
 })
 
-const putCheckpoint = ({ service }: DiskFaulty, checkpoint: Checkpoint) =>
+const putCheckpoint = ({ service }: SimulatedDisk, checkpoint: Checkpoint) =>
   writeWhole(service, DATA, CHECKPOINT_FILE, encodeCheckpoint(checkpoint, service))
 
 const expectLog = Effect.fnUntraced(function* (store: PartitionStore, model: ModelLog, from = 0) {
@@ -48,14 +48,14 @@ const expectLog = Effect.fnUntraced(function* (store: PartitionStore, model: Mod
   expect(Buffer.compare(yield* readAll(store, from, model.end, 1e6), model.from(from))).toBe(0)
 })
 
-const startError = (disk: DiskFaulty) => Effect.map(Effect.flip(start(disk.service)), String)
+const startError = (disk: SimulatedDisk) => Effect.map(Effect.flip(start(disk.service)), String)
 
 describe("the checkpoint", () => {
   /** Returns a disk whose WAL has the first of the two batches in its checkpoint. */
   const withShortWal = Effect.fnUntraced(function* (wasSynced: boolean) {
-    const { disk, model, put, checkpoint } = yield* nodeOn(new DiskFaulty(1))
+    const { disk, model, put, checkpoint } = yield* nodeOn(new SimulatedDisk(1))
     yield* put()
-    const short = disk.image(1)
+    const short = disk.snapshot("uneven", 1)
     yield* put()
     putCheckpoint(short, { ...(yield* checkpoint), wasSynced })
     model.truncateTo(1)
@@ -70,7 +70,7 @@ describe("the checkpoint", () => {
         expect(store.failure).toBeUndefined()
         yield* expectLog(store, model)
         for (let i = 0; i < 2; i++) yield* put()
-        yield* expectLog((yield* nodeOn(short.image(1))).store, model)
+        yield* expectLog((yield* nodeOn(short.snapshot("uneven", 1))).store, model)
       })
     ))
 
@@ -86,7 +86,7 @@ describe("the checkpoint", () => {
     (reason) =>
       run(
         Effect.gen(function* () {
-          const { disk, world, store, put, checkpoint } = yield* nodeOn(new DiskFaulty(1))
+          const { disk, world, store, put, checkpoint } = yield* nodeOn(new SimulatedDisk(1))
           yield* put()
           const old = yield* checkpoint
           world.flusher.start()
@@ -105,13 +105,13 @@ describe("the checkpoint", () => {
   it("that lacks an edit from before its address stops the start", () =>
     run(
       Effect.gen(function* () {
-        const { disk, store, put, checkpoint } = yield* nodeOn(new DiskFaulty(1))
+        const { disk, store, put, checkpoint } = yield* nodeOn(new SimulatedDisk(1))
         const { manifest } = yield* checkpoint
         store.notePromise(1)
         const later = yield* checkpoint
         store.notePromise(2)
         yield* put()
-        const left = disk.image(1)
+        const left = disk.snapshot("uneven", 1)
         putCheckpoint(left, { ...later, manifest })
         expect(yield* startError(left)).toContain("1 edits are missing")
       })
@@ -120,7 +120,7 @@ describe("the checkpoint", () => {
   it("that lists a batch in a missing WAL segment fails only that replica, which keeps its offsets", () =>
     run(
       Effect.gen(function* () {
-        const [disk, model] = [new DiskFaulty(1), new ModelLog()]
+        const [disk, model] = [new SimulatedDisk(1), new ModelLog()]
         for (let life = 0; life < 2; life++) {
           const { world, put } = yield* nodeOn(disk, model)
           yield* put()
@@ -146,7 +146,7 @@ describe("the checkpoint", () => {
 it("after a torn direct write, only the log's promise and the records of other logs are kept", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, model, put } = yield* nodeOn(new DiskFaulty(1))
+      const { disk, world, store, model, put } = yield* nodeOn(new SimulatedDisk(1))
       yield* put(20_000)
       const { logPath, size } = store.segments.files[0]!
       append(store, makeBatch({ records: 1, bytes: 20_000 }))
@@ -156,7 +156,7 @@ it("after a torn direct write, only the log's promise and the records of other l
       append(openStream(world, 2), makeBatch({ records: 1, bytes: 10 }))
       yield* world.wal.awaitDurable
       // No later block proves that this commit was durable, so damage to it counts as a torn write.
-      let left = disk.image(1)
+      let left = disk.snapshot("uneven", 1)
       left.damage(logPath, size + 1_000, 1)
       for (let life = 0; life < 2; life++) {
         const next = yield* nodeOn(left, model)
@@ -168,7 +168,7 @@ it("after a torn direct write, only the log's promise and the records of other l
         ])
         expect(openStream(next.world, 2).logEndOffset).toBe(1)
         yield* next.put(20_000)
-        left = left.image(1)
+        left = left.snapshot("uneven", 1)
       }
     })
   ))
@@ -178,7 +178,7 @@ describe("a log's directory", () => {
 
   /** Stops a node with two files, resizes them, adds unlisted files, and starts the node again. */
   const resized = Effect.fnUntraced(function* (changes: readonly [first: number, last: number]) {
-    const { disk, world, store, model, put } = yield* nodeOn(new DiskFaulty(1))
+    const { disk, world, store, model, put } = yield* nodeOn(new SimulatedDisk(1))
     yield* put(20_000)
     store.closeFile()
     yield* put(20_000)

@@ -3,7 +3,7 @@ import { make as makeMemory } from "@chronik-effect/server/io/DiskMemory.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { describe } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   finishAll,
   manual,
@@ -171,7 +171,7 @@ describe("failure", () => {
   it.effect("of a write is final, even if only its second half failed", () =>
     Effect.gen(function* () {
       for (const code of ["EIO", "ESHORT", "ENOSPC"]) {
-        const disk = new DiskFaulty(1)
+        const disk = new SimulatedDisk(1)
         const node = yield* startNode(disk.service)
         yield* writeAll(node, 1, 3, 100)
         disk.reject = (operation) => (operation === "write" ? code : undefined)
@@ -179,7 +179,7 @@ describe("failure", () => {
         yield* until("it was tried", () => node.events.length > 0)
         disk.reject = () => undefined
         yield* expectFailed(node, code)
-        const next = yield* startNode(disk.crash(1).service)
+        const next = yield* startNode(disk.crash("uneven", 1).service)
         expect(recoveredOf(next)).toEqual([1, 2, 3])
         yield* next.close
       }
@@ -188,7 +188,7 @@ describe("failure", () => {
 
   it.effect("of a sync loses nothing that was reported durable, though the kernel marks the pages clean", () =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const node = yield* startNode(disk.service)
       yield* writeAll(node, 1, 3, 100)
       disk.reject = (operation) => (operation === "datasync" ? "EIO" : undefined)
@@ -196,10 +196,10 @@ describe("failure", () => {
       yield* expectFailed(node, "EIO")
       // The process restarts and finds WAL record 4 in the page cache. Then the host crashes.
       disk.reject = () => undefined
-      const again = disk.kill(1)
+      const again = disk.crash("killed", 1)
       const second = yield* startNode(again.service)
       expect(recoveredOf(second)).toEqual([1, 2, 3, 4])
-      const third = yield* startNode(again.crash(1).service)
+      const third = yield* startNode(again.crash("uneven", 1).service)
       expect(recoveredOf(third)).toEqual([1, 2, 3, 4])
       yield* second.close
       yield* third.close

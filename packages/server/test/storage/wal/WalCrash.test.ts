@@ -2,7 +2,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Exit } from "effect"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { recoveredOf, startNode, turns, type WalNode, write } from "./WalHarness.ts"
 
 /**
@@ -30,7 +30,7 @@ class Truth {
 }
 
 /** One process run: recovers, checks, writes in rounds, and releases some sealed segments. */
-const live = Effect.fnUntraced(function* (disk: DiskFaulty, truth: Truth, random: Prng, rounds: number, at: string) {
+const live = Effect.fnUntraced(function* (disk: SimulatedDisk, truth: Truth, random: Prng, rounds: number, at: string) {
   const started = yield* Effect.exit(startNode(disk.service, { segmentsMax: 5 }))
   if (Exit.isFailure(started)) {
     if (disk.alive) throw new Error(`${at}: the log could not be opened: ${started.cause}`)
@@ -72,30 +72,30 @@ const releasableBefore = (node: WalNode, sequence: number, startOf: Map<number, 
   return (following === undefined ? undefined : startOf.get(following.sequence)) ?? held
 }
 
-const survivorOf = (disk: DiskFaulty, seed: number, kernelDies: boolean) =>
-  kernelDies ? disk.crash(seed) : disk.kill(seed)
+const survivorOf = (disk: SimulatedDisk, seed: number, kernelDies: boolean) =>
+  kernelDies ? disk.crash("uneven", seed) : disk.crash("killed", seed)
 
 it.effect(
   "every acknowledged WAL record survives a crash at every boundary of a run with two group commits, in order, once",
   () =>
     Effect.gen(function* () {
-      const measure = new DiskFaulty(1)
+      const measure = new SimulatedDisk(1)
       yield* live(measure, new Truth(), new Prng(1), 30, "measure")
       expect(measure.operations).toBeGreaterThan(100)
       expect(measure.mostSyncs).toBeGreaterThanOrEqual(2)
       for (let boundary = 1; boundary <= measure.operations; boundary++) {
         for (const kernelDies of [true, false]) {
           const at = `crash at operation ${boundary}${kernelDies ? "" : " of the process only"}`
-          const disk = new DiskFaulty(1)
+          const disk = new SimulatedDisk(1)
           const truth = new Truth()
-          let survivor: DiskFaulty | undefined
+          let survivor: SimulatedDisk | undefined
           disk.onOperation = () => {
             if (disk.operations === boundary) survivor = survivorOf(disk, boundary, kernelDies)
           }
           yield* live(disk, truth, new Prng(1), 30, at)
           if (survivor === undefined) continue
           yield* live(survivor, truth, new Prng(2), 3, at)
-          yield* live(survivor.crash(boundary), truth, new Prng(3), 1, `${at}, and again`)
+          yield* live(survivor.crash("uneven", boundary), truth, new Prng(3), 1, `${at}, and again`)
         }
       }
     })
@@ -106,18 +106,18 @@ it.effect("many runs with crashes anywhere, even during recovery, lose nothing a
     for (let seed = 1; seed <= 60; seed++) {
       const random = new Prng(seed)
       const truth = new Truth()
-      let disk = new DiskFaulty(seed)
+      let disk = new SimulatedDisk(seed)
       for (let life = 1; life <= 6; life++) {
         const at = `seed ${seed}, life ${life}`
         const boundary = random.chance(0.3) ? random.between(1, 12) : random.between(1, 120)
         const kernelDies = random.chance(0.7)
-        let survivor: DiskFaulty | undefined
+        let survivor: SimulatedDisk | undefined
         const current = disk
         current.onOperation = () => {
           if (current.operations === boundary) survivor = survivorOf(current, seed * 100 + life, kernelDies)
         }
         yield* live(current, truth, random, random.between(5, 30), at)
-        disk = survivor ?? current.crash(seed * 100 + life)
+        disk = survivor ?? current.crash("uneven", seed * 100 + life)
       }
       yield* live(disk, truth, random, 2, `seed ${seed}, last life`)
     }

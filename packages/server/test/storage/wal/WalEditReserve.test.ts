@@ -2,7 +2,7 @@
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { recoveredOf, startNode, turns, until, type WalNode, write } from "./WalHarness.ts"
 
 const { Batch, Metadata, Vote, Mark, Edit } = WalRecordKind
@@ -23,7 +23,7 @@ const exhaust = Effect.fnUntraced(function* (node: WalNode, kind: number) {
 })
 
 /** Writes an edit and a later block, stops the node, and expects both records and a clean stop on the disk. */
-const expectDeletion = Effect.fnUntraced(function* (node: WalNode, disk: DiskFaulty, options: typeof SMALL_RESERVE) {
+const expectDeletion = Effect.fnUntraced(function* (node: WalNode, disk: SimulatedDisk, options: typeof SMALL_RESERVE) {
   for (const kind of [Batch, Metadata, Vote, Mark]) expect(write(node, 1, 8, kind)).toBe(false)
   expect(node.wal.relocate(1, 8)).toBe(-1)
   expect(node.wal.canReserveDirect(1_000, 8)).toBe(false)
@@ -48,7 +48,7 @@ it.effect.each([
   ["in the middle of a segment", GROWING_HEAD, MIB]
 ] as const)("edits have space after batches and metadata have filled the disk %s", ([, options, capacityBytes]) =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     disk.capacityBytes = capacityBytes + 100
     const node = yield* startNode(disk.service, options)
     yield* exhaust(node, Batch)
@@ -62,7 +62,7 @@ it.effect.each([Batch, Metadata])(
   "edits have space if kind %i used up the rest before the disk reported ENOSPC",
   (kind) =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       disk.capacityBytes = MIB + 100
       const node = yield* startNode(disk.service, GROWING_HEAD)
       // All of this happens in one event-loop tick, before the first attempt to grow the head.
@@ -76,7 +76,7 @@ it.effect.each([Batch, Metadata])(
 
 it.effect("edits have space in a segment that was created from the disk reserve", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     disk.capacityBytes = 2.5 * 16_384 + 100
     const node = yield* startNode(disk.service, SMALL_RESERVE)
     yield* exhaust(node, Batch)

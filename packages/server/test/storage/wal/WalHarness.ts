@@ -11,8 +11,8 @@ import {
 } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { make } from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Effect, Exit, Scope } from "effect"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { turns, until } from "../../../../../test/support/Until.ts"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
 
 export const DIRECTORY = "/data/wal"
 export const SMALL: WalOptions = {
@@ -107,26 +107,26 @@ export function recoveredOf(node: WalNode): Array<number> {
 export { turns, until }
 
 export const manual = (seed = 1) => {
-  const disk = new DiskFaulty(seed)
+  const disk = new SimulatedDisk(seed)
   disk.manualSyncs = true
   return disk
 }
 
 /** Completes every sync that zeroes the spare segment, and holds back the syncs of blocks. */
-const flushSegments = Effect.fnUntraced(function* (disk: DiskFaulty) {
+const flushSegments = Effect.fnUntraced(function* (disk: SimulatedDisk) {
   for (let i = 0; i < 20; i++) {
     yield* turns(2)
     while (disk.pendingSyncs.length > 0) disk.finishSync()
   }
 })
 
-export const startManual = Effect.fnUntraced(function* (disk: DiskFaulty) {
+export const startManual = Effect.fnUntraced(function* (disk: SimulatedDisk) {
   const node = yield* startNode(disk.service)
   yield* flushSegments(disk)
   return node
 })
 
-export const finishAll = Effect.fnUntraced(function* (disk: DiskFaulty, node: WalNode) {
+export const finishAll = Effect.fnUntraced(function* (disk: SimulatedDisk, node: WalNode) {
   disk.manualSyncs = false
   while (disk.pendingSyncs.length > 0) disk.finishSync()
   yield* node.close

@@ -2,12 +2,12 @@ import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { describe } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { DIRECTORY, range, recoveredOf, startNode, turns, until, write, writeAll } from "./WalHarness.ts"
 
 it.effect("a start finds metadata and votes without reading all records again", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     const first = yield* startNode(disk.service)
     const others: Array<number> = []
     for (let number = 1; number <= 60; number++) {
@@ -33,7 +33,7 @@ it.effect("a start finds metadata and votes without reading all records again", 
 describe("the next start", () => {
   it.effect("finds every WAL record and distinguishes a clean shutdown from a crash", () =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const first = yield* startNode(disk.service)
       expect(first.wal.recovered.cleanStop).toBe(false)
       yield* writeAll(first, 1, 50, 600)
@@ -44,7 +44,7 @@ describe("the next start", () => {
       expect(recoveredOf(second)).toEqual(range(1, 51))
       expect(recoveredOf(second)).toEqual(range(1, 51))
       yield* writeAll(second, 52, 60, 600)
-      const third = yield* startNode(disk.crash(5).service)
+      const third = yield* startNode(disk.crash("uneven", 5).service)
       expect(third.wal.recovered.cleanStop).toBe(false)
       expect(recoveredOf(third)).toEqual(range(1, 60))
       const sealed = third.wal.segments().map((segment) => segment.sealed)
@@ -58,7 +58,7 @@ describe("the next start", () => {
 
   it.effect("rejects a log with a flipped bit in what was acknowledged, by name", () =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const node = yield* startNode(disk.service)
       for (const number of range(1, 5)) yield* writeAll(node, number, number, 100)
       yield* node.close
@@ -76,7 +76,7 @@ describe("the next start", () => {
 
   it.effect("writes no block before the name of its file is durable", () =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       let held: Array<() => void> | undefined = []
       const service: typeof disk.service = {
         ...disk.service,
@@ -91,7 +91,7 @@ describe("the next start", () => {
         const node = yield* startNode(service)
         write(node, life, 100)
         yield* until("it is committed, whatever the maintainer waits for", () => node.notified.length === 1)
-        const survivor = disk.image(life)
+        const survivor = disk.snapshot("uneven", life)
         const found = yield* startNode(survivor.service)
         expect(recoveredOf(found)).toEqual(range(1, life))
         yield* found.close
@@ -104,7 +104,7 @@ describe("the next start", () => {
 
   it.effect("recycles files: their number and size stay bounded, old blocks are never read", () =>
     Effect.gen(function* () {
-      let disk = new DiskFaulty(1)
+      let disk = new SimulatedDisk(1)
       let next = 1
       for (let life = 1; life <= 4; life++) {
         const node = yield* startNode(disk.service)
@@ -117,7 +117,7 @@ describe("the next start", () => {
         yield* turns(30)
         expect(disk.service.list(DIRECTORY).length).toBeLessThanOrEqual(2 + 3 + 2)
         expect(node.wal.segments().length).toBeLessThanOrEqual(2)
-        const crashed = disk.crash(life)
+        const crashed = disk.crash("uneven", life)
         yield* node.close
         disk = crashed
       }

@@ -1,12 +1,12 @@
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { startNode, turns, until, write } from "./WalHarness.ts"
 
 const afterBurst = Effect.fnUntraced(function* (usableBytes: number) {
   const space = () => ({ totalBytes: 1e12, usableBytes })
-  const node = yield* startNode({ ...new DiskFaulty(1).service, space }, { segmentsMax: 32 })
+  const node = yield* startNode({ ...new SimulatedDisk(1).service, space }, { segmentsMax: 32 })
   yield* Effect.addFinalizer(() => node.close)
   while (node.wal.segments().length < 12) if (!write(node, 1, 3_000)) yield* node.wal.awaitSpace
   yield* node.wal.awaitDurable

@@ -5,12 +5,12 @@ import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { DIRECTORY, recoveredOf, startNode, turns, until, type WalNode, write } from "./WalHarness.ts"
 
 const SEGMENT_BYTES = 16_384
 
-const startWatched = Effect.fnUntraced(function* (disk: DiskFaulty, segmentsMax = 16) {
+const startWatched = Effect.fnUntraced(function* (disk: SimulatedDisk, segmentsMax = 16) {
   const health = new ProblemList()
   const node = yield* Effect.provideService(startNode(disk.service, { segmentsMax }), NodeHealth, health)
   yield* Effect.addFinalizer(() => node.close)
@@ -34,7 +34,7 @@ const pass = (seconds: number) =>
 
 it.effect("a full disk is cleared once it has space again, even if a writer kept retrying until then", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     disk.capacityBytes = SEGMENT_BYTES + 100
     const { node, problems } = yield* startWatched(disk)
     yield* fillUp(node)
@@ -53,7 +53,7 @@ it.effect("a full disk is cleared once it has space again, even if a writer kept
 
 it.effect("a lack of file descriptors is reported as such", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     const { node, problems } = yield* startWatched(disk)
     disk.reject = (operation) => (operation === "open" ? "EMFILE" : undefined)
     yield* fillUp(node)
@@ -70,7 +70,7 @@ it.effect("a lack of file descriptors is reported as such", () =>
 
 it.effect("a log that is full because the flusher has no file descriptors says so", () =>
   Effect.gen(function* () {
-    const { node, problems } = yield* startWatched(new DiskFaulty(1), 3)
+    const { node, problems } = yield* startWatched(new SimulatedDisk(1), 3)
     node.wal.reportFlushProgress(
       Number.POSITIVE_INFINITY,
       'The disk operation "open" failed on /data/topics/t-0/0.log: EMFILE.'
@@ -83,7 +83,7 @@ it.effect("a log that is full because the flusher has no file descriptors says s
 
 it.effect("a crash loses nothing while a head segment that cannot grow is replaced by a recycled one", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     disk.capacityBytes = 2.5 * SEGMENT_BYTES + 100
     const { node } = yield* startWatched(disk)
     yield* fillUp(node)
@@ -94,9 +94,10 @@ it.effect("a crash loses nothing while a head segment that cannot grow is replac
     }
     const head = node.wal.segments().at(-1)!
     expect(head.sequence).toBe(2)
-    const images: Array<{ image: DiskFaulty; durable: number }> = []
+    const images: Array<{ image: SimulatedDisk; durable: number }> = []
     disk.onOperation = () => {
-      for (let i = 0; i < 4; i++) images.push({ image: disk.image(images.length), durable: node.notified.length })
+      for (let i = 0; i < 4; i++)
+        images.push({ image: disk.snapshot("uneven", images.length), durable: node.notified.length })
     }
     node.wal.release(0)
     yield* turns(30)
@@ -118,7 +119,7 @@ it.effect("a crash loses nothing while a head segment that cannot grow is replac
 
 it.effect("segments that are deleted while the log runs are not recycled, and the log continues", () =>
   Effect.gen(function* () {
-    const disk = new DiskFaulty(1)
+    const disk = new SimulatedDisk(1)
     const { node } = yield* startWatched(disk)
     const writeUpTo = Effect.fnUntraced(function* (sequence: number) {
       while (node.wal.segments().at(-1)!.sequence < sequence) yield* writeNext(node)
@@ -131,7 +132,7 @@ it.effect("segments that are deleted while the log runs are not recycled, and th
     expect(free).not.toEqual([])
     for (const name of free) disk.service.remove(`${DIRECTORY}/${name}`)
     yield* writeUpTo(9)
-    const next = yield* startNode(disk.image(1).service)
+    const next = yield* startNode(disk.snapshot("uneven", 1).service)
     expect(recoveredOf(next).at(-1)).toBe(node.notified.length)
     yield* next.close
   })
@@ -143,15 +144,15 @@ it.effect.each([
 ] as const)("damage to the first block after %s is not taken for the end of the log", ([end, position]) =>
   Effect.gen(function* () {
     const options = { segmentChunks: 4 }
-    let disk = new DiskFaulty(1)
+    let disk = new SimulatedDisk(1)
     const first = yield* startNode(disk.service, options)
     yield* writeNext(first)
-    if (end === "a crash") disk = disk.image(1)
+    if (end === "a crash") disk = disk.snapshot("uneven", 1)
     yield* first.close
     const second = yield* startNode(disk.service, options)
     const { sequence } = second.wal.segments().at(-1)!
     for (let i = 0; i < 4; i++) yield* writeNext(second)
-    const image = disk.image(2)
+    const image = disk.snapshot("uneven", 2)
     yield* second.close
     image.damage(`${DIRECTORY}/${liveName(sequence)}`, position, 1)
     expect((yield* Effect.flip(startNode(image.service, options))).message).toContain("cannot be read")

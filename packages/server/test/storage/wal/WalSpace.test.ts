@@ -4,7 +4,7 @@ import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { describe } from "vitest"
-import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import {
   DIRECTORY,
   finishAll,
@@ -45,7 +45,7 @@ describe("room", () => {
 
   it.effect("runs out when the flusher lags, and returns with a release, lowest first", () =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       const node = yield* startNode(disk.service, { segmentsMax: 5 })
       let next = 1
       const fill = Effect.gen(function* () {
@@ -81,7 +81,7 @@ describe("room", () => {
 
   it.effect("grows with the flusher's progress in a segment, and reserves the rest for relocation", () =>
     Effect.gen(function* () {
-      const node = yield* startNode(new DiskFaulty(1).service, { segmentsMax: 5 })
+      const node = yield* startNode(new SimulatedDisk(1).service, { segmentsMax: 5 })
       let next = 1
       const fill = Effect.gen(function* () {
         for (let idle = 0; idle < 40; idle++) {
@@ -113,7 +113,7 @@ describe("room", () => {
 
   it.effect("runs out on a full disk with full(), leaves some for metadata, and returns on its own", () =>
     Effect.gen(function* () {
-      const disk = new DiskFaulty(1)
+      const disk = new SimulatedDisk(1)
       disk.capacityBytes = 16384 + 100
       const node = yield* startNode(disk.service, { metadataReserveBytes: 4096 })
       let next = 1
