@@ -165,7 +165,7 @@ const compare = async (sides: ReadonlyArray<Side>, load: Load): Promise<void> =>
   }
   const columns = [{ title: load.name }, ...COLUMNS.map((title) => ({ title, align: "right" as const }))]
   const rows = [...rounds].map(([{ name }, its]) => [name, ...cellsOf(its, load)])
-  console.log(`\n${renderTable(columns, rows)}`)
+  console.log(`\n${renderTable(columns, rows).join("\n")}`)
 }
 
 const main = Effect.gen(function* () {

@@ -50,7 +50,7 @@ it("has no testing calls without the flag", async () => {
     code: 1,
     stderr: expect.stringContaining("Start the broker with --testing")
   })
-  expect(renderBanner(served.report)).not.toContain("TESTS")
+  expect(renderBanner(served.report).join("\n")).not.toContain("TESTS")
 })
 
 it("serves them from startBroker only with remoteControl", async () => {
@@ -74,7 +74,7 @@ it("requires the generated admin key if clients must authenticate, also after a 
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
   )
   onTestFinished(async () => void (await served.stop()))
-  expect(renderBanner(served.report)).toContain("FOR TESTS ONLY")
+  expect(renderBanner(served.report).join("\n")).toContain("FOR TESTS ONLY")
   const keyFile = served.report.admin!.keyFile!
   const authorization = `Bearer ${readFileSync(keyFile, "utf8").trim()}`
   expect((await served.post("Reset", {}, { authorization })).status).toBe(200)

@@ -2,17 +2,19 @@
  * The command line: arguments in, exit code out. An expected error is printed as one message on stderr. A stack trace
  * is shown only for a bug in this program, and is labeled as a bug.
  */
+
 import { parse } from "./args/Command.ts"
 import { CliFailure, EXIT_FAILED } from "./CliFailure.ts"
 import { ROOT } from "./Commands.ts"
+import { linesOf } from "./render/escaped.ts"
 import { renderHelp } from "./render/help.ts"
-import { paintFor } from "./render/paint.ts"
+import { print, printError, stderr, stdout } from "./render/Output.ts"
 import { VERSION } from "./Version.ts"
 
 export async function run(argv: ReadonlyArray<string>): Promise<number> {
   try {
     if (argv.length === 1 && (argv[0] === "--version" || argv[0] === "-v")) {
-      process.stdout.write(`${VERSION}\n`)
+      print(VERSION)
       return 0
     }
     const parsed = parse(ROOT, argv)
@@ -20,7 +22,7 @@ export async function run(argv: ReadonlyArray<string>): Promise<number> {
       const page = renderHelp(parsed.command, parsed.path)
       // Help that the user asked for goes to stdout. Help for an incomplete command, such as `chronik-effect topic`, is
       // a usage error and goes to stderr.
-      ;(parsed.help ? process.stdout : process.stderr).write(page)
+      ;(parsed.help ? stdout : stderr).print(linesOf(page), "")
       return parsed.help ? 0 : EXIT_FAILED
     }
     return await parsed.command.run(parsed)
@@ -30,14 +32,14 @@ export async function run(argv: ReadonlyArray<string>): Promise<number> {
 }
 
 function report(error: unknown): number {
-  const mark = paintFor(process.stderr, process.env)("red", "error:")
   if (error instanceof CliFailure) {
-    if (error.exitCode !== 0) process.stderr.write(`${mark} ${error.message}\n`)
+    if (error.exitCode !== 0) printError(error.lines)
     return error.exitCode
   }
   const stack = error instanceof Error ? (error.stack ?? error.message) : String(error)
-  process.stderr.write(
-    `${mark} This is a bug in chronik-effect ${VERSION}. Please report it with the following lines:\n${stack}\n`
-  )
+  printError([
+    `This is a bug in chronik-effect ${VERSION}. Please report it with the following lines:`,
+    ...linesOf(stack)
+  ])
   return EXIT_FAILED
 }

@@ -1,9 +1,13 @@
 /**
  * The process entry point. On import, it runs the command in `process.argv` and sets the exit code.
  */
+
 import { run } from "./Cli.ts"
+import { reportLostOutput, stdout } from "./render/Output.ts"
+
+stdout.onError(reportLostOutput)
 
 run(process.argv.slice(2)).then((code) => {
   // Set the exit code instead of calling process.exit, which would drop output that is still buffered for a pipe.
-  process.exitCode = code
+  process.exitCode ||= code
 })

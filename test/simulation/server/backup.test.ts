@@ -65,7 +65,7 @@ it("a backup and a restore survive a leader failure, and a restore fits into a s
         }
       })
     )
-    const progress = new Progress({ write: () => undefined }, true)
+    const progress = new Progress({ isTerminal: false, print: () => undefined }, true)
     const plan = scene.ask("the plan", (kafka) => planBackup(kafka, [], true, progress))
     const backup = withFailover(
       scene,

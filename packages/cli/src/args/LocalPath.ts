@@ -2,10 +2,12 @@
  * Reads a path that names a place to store data. The file system would treat `s3://bucket/data` as a relative path,
  * and the data would silently stay on the local disk.
  */
+
 import { existsSync } from "node:fs"
 import { fileURLToPath } from "node:url"
 import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { usage } from "../CliFailure.ts"
+import { warn } from "../render/Output.ts"
 
 /**
  * Matches a scheme, which may be nested as in `s3:https://`. One letter is a Windows drive. One slash is enough, because
@@ -22,9 +24,9 @@ export function localPath(text: string, name: string, fail: (message: string) =>
   if (scheme === undefined) return text
   // Earlier releases took a URL as a relative path, and their data must keep opening.
   if (existsSync(text)) {
-    process.stderr.write(
-      `warning: ${name} looks like a URL (${scheme}://), but its data is on the local disk, below "./${scheme}:". ` +
-        'To confirm that, put "./" before it.\n'
+    warn(
+      `${name} looks like a URL (${scheme}://), but its data is on the local disk, below "./${scheme}:". ` +
+        'To confirm that, put "./" before it.'
     )
     return `./${text}`
   }

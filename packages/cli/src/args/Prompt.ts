@@ -1,6 +1,8 @@
 /** Prompts for a password on the terminal without echoing it. */
+
 import { Writable } from "node:stream"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { stderr } from "../render/Output.ts"
 
 export async function promptPassword(prompt: string, advice: string): Promise<string> {
   if (process.stdin.isTTY !== true) throw usage(`Cannot prompt for a password without a terminal. ${advice}`)
@@ -8,12 +10,12 @@ export async function promptPassword(prompt: string, advice: string): Promise<st
   // Discards the echo.
   const output = new Writable({ write: (_chunk, _encoding, done) => done() })
   const lines = createInterface({ input: process.stdin, output, terminal: true })
-  process.stderr.write(`${prompt}: `)
+  stderr.print(`${prompt}: `, "")
   const password = await new Promise<string>((resolve, reject) => {
     lines.question("", resolve)
     lines.on("SIGINT", () => reject(new CliFailure("Interrupted.", 130)))
   }).finally(() => lines.close())
-  process.stderr.write("\n")
+  stderr.print("")
   if (password === "") throw usage("No password was entered.")
   return password
 }

@@ -1,19 +1,18 @@
 /** Progress and warnings of `backup` and `restore`, on stderr: one updating line on a terminal, a line every few seconds elsewhere. */
 
+import type { Output } from "../render/Output.ts"
+import { CLEAR_LINE } from "../render/paint.ts"
+
 const TERMINAL_INTERVAL_MS = 200
 const LOG_INTERVAL_MS = 5_000
-const CLEAR_LINE = "\r\u001b[K"
 
-export interface Output {
-  readonly isTTY?: boolean
-  readonly write: (text: string) => unknown
-}
+type Target = Pick<Output, "isTerminal" | "print">
 
 export class Progress {
   readonly warnings: Array<string> = []
   /** Whether writing has started. A failure then leaves work that can be resumed. */
   isResumable = false
-  readonly #output: Output
+  readonly #output: Target
   readonly #quiet: boolean
   #phase = ""
   #total = 0
@@ -21,7 +20,7 @@ export class Progress {
   #shownAtMs = performance.now()
   #isLineOpen = false
 
-  constructor(output: Output, quiet: boolean) {
+  constructor(output: Target, quiet: boolean) {
     this.#output = output
     this.#quiet = quiet
   }
@@ -39,24 +38,25 @@ export class Progress {
 
   advance(units: number): void {
     this.#done += units
-    const isTerminal = this.#output.isTTY === true
+    const { isTerminal } = this.#output
     const nowMs = performance.now()
     if (this.#quiet || nowMs - this.#shownAtMs < (isTerminal ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS)) return
     this.#shownAtMs = nowMs
     this.#isLineOpen = isTerminal
     const line = `${this.#phase}: ${this.percent}%`
-    this.#output.write(isTerminal ? `${CLEAR_LINE}${line}` : `${line}\n`)
+    if (isTerminal) this.#output.print(CLEAR_LINE + line, "")
+    else this.#output.print(line)
   }
 
   warn(message: string): void {
     this.warnings.push(message)
     this.clear()
-    this.#output.write(`warning: ${message}\n`)
+    this.#output.print(`warning: ${message}`)
   }
 
   /** Removes the updating line. */
   clear(): void {
-    if (this.#isLineOpen) this.#output.write(CLEAR_LINE)
+    if (this.#isLineOpen) this.#output.print(CLEAR_LINE, "")
     this.#isLineOpen = false
   }
 }

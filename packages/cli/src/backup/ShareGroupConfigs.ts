@@ -58,9 +58,9 @@ export const restoreShareConfigs = Effect.fnUntraced(function* (
   yield* Effect.mapError(alterConfigs(client, { kind: "group", name: group }, changes), (error) =>
     error.retriable
       ? error
-      : new CliFailure(
-          `The records and offsets are restored, but not all group configs. ${error.message}\n` +
-            'To replace a rejected value, set it with "config alter group".'
-        )
+      : new CliFailure([
+          `The records and offsets are restored, but not all group configs. ${error.message}`,
+          'To replace a rejected value, set it with "config alter group".'
+        ])
   )
 })

@@ -32,7 +32,7 @@ const LATENCIES: ReadonlyArray<readonly [string, keyof Latency]> = [
   ["max", "maxMs"]
 ]
 
-export function renderResults(results: ReadonlyArray<ModeResult>): string {
+export function renderResults(results: ReadonlyArray<ModeResult>): ReadonlyArray<string> {
   const columns: ReadonlyArray<Column> = [
     { title: "MODE" },
     ...["RECORDS/S", "MB/S", "REQUESTS/S", ...LATENCIES.map(([name]) => `${name} ms`), "ERRORS"].map((title) => ({

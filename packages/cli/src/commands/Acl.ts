@@ -27,8 +27,9 @@ import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 interface Resource {

@@ -9,8 +9,9 @@ import type { RestoreOptions } from "../backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "../backup/Verify.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { runWithFiles, withFiles } from "../FileAccess.ts"
+import { print, stderr } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { optionalInt, pairs } from "./Topic.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -21,12 +22,12 @@ interface Summary {
 
 /** Runs a command with a progress line, and prints its summary. */
 async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
-  const progress = new Progress(process.stderr, isSet(parsed, "quiet"))
+  const progress = new Progress(stderr, isSet(parsed, "quiet"))
   const { sentence: message, fields } = await run(progress)
     .catch((error: unknown) => {
       if (!(error instanceof CliFailure) || !progress.isResumable) throw error
       const advice = `The ${parsed.command.name} is incomplete (${progress.percent}% of the records). Run the same command again to resume it.`
-      throw new CliFailure(`${error.message}\n${advice}`, error.exitCode, { cause: error })
+      throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
     })
     .finally(() => progress.clear())
   if (isSet(parsed, "json")) print(JSON.stringify({ ...fields, warnings: progress.warnings }))

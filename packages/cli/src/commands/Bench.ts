@@ -26,6 +26,8 @@ import {
 } from "../bench/Report.ts"
 import { prepareSetup } from "../bench/Setup.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
+import { linesOf } from "../render/escaped.ts"
+import { print, stderr, stdout } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { VERSION } from "../Version.ts"
 import { bootstrapOf, withClient } from "./WithClient.ts"
@@ -43,7 +45,7 @@ export async function bench(parsed: Parsed): Promise<number> {
   const csv = parsed.flags.get("csv")?.[0]
   // If JSON or CSV goes to stdout, the table goes to stderr.
   const onStdout = json === "-" || csv === "-"
-  ;(onStdout ? process.stderr : process.stdout).write(`${renderResults(results)}\n`)
+  ;(onStdout ? stderr : stdout).print(renderResults(results))
   if (json !== undefined) write(json, toJson(plan, target, VERSION, results))
   if (csv !== undefined) write(csv, toCsv(plan, results))
   for (const result of results) for (const line of problemLines(result)) log(line)
@@ -51,12 +53,12 @@ export async function bench(parsed: Parsed): Promise<number> {
 }
 
 const log = (line: string): void => {
-  process.stderr.write(`${line}\n`)
+  stderr.print(line)
 }
 
 function write(path: string, text: string): void {
   if (path === "-") {
-    process.stdout.write(`${text}\n`)
+    print(linesOf(text))
     return
   }
   try {

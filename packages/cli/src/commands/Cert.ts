@@ -10,9 +10,9 @@ import { FileSystem } from "effect/FileSystem"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { orFileFailure, runWithFiles } from "../FileAccess.ts"
+import { print } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
-import { print } from "./Flags.ts"
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const
 const DAY_MS = 86_400_000
@@ -38,16 +38,14 @@ export async function dev(parsed: Parsed): Promise<number> {
     ...clients.map((client) => ({ file: `${client}.pem`, subject: `CN=${client}`, names: [] }))
   ]
   await runWithFiles(writeCertificates(directory, wanted, days).pipe(orFileFailure("write", directory)))
-  print(
-    [
-      `Created a CA certificate (ca.pem) and these certificates with private keys in ${directory}: ` +
-        `${wanted.map(({ file }) => file).join(", ")}.`,
-      `They are valid for ${plural(days, "day")}. The broker certificate covers ${names.join(", ")}.`,
-      "",
-      `chronik-effect serve --listener clients=127.0.0.1:9092,protocol=SSL --tls-cert ${join(directory, "broker.pem")}`,
-      `chronik-effect topic list --tls-ca ${join(directory, "ca.pem")}`
-    ].join("\n")
-  )
+  print([
+    `Created a CA certificate (ca.pem) and these certificates with private keys in ${directory}: ` +
+      `${wanted.map(({ file }) => file).join(", ")}.`,
+    `They are valid for ${plural(days, "day")}. The broker certificate covers ${names.join(", ")}.`,
+    "",
+    `chronik-effect serve --listener clients=127.0.0.1:9092,protocol=SSL --tls-cert ${join(directory, "broker.pem")}`,
+    `chronik-effect topic list --tls-ca ${join(directory, "ca.pem")}`
+  ])
   return 0
 }
 

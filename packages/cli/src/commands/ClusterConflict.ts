@@ -14,6 +14,7 @@ import * as Option from "effect/Option"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { orFileFailure, runWithFiles } from "../FileAccess.ts"
+import { stderr } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { writeRecords } from "./RecordOutput.ts"
 
@@ -37,9 +38,7 @@ export async function conflict(parsed: Parsed): Promise<number> {
   }
   await runWithFiles(forEachBatch(path, print).pipe(orFileFailure("read", path)))
   if (transactional > 0) {
-    process.stderr.write(
-      `The output includes ${plural(transactional, "transactional record")}, which may have been aborted.\n`
-    )
+    stderr.print(`The output includes ${plural(transactional, "transactional record")}, which may have been aborted.`)
   }
   return 0
 }

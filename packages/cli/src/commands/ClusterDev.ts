@@ -14,10 +14,10 @@ import { CliFailure, usage } from "../CliFailure.ts"
 import { DevCluster, PORT_MAX } from "../dev/DevCluster.ts"
 import { type Action, listenForCommands, sendCommand } from "../dev/DevControl.ts"
 import type { DevNode } from "../dev/DevNode.ts"
-import { paintFor } from "../render/paint.ts"
+import { print, stdout } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { watchParent } from "./ParentWatch.ts"
 
 export const DEFAULT_DIRECTORY = "./chronik-cluster"
@@ -58,7 +58,7 @@ export async function dev(parsed: Parsed): Promise<number> {
   const directory = directoryOf(parsed)
   const startMs = performance.now()
   mkdirSync(directory, { recursive: true })
-  const paint = paintFor(process.stdout, process.env)
+  const { paint } = stdout
   const report = (node: DevNode, what: string) =>
     print(`  ${paint("bold", `node ${node.node}`)}  127.0.0.1:${node.kafkaPort}  ${what}`)
   const cluster = new DevCluster({
@@ -80,11 +80,12 @@ export async function dev(parsed: Parsed): Promise<number> {
   try {
     await cluster.start()
     if (!stopped.asked) {
-      print(
-        `${paint("green", "Ready")} in ${((performance.now() - startMs) / 1_000).toFixed(1)} s. Web console: http://${cluster.nodes[0]!.admin}/\n`
-      )
+      print([
+        `${paint("green", "Ready")} in ${((performance.now() - startMs) / 1_000).toFixed(1)} s. Web console: http://${cluster.nodes[0]!.admin}/`,
+        ""
+      ])
       if (registryPort !== undefined)
-        print(`Schema registry: http://127.0.0.1:${registryPort} (each further node has the next port)\n`)
+        print([`Schema registry: http://127.0.0.1:${registryPort} (each further node has the next port)`, ""])
       print(nextSteps(cluster, parsed))
     }
     await stopped.done
@@ -96,7 +97,7 @@ export async function dev(parsed: Parsed): Promise<number> {
 }
 
 /** Returns example commands for another terminal, matching the way this command was invoked. */
-function nextSteps({ nodes, bootstrap }: DevCluster, parsed: Parsed): string {
+function nextSteps({ nodes, bootstrap }: DevCluster, parsed: Parsed): ReadonlyArray<string> {
   const program = process.env.npm_lifecycle_event === "npx" ? "npx chronik-effect" : "chronik-effect"
   const isDefault = nodes[0]!.kafkaPort === DEFAULT_KAFKA_PORT
   const at = isDefault ? "" : ` -b ${bootstrap}`
@@ -110,9 +111,9 @@ function nextSteps({ nodes, bootstrap }: DevCluster, parsed: Parsed): string {
   ]
   const width = Math.max(...rows.map(([command]) => command!.length))
   const keys = process.stdin.isTTY
-    ? "\nKeys for node 2: k2 kill, p2 pause, c2 resume, r2 restart, x2 cut off, m2 reconnect. Ctrl-C stops all nodes."
-    : ""
-  return `In another terminal:\n${rows.map(([command, why]) => `  ${command!.padEnd(width)}   ${why}`).join("\n")}${keys}`
+    ? ["Keys for node 2: k2 kill, p2 pause, c2 resume, r2 restart, x2 cut off, m2 reconnect. Ctrl-C stops all nodes."]
+    : []
+  return ["In another terminal:", ...rows.map(([command, why]) => `  ${command!.padEnd(width)}   ${why}`), ...keys]
 }
 
 interface Stop {

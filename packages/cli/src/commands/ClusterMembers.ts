@@ -4,6 +4,7 @@
  * The cluster metadata stores each requested change, so the cluster completes it even if this program or its broker
  * exits early.
  */
+
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { clusterStatus, spreadReplicas } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -19,9 +20,10 @@ import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { readInt } from "../settings/Setting.ts"
 import { describeSpread } from "./ClusterMoves.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const NODE_MAX = 2_147_483_647

@@ -10,9 +10,10 @@ import { factorProblem } from "@chronik-effect/client/MemberAdmin.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { print, stderr, warn } from "../render/Output.ts"
 import { nodeList, plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const NODE_MAX = 2_147_483_647
@@ -47,7 +48,7 @@ async function grow(parsed: Parsed, factor: number): Promise<number> {
   const onProgress = (moves: number): void => {
     if (moves === 0 || performance.now() - printedMs < PROGRESS_MS) return
     printedMs = performance.now()
-    process.stderr.write(`Waiting for ${plural(moves, "reassignment")}. "cluster status" shows the progress.\n`)
+    stderr.print(`Waiting for ${plural(moves, "reassignment")}. "cluster status" shows the progress.`)
   }
   const defaults = await withClient(parsed, (client) =>
     Effect.gen(function* () {
@@ -58,9 +59,9 @@ async function grow(parsed: Parsed, factor: number): Promise<number> {
   )
   const lower = defaults.filter((one) => one.factor < factor)
   for (const one of lower) {
-    process.stderr.write(
-      `warning: Topics that are created through node ${one.node} still get ${plural(one.factor, "replica")}. ` +
-        `Restart that node with default.replication.factor=${factor}.\n`
+    warn(
+      `Topics that are created through node ${one.node} still get ${plural(one.factor, "replica")}. ` +
+        `Restart that node with default.replication.factor=${factor}.`
     )
   }
   const subject = lower.length === 0 ? "All topics, and new ones," : "All topics"
@@ -126,10 +127,10 @@ export async function reassign(parsed: Parsed): Promise<number> {
 function warnIfFewer(topic: string, moving: TopicMetadata["partitions"], replicas: ReadonlyArray<number>): void {
   const most = moving.reduce((count, { replicaNodes }) => Math.max(count, replicaNodes.length), 0)
   if (most <= replicas.length) return
-  process.stderr.write(
-    `warning: --replicas lists node IDs, so this leaves ${plural(replicas.length, "replica")} instead of ${most}. To ` +
+  warn(
+    `--replicas lists node IDs, so this leaves ${plural(replicas.length, "replica")} instead of ${most}. To ` +
       `undo that, run "chronik-effect cluster reassign ${topic}" with --cancel, or with --replication-factor ${most} ` +
-      "once the reassignment has finished.\n"
+      "once the reassignment has finished."
   )
 }
 

@@ -2,12 +2,14 @@
  * `cluster recover`: turns a stopped node into a single-node cluster after the majority is lost. It needs only the data
  * directory.
  */
+
 import type { RecoveryReport, ReplicaState } from "@chronik-effect/core/metadata/SoleSurvivor.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { warnIfRunning } from "./RunningMembers.ts"
 
 /** The data that may be lost for each state of the surviving replica, worst case first. */
@@ -34,8 +36,14 @@ export async function recover(parsed: Parsed): Promise<number> {
   return 0
 }
 
-export function recoveryText({ node, outcome, clusterId, removedNodes, partitions }: RecoveryReport): string {
-  if (outcome === "unchanged") return `Node ${node} is already a single-node cluster. Nothing was changed.`
+export function recoveryText({
+  node,
+  outcome,
+  clusterId,
+  removedNodes,
+  partitions
+}: RecoveryReport): ReadonlyArray<string> {
+  if (outcome === "unchanged") return [`Node ${node} is already a single-node cluster. Nothing was changed.`]
   const rows = LOSSES.flatMap(([state, replica, loss]) => {
     const affected = partitions.filter((one) => one.state === state)
     return [...Map.groupBy(affected, ({ topic }) => topic)].map(([topic, some]) => [
@@ -49,19 +57,23 @@ export function recoveryText({ node, outcome, clusterId, removedNodes, partition
   const hasLost = (topic: string) => partitions.some((one) => one.topic === topic && one.state === "no-replica")
   const removed = removedNodes.length === 0 ? "" : ` Removed nodes: ${removedNodes.join(", ")}.`
   return [
-    rows.length === 0 ? "There are no topics." : renderTable(columns, rows),
+    ...(rows.length === 0 ? ["There are no topics."] : renderTable(columns, rows)),
     "",
     `This is the state that node ${node} saw last. If the cluster ran on without it, all later records and changes are lost too.`,
     ...(hasLost("__consumer_offsets") ? ["Some consumer groups lose their committed offsets."] : []),
     ...(partitions.some(({ topic }) => topic === "__transaction_state")
       ? ['Transactions can be left open: check with "transaction find-hanging" afterwards.']
       : []),
-    outcome === "planned"
-      ? `Nothing was changed. If the other nodes are lost for good, add --execute to make node ${node} a ` +
-        `single-node cluster.${removed}`
-      : `Node ${node} is now a single-node cluster with the new ID ${clusterId}.${removed}\nStart it with its ` +
-        `own address as the only --peer. Other nodes can join with empty data directories ("cluster add-node").`
-  ].join("\n")
+    ...(outcome === "planned"
+      ? [
+          `Nothing was changed. If the other nodes are lost for good, add --execute to make node ${node} a ` +
+            `single-node cluster.${removed}`
+        ]
+      : [
+          `Node ${node} is now a single-node cluster with the new ID ${clusterId}.${removed}`,
+          'Start it with its own address as the only --peer. Other nodes can join with empty data directories ("cluster add-node").'
+        ])
+  ]
 }
 
 /** Formats ascending numbers as ranges: `0-2,5`. */

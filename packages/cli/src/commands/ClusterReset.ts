@@ -1,10 +1,12 @@
 /** `cluster reset-partition`: makes a partition usable again if its replicas are all lost, or its only one is damaged. */
+
 import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
 import { REPAIR_PREFIX } from "@chronik-effect/core/protocol/ResetElection.ts"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { readInt } from "../settings/Setting.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const PARTITION_MAX = 1_000_000

@@ -14,9 +14,10 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED } from "../CliFailure.ts"
 import { fewReplicasRemedy, hasFewReplicas } from "../render/fewReplicas.ts"
+import { print } from "../render/Output.ts"
 import { nodeList } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 export const NO_CONTROLLER =
@@ -59,12 +60,12 @@ export async function status(parsed: Parsed): Promise<number> {
     )
   } else {
     const lines = open.map(({ node, listener }) => `Node ${node} accepts unauthenticated clients on ${listener}.`)
-    print([renderNodes(found), "", ...renderFindings(found), ...lines].join("\n"))
+    print([...renderNodes(found), "", ...renderFindings(found), ...lines])
   }
   return found.healthy ? 0 : EXIT_FAILED
 }
 
-function renderNodes({ clusterId, controller, nodes, problems }: ClusterHealth): string {
+function renderNodes({ clusterId, controller, nodes, problems }: ClusterHealth): ReadonlyArray<string> {
   const rows = nodes.map(({ node, host, port, alive, leads, replicas }) => {
     const kinds = new Set(problems.filter((one) => one.node === node && one.kind !== "down").map(({ kind }) => kind))
     const presence = alive ? "up" : kinds.size > 0 ? "fenced" : "down"
@@ -76,7 +77,7 @@ function renderNodes({ clusterId, controller, nodes, problems }: ClusterHealth):
     { title: "LEADS", align: "right" },
     { title: "REPLICAS", align: "right" }
   ] as const
-  return `Cluster ${clusterId}\n${renderTable([...columns, ...counts], rows)}`
+  return [`Cluster ${clusterId}`, ...renderTable([...columns, ...counts], rows)]
 }
 
 const NO_COPY =

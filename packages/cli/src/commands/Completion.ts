@@ -1,7 +1,10 @@
 /**
  * `completion`: generates shell completion scripts from the command definitions, so that they stay up to date.
  */
+
 import { type Command, commandsOf, type Flag, HELP, type Parsed } from "../args/Command.ts"
+import { linesOf } from "../render/escaped.ts"
+import { print } from "../render/Output.ts"
 import { readChoice } from "../settings/Setting.ts"
 
 const flagsOf = (command: Command): ReadonlyArray<Flag> => [...command.flags, HELP]
@@ -65,6 +68,6 @@ const SHELLS = { bash, zsh, fish } as const
 
 export async function completion(parsed: Parsed, root: Command): Promise<number> {
   const shell = readChoice(parsed.arguments[0]!, "The shell", Object.keys(SHELLS) as Array<keyof typeof SHELLS>)
-  process.stdout.write(SHELLS[shell](root))
+  print(linesOf(SHELLS[shell](root).trimEnd()))
   return 0
 }

@@ -2,14 +2,16 @@
  * `config print`: shows the settings that a node would start with, and the source of each. It contacts no broker and
  * starts nothing.
  */
+
 import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import type { Parsed } from "../args/Command.ts"
+import { print, warn } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
 import { isSecret } from "../settings/BrokerSettings.ts"
 import { SETTINGS } from "../settings/Setting.ts"
 import { resolveSettings } from "../settings/Sources.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 
 interface Line {
   readonly name: string
@@ -23,7 +25,7 @@ export async function configPrint(parsed: Parsed): Promise<number> {
     env: process.env,
     readFile: (path) => readFileSync(path)
   })
-  for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`)
+  for (const warning of warnings) warn(warning)
   const from = (name: string) => origins.get(name) ?? "default"
   const lines: Array<Line> = SETTINGS.map(({ name, show }) => ({ name, value: show(values), from: from(name) }))
   for (const [name, definition] of BROKER_CONFIGS) {

@@ -16,6 +16,7 @@ import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { stderr } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import type { DecodeSome } from "./ConsumeDecoding.ts"
@@ -198,7 +199,7 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
     // timeout.
     yield* Effect.onInterrupt(body, () =>
       Effect.catch(finish, (error) =>
-        Effect.sync(() => void process.stderr.write(`Cannot commit the group's offsets: ${error.message}\n`))
+        Effect.sync(() => stderr.print(`Cannot commit the group's offsets: ${error.message}`))
       )
     )
     yield* finish

@@ -9,7 +9,7 @@ import { type DecodedParts, RecordDecoder } from "@chronik-effect/server/client/
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure } from "../CliFailure.ts"
-import { escapedText } from "../render/escaped.ts"
+import { stderr, warn } from "../render/Output.ts"
 import { type RegistrySettings, registrySettingsOf } from "./RegistrySettings.ts"
 import { timeoutOf } from "./WithClient.ts"
 import { discoverRegistry, givenRegistry, type Registry } from "./WithRegistry.ts"
@@ -23,10 +23,6 @@ export type DecodeSome = (
 
 /** Shorter than a group's session timeout, because a member sends no heartbeats while it waits for the registry. */
 const TIMEOUT_MS_MAX = 10_000
-
-const warn = (message: string): void => {
-  process.stderr.write(`warning: ${message}\n`)
-}
 
 const findRegistry = Effect.fnUntraced(function* (parsed: Parsed, kafka: KafkaClient, given?: RegistrySettings) {
   const settings =
@@ -69,8 +65,8 @@ export const openDecoding = (
     onSuccess: (registry) => registry && decodeWith(registry),
     onFailure: (error) => {
       // Many users may not read a broker's configs. Their scripts must not get a warning for a cluster without a registry.
-      if (error instanceof CliFailure || process.stderr.isTTY) {
-        warn(`Records are not decoded. Pass --schema-registry-url or --no-decode. ${escapedText(error.message)}`)
+      if (error instanceof CliFailure || stderr.isTerminal) {
+        warn(`Records are not decoded. Pass --schema-registry-url or --no-decode. ${error.message}`)
       }
       return undefined
     }

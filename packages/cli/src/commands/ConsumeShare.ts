@@ -1,4 +1,5 @@
 /** `consume --share`: reads as a member of a share group, and accepts each record once it is printed. */
+
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import { resolveGroup } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -9,7 +10,7 @@ import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { CliFailure } from "../CliFailure.ts"
-import { escapedText } from "../render/escaped.ts"
+import { warn } from "../render/Output.ts"
 
 /** The most records that the command holds at a time. */
 const RECORDS_MAX = 500
@@ -22,8 +23,6 @@ export interface ShareRun {
   readonly timeoutMs: number
   readonly print: (partition: number, records: ReadonlyArray<ReadRecord>) => Effect.Effect<void, CliFailure>
 }
-
-const warn = (message: string): void => void process.stderr.write(`warning: ${escapedText(message)}\n`)
 
 /** Ctrl-C waits for this step, so that a printed record is not delivered again. */
 const printAndAccept = Effect.fnUntraced(function* ({ print, follow }: ShareRun, deliveries: ReadonlyArray<Delivery>) {

@@ -17,10 +17,10 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
 import { fewReplicasWarning } from "../render/fewReplicas.ts"
-import { paintFor } from "../render/paint.ts"
+import { print, stdout } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { describeProblem, NO_CONTROLLER, withFewReplicas } from "./ClusterStatus.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { bootstrapOf, withClient } from "./WithClient.ts"
 
 interface Finding {
@@ -222,7 +222,7 @@ export async function doctor(parsed: Parsed): Promise<number> {
   )
   if (isSet(parsed, "json")) print(JSON.stringify(findings))
   else {
-    const paint = paintFor(process.stdout, process.env)
+    const { paint } = stdout
     const colours = { ok: "green", warning: "yellow", problem: "red" } as const
     for (const { level, text } of findings) print(`${paint(colours[level], level.padEnd(7))}  ${text}`)
   }

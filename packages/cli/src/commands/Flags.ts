@@ -1,8 +1,4 @@
-/** Helpers that commands use to read flags and print output. */
+/** Reads the flags of a command. */
 import type { Parsed } from "../args/Command.ts"
-
-export const print = (text: string): void => {
-  process.stdout.write(`${text}\n`)
-}
 
 export const isSet = (parsed: Parsed, name: string): boolean => parsed.flags.get(name)?.[0] === "true"

@@ -1,10 +1,3 @@
-/**
- * The admin tokens of a node that authenticates or authorizes its clients and was started without `--admin-key-file`.
- *
- * The node has two tokens. The stored token is `admin.key` in the data directory. It is created at the first start, for
- * people and scripts. The process token is new at each start. It is for chronik-effect's own clients, which find it
- * automatically (`admin/LocalKey`).
- */
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

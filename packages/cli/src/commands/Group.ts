@@ -17,9 +17,10 @@ import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { resetTargetOf } from "./ResetTarget.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -76,7 +77,7 @@ const offsetCells = ({ topic, partition, committed, end, lag }: Position): Reado
 
 const clientOf = ({ clientId, clientHost }: GroupAdmin.GroupMember): string => `${clientId} ${clientHost}`
 
-const offsetsTable = (positions: ReadonlyArray<Position>): string =>
+const offsetsTable = (positions: ReadonlyArray<Position>): ReadonlyArray<string> =>
   renderTable(
     [
       { title: "TOPIC" },
@@ -88,14 +89,21 @@ const offsetsTable = (positions: ReadonlyArray<Position>): string =>
   )
 
 /** Lists the members separately, because many can share a partition. */
-function shareTables({ members }: GroupAdmin.DescribedGroup, positions: ReadonlyArray<Position>): string {
+function shareTables(
+  { members }: GroupAdmin.DescribedGroup,
+  positions: ReadonlyArray<Position>
+): ReadonlyArray<string> {
   const offsets = renderTable(
     [{ title: "TOPIC" }, ...numberColumns("PARTITION", "START", "END", "LAG", "MEMBERS")],
     positions.map((one) => [...offsetCells(one), String(one.members.length)])
   )
   if (members.length === 0) return offsets
   const rows = members.map((member) => [member.memberId, clientOf(member), String(member.assignment.length)])
-  return `${offsets}\n\n${renderTable([{ title: "MEMBER" }, { title: "CLIENT" }, ...numberColumns("PARTITIONS")], rows)}`
+  return [
+    ...offsets,
+    "",
+    ...renderTable([{ title: "MEMBER" }, { title: "CLIENT" }, ...numberColumns("PARTITIONS")], rows)
+  ]
 }
 
 /** Parses `orders` or `orders:0,2`. */

@@ -1,9 +1,11 @@
 /** The `fibers`, `metrics` and `events` commands. */
+
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { ClusterEvent, Metric } from "../admin/AdminApi.ts"
 import type { Parsed } from "../args/Command.ts"
 import { renderFibers } from "../render/fibers.ts"
-import { isSet, print } from "./Flags.ts"
+import { print } from "../render/Output.ts"
+import { isSet } from "./Flags.ts"
 import { countOf, withAdmin } from "./WithAdmin.ts"
 
 export const fibers = (parsed: Parsed): Promise<number> =>
@@ -29,7 +31,7 @@ const metricLines = ({ name, samples }: Metric): ReadonlyArray<string> =>
 export const metrics = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin }) => {
     const found = await admin.metrics({ search: parsed.flags.get("search")?.[0] })
-    print(isSet(parsed, "json") ? JSON.stringify(found) : found.metrics.flatMap(metricLines).join("\n"))
+    print(isSet(parsed, "json") ? JSON.stringify(found) : found.metrics.flatMap(metricLines))
   })
 
 const eventLine = ({ atMs, node, kind, text }: ClusterEvent): string =>

@@ -17,6 +17,7 @@ import * as Stream from "effect/Stream"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { fileFailure } from "../FileAccess.ts"
+import { stderr } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import { isSet } from "./Flags.ts"
@@ -239,9 +240,9 @@ export async function produce(parsed: Parsed): Promise<number> {
     [topic]
   ).catch((error: unknown) => {
     if (!(error instanceof CliFailure) || progress.written + progress.inFlight === 0) throw error
-    throw new CliFailure(`${error.message}\n${describeProgress(progress, topic)}`, error.exitCode, { cause: error })
+    throw new CliFailure([...error.lines, describeProgress(progress, topic)], error.exitCode, { cause: error })
   })
-  if (!isSet(parsed, "quiet")) process.stderr.write(`${plural(progress.written, "record")} written to ${topic}.\n`)
+  if (!isSet(parsed, "quiet")) stderr.print(`${plural(progress.written, "record")} written to ${topic}.`)
   return 0
 }
 

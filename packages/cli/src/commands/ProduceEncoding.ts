@@ -4,7 +4,6 @@ import type { SchemaChoice } from "@chronik-effect/server/client/schemas/RecordE
 import * as Result from "effect/Result"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
-import { escapedText } from "../render/escaped.ts"
 import { readInt } from "../settings/Setting.ts"
 import type { Encoding } from "./RecordInput.ts"
 
@@ -32,7 +31,6 @@ export async function encodingOf(parsed: Parsed): Promise<Encoding | undefined> 
   const encode = await withRegistry(parsed, (client) => makeRecordEncoder(client, choices))
   return {
     parts,
-    encode: (record, place) =>
-      Result.getOrThrowWith(encode(record, place), ({ message }) => usage(escapedText(message)))
+    encode: (record, place) => Result.getOrThrowWith(encode(record, place), ({ message }) => usage(message))
   }
 }

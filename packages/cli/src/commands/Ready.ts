@@ -7,7 +7,7 @@ import { brokerError } from "@chronik-effect/client/ClientError.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
-import { print } from "./Flags.ts"
+import { print } from "../render/Output.ts"
 import { bootstrapOf, withClient } from "./WithClient.ts"
 
 export async function ready(parsed: Parsed): Promise<number> {

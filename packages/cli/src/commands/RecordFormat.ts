@@ -1,6 +1,8 @@
 /** The format strings of `consume --format`. They use kcat's placeholders, and print keys, values and headers byte for byte. */
+
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { usage } from "../CliFailure.ts"
+import type { RecordPiece } from "../render/Output.ts"
 
 type Field = (
   record: ReadRecord,
@@ -8,14 +10,14 @@ type Field = (
   partition: number
 ) => ReadonlyArray<Uint8Array | string | number | null>
 
-/** Returns the bytes to print for one record. */
-export type Template = (record: ReadRecord, topic: string, partition: number) => ReadonlyArray<Uint8Array>
+/** Returns what to print for one record. */
+export type Template = (record: ReadRecord, topic: string, partition: number) => ReadonlyArray<RecordPiece>
 
 const FIELDS: Readonly<Record<string, Field>> = {
   "%s": ({ value }) => [value],
   "%k": ({ key }) => [key],
   "%h": ({ headers }) =>
-    headers.flatMap(({ key, keyBytes, value }, i) => [i === 0 ? "" : ",", keyBytes ?? key, "=", value]),
+    headers.flatMap(({ key, keyBytes, value }, i) => [i === 0 ? "" : ",", keyBytes ?? Buffer.from(key), "=", value]),
   "%t": (_record, topic) => [topic],
   "%p": (_record, _topic, partition) => [partition],
   "%o": ({ offset }) => [offset],
@@ -37,5 +39,5 @@ export function templateOf(format: string): Template {
   return (record, topic, partition) =>
     fields
       .flatMap((field) => field(record, topic, partition))
-      .map((part) => (part instanceof Uint8Array ? part : Buffer.from(String(part ?? ""))))
+      .map((part) => (part instanceof Uint8Array ? part : String(part ?? "")))
 }

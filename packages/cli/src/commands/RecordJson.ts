@@ -11,7 +11,6 @@ import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import type { DecodedParts } from "@chronik-effect/server/client/schemas/RecordDecoder.ts"
-import { escapedJson } from "../render/escaped.ts"
 
 export interface PartitionedRecord extends RecordInput {
   readonly partition?: number
@@ -69,7 +68,7 @@ export function withDecodedFields(line: string, decoded: DecodedParts): string {
     const { schema, json } = decoded[part] ?? {}
     return json === undefined ? "" : `,"${part}SchemaId":${JSON.stringify(schema)},"${part}Json":${json}`
   })
-  return fields.every((text) => text === "") ? line : escapedJson(`${line.slice(0, -1)}${fields.join("")}}`)
+  return `${line.slice(0, -1)}${fields.join("")}}`
 }
 
 /**

@@ -5,6 +5,7 @@
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import type { Decoded, DecodedParts } from "@chronik-effect/server/client/schemas/RecordDecoder.ts"
 import { escapedJson } from "../render/escaped.ts"
+import { type RecordPiece, stdout } from "../render/Output.ts"
 import type { Template } from "./RecordFormat.ts"
 import { recordAsJson, withDecodedFields } from "./RecordJson.ts"
 
@@ -27,18 +28,18 @@ const partsOf = (
   stored: ReadRecord,
   form: OutputFormat,
   decoded: DecodedParts | undefined
-): ReadonlyArray<Uint8Array> => {
+): ReadonlyArray<RecordPiece> => {
   if (form.json) {
     const line = recordAsJson(topic, partition, stored)
-    return [Buffer.from(`${decoded === undefined ? line : withDecodedFields(line, decoded)}\n`)]
+    return [Buffer.from(`${escapedJson(decoded === undefined ? line : withDecodedFields(line, decoded))}\n`)]
   }
   const record =
     decoded === undefined
       ? stored
       : { ...stored, key: shown(stored.key, decoded.key), value: shown(stored.value, decoded.value) }
   if (form.template !== undefined) return form.template(record, topic, partition)
-  const key = form.keySeparator === undefined ? [] : [record.key ?? new Uint8Array(0), Buffer.from(form.keySeparator)]
-  return [...key, record.value ?? new Uint8Array(0), Buffer.from(form.delimiter)]
+  const key = form.keySeparator === undefined ? [] : [record.key ?? new Uint8Array(0), form.keySeparator]
+  return [...key, record.value ?? new Uint8Array(0), form.delimiter]
 }
 
 /** Writes records and waits until the system has taken them. Rejects with EPIPE if the reader has closed the pipe. */
@@ -49,12 +50,6 @@ export async function writeRecords(
   form: OutputFormat,
   decoded: ReadonlyArray<DecodedParts> = []
 ): Promise<void> {
-  const bytes = Buffer.concat(records.flatMap((record, at) => partsOf(topic, partition, record, form, decoded[at])))
-  if (bytes.length === 0) return
-  const { promise, resolve, reject } = Promise.withResolvers<void>()
-  // A failed write also emits an error, which would end the process without a listener.
-  process.stdout.once("error", reject)
-  process.stdout.write(bytes, (error) => (error ? reject(error) : resolve()))
-  await promise
-  process.stdout.off("error", reject)
+  const pieces = records.flatMap((record, at) => partsOf(topic, partition, record, form, decoded[at]))
+  if (pieces.length > 0) await stdout.writeRecords(pieces)
 }

@@ -1,4 +1,5 @@
 /** Warnings about retention configs that may delete more than the operator means to. */
+
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -9,6 +10,7 @@ import {
   retentionWarning
 } from "@chronik-effect/core/config/RetentionChange.ts"
 import * as Effect from "effect/Effect"
+import { warn } from "../render/Output.ts"
 
 const RETENTION_CONFIG = /^(log\.)?(retention\.|cleanup\.policy$)/
 
@@ -62,5 +64,5 @@ export const alterAndWarn = Effect.fnUntraced(function* (
       return deleted && retentionWarning(subject, deleted)
     }
   })
-  if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`)
+  if (warning !== undefined) warn(warning)
 })

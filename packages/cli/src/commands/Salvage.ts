@@ -1,11 +1,13 @@
 /** `salvage`: copies whatever is intact in a damaged data directory to a new one. It needs no running node. */
+
 import { resolve } from "node:path"
 import type { SalvageReport } from "@chronik-effect/server/salvage/Report.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 
 /** The new directory is complete and starts, but something is or may be lost. */
 const EXIT_LOSSES = 3
@@ -25,7 +27,11 @@ export async function salvage(parsed: Parsed): Promise<number> {
   return report.whole ? 0 : EXIT_LOSSES
 }
 
-function salvageText({ nodeId, partitions, losses, notes }: SalvageReport, directory: string, target: string): string {
+function salvageText(
+  { nodeId, partitions, losses, notes }: SalvageReport,
+  directory: string,
+  target: string
+): ReadonlyArray<string> {
   const rows = [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, all]) => [
     topic,
     String(all.length),
@@ -35,7 +41,7 @@ function salvageText({ nodeId, partitions, losses, notes }: SalvageReport, direc
   const list = (title: string, lines: ReadonlyArray<string>): ReadonlyArray<string> =>
     lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  ${line}`)]
   return [
-    rows.length === 0 ? "No topics were found." : renderTable(columns, rows),
+    ...(rows.length === 0 ? ["No topics were found."] : renderTable(columns, rows)),
     ...list("Notes:", notes),
     ...list(
       "Lost:",
@@ -44,5 +50,5 @@ function salvageText({ nodeId, partitions, losses, notes }: SalvageReport, direc
     "",
     `${losses.length === 0 ? "Nothing is lost. " : ""}${directory} is unchanged. Keep it until you have checked the result.`,
     `Start a single node with your usual settings: chronik-effect serve --data-dir ${target} --node-id ${nodeId}`
-  ].join("\n")
+  ]
 }

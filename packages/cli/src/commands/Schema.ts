@@ -1,16 +1,18 @@
 /** `schema list | get | register | check | delete | compatibility`, for any registry with Confluent's REST API. */
+
 import { text as readStream } from "node:stream/consumers"
 import { COMPATIBILITY_LEVELS, SCHEMA_TYPE_NAMES } from "@chronik-effect/core/admin/SchemaNames.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
-import { type RegistryError, rejected } from "@chronik-effect/server/client/schemas/RegistryCalls.ts"
+import type { RegistryError } from "@chronik-effect/server/client/schemas/RegistryCalls.ts"
 import type { RegistryClient, SchemaBody } from "@chronik-effect/server/client/schemas/RegistryClient.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
-import { escapedJson, escapedText } from "../render/escaped.ts"
+import { linesOf } from "../render/escaped.ts"
+import { print, stderr, type Text } from "../render/Output.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import { readText } from "./ClientAccess.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { readVersion } from "./ProduceEncoding.ts"
 import { withRegistry } from "./WithRegistry.ts"
 
@@ -21,8 +23,8 @@ const INCOMPATIBLE: ReadonlySet<number | undefined> = new Set([409, 40901])
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
 const versionOf = (parsed: Parsed): number | undefined => readVersion(textOf(parsed, "version"), "--version")
 
-function report(parsed: Parsed, json: unknown, text: string): number {
-  print(isSet(parsed, "json") ? escapedJson(JSON.stringify(json)) : escapedText(text))
+function report(parsed: Parsed, json: unknown, text: Text): number {
+  print(isSet(parsed, "json") ? JSON.stringify(json) : text)
   return 0
 }
 
@@ -31,14 +33,14 @@ export async function list(parsed: Parsed): Promise<number> {
   const all = await withRegistry(parsed, (client) => client.subjects())
   const subjects = all.filter((name) => name.toLowerCase().includes(search)).sort()
   const none = search === "" ? "There are no subjects." : `No subject contains "${search}".`
-  return report(parsed, subjects, subjects.length === 0 ? none : subjects.join("\n"))
+  return report(parsed, subjects, subjects.length === 0 ? none : subjects)
 }
 
 /** Prints the description to stderr, so that stdout can be saved as a schema file. */
 function reportSchema(parsed: Parsed, found: SchemaBody, description: string): number {
-  const references = found.references.map(({ name, subject, version }) => `Reference ${name}=${subject}:${version}\n`)
-  if (!isSet(parsed, "json")) process.stderr.write(escapedText(`${description}\n${references.join("")}`))
-  return report(parsed, found, found.schema.trimEnd())
+  const references = found.references.map(({ name, subject, version }) => `Reference ${name}=${subject}:${version}`)
+  if (!isSet(parsed, "json")) stderr.print([description, ...references])
+  return report(parsed, found, linesOf(found.schema.trimEnd()))
 }
 
 export async function get(parsed: Parsed): Promise<number> {
@@ -88,8 +90,10 @@ async function proposalOf(parsed: Parsed) {
     )
 }
 
-const incompatibility = (subject: string, messages: ReadonlyArray<string>): string =>
-  [`The schema is incompatible with subject ${subject}.`, ...messages.map((message) => `  - ${message}`)].join("\n")
+const incompatibility = (subject: string, messages: ReadonlyArray<string>): ReadonlyArray<string> => [
+  `The schema is incompatible with subject ${subject}.`,
+  ...messages.map((message) => `  - ${message}`)
+]
 
 export async function register(parsed: Parsed): Promise<number> {
   const subject = parsed.arguments[0]!
@@ -102,7 +106,7 @@ export async function register(parsed: Parsed): Promise<number> {
         // A check returns the reasons as a list, and some registries leave them out of the error.
         (error) =>
           Effect.flatMap(client.check(subject, body), ({ messages }) =>
-            Effect.fail(messages.length === 0 ? error : rejected(incompatibility(subject, messages)))
+            Effect.fail(messages.length === 0 ? error : new CliFailure(incompatibility(subject, messages)))
           )
       )
     )

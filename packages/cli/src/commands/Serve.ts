@@ -4,6 +4,7 @@
  * This is the only command that imports the server. The server, not this module, decides what is recovered, listened on
  * and supervised.
  */
+
 import { constants, readFileSync, statSync } from "node:fs"
 import { flushCompileCache } from "node:module"
 import { join, resolve } from "node:path"
@@ -14,7 +15,7 @@ import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { devLink } from "../dev/DevLink.ts"
 import { renderBanner } from "../render/banner.ts"
 import { type ProcessEvent, renderEvent } from "../render/event.ts"
-import { paintFor } from "../render/paint.ts"
+import { print, stderr, stdout } from "../render/Output.ts"
 import { restrictsClients } from "../settings/Protection.ts"
 import { type ResolvedSettings, resolveSettings } from "../settings/Sources.ts"
 import { VERSION } from "../Version.ts"
@@ -92,7 +93,7 @@ function warnIfReadable(dataDir: string, warn: (message: string) => void): void 
 }
 
 const logEvent = (config: NodeConfigValues, event: ProcessEvent): void => {
-  process.stderr.write(renderEvent(config.logFormat, event, new Date()))
+  stderr.print(renderEvent(config.logFormat, event, new Date()))
 }
 
 interface Signals {
@@ -117,7 +118,7 @@ function listenToSignals(config: NodeConfigValues): Signals {
   }
   process.on("SIGINT", () => signals.onStop("SIGINT"))
   process.on("SIGTERM", () => signals.onStop("SIGTERM"))
-  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {})
+  for (const stream of [stdout, stderr]) stream.onError(() => {})
   const stopWatchingParent = watchParent(() => signals.onStop("SIGTERM"))
   process.on("SIGHUP", () => {
     stopWatchingParent()
@@ -158,9 +159,9 @@ async function start(startNode: Mode["startNode"], config: NodeConfigValues): Pr
 
 function announce(config: NodeConfigValues, report: StartReport): void {
   const message = `Serving on ${report.host}:${report.port}.`
-  process.stdout.write(
+  print(
     config.logFormat === "pretty"
-      ? `${renderBanner(report, paintFor(process.stdout, process.env))}\n`
+      ? renderBanner(report, stdout.paint)
       : renderEvent(
           config.logFormat,
           { message: "ready", level: "INFO", sentence: message, fields: report },

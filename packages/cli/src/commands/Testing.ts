@@ -1,21 +1,24 @@
 /** `testing`: controls a broker that runs with `serve --testing`, through its admin port. */
+
 import type { ClientRequest, FaultState, StoredRecord } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { isAdminError } from "../admin/NodeClient.ts"
 import type { TestingApi } from "../admin/TestingClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
+import { linesOf } from "../render/escaped.ts"
+import { print, type Text } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { countOf, withAdmin } from "./WithAdmin.ts"
 
 /** Makes one call, and prints its result as JSON or as `render` words it. */
 const command =
-  <A>(call: (api: TestingApi, parsed: Parsed) => Promise<A>, render: (result: A, parsed: Parsed) => string) =>
+  <A>(call: (api: TestingApi, parsed: Parsed) => Promise<A>, render: (result: A, parsed: Parsed) => Text) =>
   (parsed: Parsed): Promise<number> =>
     withAdmin(parsed, async ({ testing }) => {
       const result = await call(testing, parsed).catch(asUsageError)
-      print(isSet(parsed, "json") ? JSON.stringify(result ?? {}, asBase64, 2) : render(result, parsed))
+      print(isSet(parsed, "json") ? linesOf(JSON.stringify(result ?? {}, asBase64, 2)) : render(result, parsed))
     })
 
 /** The broker checks most flags and arguments. */
@@ -55,27 +58,30 @@ const matchOf = (parsed: Parsed) => ({
   clientId: textOf(parsed, "client-id")
 })
 
-const table = (titles: string, rows: ReadonlyArray<ReadonlyArray<string | number | null | undefined>>): string =>
+const table = (
+  titles: string,
+  rows: ReadonlyArray<ReadonlyArray<string | number | null | undefined>>
+): ReadonlyArray<string> =>
   renderTable(
     titles.split(" ").map((title) => ({ title })),
     rows.map((row) => row.map((cell) => String(cell ?? "")))
   )
 
-const faultTable = (faults: ReadonlyArray<FaultState>): string =>
+const faultTable = (faults: ReadonlyArray<FaultState>): ReadonlyArray<string> =>
   faults.length === 0
-    ? "There are no faults."
+    ? ["There are no faults."]
     : table(
         "ID HITS HELD ACTIVE FAULT",
         faults.map(({ id, hits, held, active, description }) => [id, hits, held, active ? "yes" : "no", description])
       )
 
-const recordTable = (records: ReadonlyArray<StoredRecord>): string =>
+const recordTable = (records: ReadonlyArray<StoredRecord>): ReadonlyArray<string> =>
   table(
     "PARTITION OFFSET KEY VALUE",
     records.map(({ partition, offset, key, value }) => [partition, offset, key, value])
   )
 
-const requestTable = (requests: ReadonlyArray<ClientRequest>): string =>
+const requestTable = (requests: ReadonlyArray<ClientRequest>): ReadonlyArray<string> =>
   table(
     "ID API CLIENT TOPICS GROUP OUTCOME ERRORS",
     requests.map((one) => [one.id, one.api, one.clientId, one.topics.join(), one.group, one.outcome, one.errors.join()])

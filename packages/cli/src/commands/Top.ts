@@ -1,16 +1,18 @@
 /** `top`: shows a node's load at intervals. In a terminal, each refresh replaces the previous one. */
+
 import { setTimeout as pause } from "node:timers/promises"
 import { type ApiLoad, type Load, loadBetween } from "@chronik-effect/core/admin/Load.ts"
 import type { Parsed } from "../args/Command.ts"
+import { print, stdout } from "../render/Output.ts"
+import { CLEAR_SCREEN } from "../render/paint.ts"
 import { renderTable } from "../render/table.ts"
 import { milliseconds } from "../render/waterfall.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 
 const INTERVAL_MS = 1_000
 const APIS_MAX = 8
 const GROUPS_MAX = 8
-const CLEAR = "\u001b[H\u001b[J"
 
 const APIS = [
   { title: "API" },
@@ -32,33 +34,32 @@ const apiRow = ({ api, perSecond, p50Ms, p99Ms }: ApiLoad): ReadonlyArray<string
   milliseconds(p99Ms)
 ]
 
-export const renderLoad = (load: Load): string =>
-  [
-    `in ${amount(load.recordsInPerSecond)} records/s, ${amount(load.bytesInPerSecond)}B/s   out ${amount(load.bytesOutPerSecond)}B/s   errors ${amount(load.errorsPerSecond)}/s`,
-    `partitions ${load.partitionsLed} led, ${load.underReplicated} under-replicated, ${load.offline} offline   ` +
-      `replica lag ${amount(load.replicaLagRecords)} records`,
-    `disk ${amount(load.syncsPerSecond)} syncs/s, p50 ${milliseconds(load.syncP50Ms)}, p99 ` +
-      `${milliseconds(load.syncP99Ms)}`,
-    `event loop delay p99 ${milliseconds(load.loopDelayP99Ms)}   CPU ${(load.cpuShare * 100).toFixed(0)}%   ` +
-      `memory ${amount(load.memoryBytes)}B   connections ${load.connections}`,
-    ...(load.apis.length === 0 ? [] : ["", renderTable(APIS, load.apis.slice(0, APIS_MAX).map(apiRow))]),
-    ...(load.lags.length === 0
-      ? []
-      : [
-          "",
-          renderTable(
-            [{ title: "GROUP" }, { title: "LAG", align: "right" }],
-            load.lags.slice(0, GROUPS_MAX).map(({ group, records }) => [group, amount(records)])
-          )
-        ])
-  ].join("\n")
+export const renderLoad = (load: Load): ReadonlyArray<string> => [
+  `in ${amount(load.recordsInPerSecond)} records/s, ${amount(load.bytesInPerSecond)}B/s   out ${amount(load.bytesOutPerSecond)}B/s   errors ${amount(load.errorsPerSecond)}/s`,
+  `partitions ${load.partitionsLed} led, ${load.underReplicated} under-replicated, ${load.offline} offline   ` +
+    `replica lag ${amount(load.replicaLagRecords)} records`,
+  `disk ${amount(load.syncsPerSecond)} syncs/s, p50 ${milliseconds(load.syncP50Ms)}, p99 ` +
+    `${milliseconds(load.syncP99Ms)}`,
+  `event loop delay p99 ${milliseconds(load.loopDelayP99Ms)}   CPU ${(load.cpuShare * 100).toFixed(0)}%   ` +
+    `memory ${amount(load.memoryBytes)}B   connections ${load.connections}`,
+  ...(load.apis.length === 0 ? [] : ["", ...renderTable(APIS, load.apis.slice(0, APIS_MAX).map(apiRow))]),
+  ...(load.lags.length === 0
+    ? []
+    : [
+        "",
+        ...renderTable(
+          [{ title: "GROUP" }, { title: "LAG", align: "right" }],
+          load.lags.slice(0, GROUPS_MAX).map(({ group, records }) => [group, amount(records)])
+        )
+      ])
+]
 
 export const top = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin, address }) => {
     const intervalMs = timeOf(parsed, "interval") ?? INTERVAL_MS
     const count = countOf(parsed.flags.get("count")?.[0], "--count") ?? Number.POSITIVE_INFINITY
     const json = isSet(parsed, "json")
-    const clear = process.stdout.isTTY === true && !json ? CLEAR : ""
+    const clear = stdout.isTerminal && !json ? CLEAR_SCREEN : ""
     let before = await admin.metrics()
     for (let refresh = 0; refresh < count; refresh++) {
       await pause(intervalMs)
@@ -67,7 +68,7 @@ export const top = (parsed: Parsed): Promise<number> =>
       print(
         json
           ? JSON.stringify(load)
-          : `${clear}${address}  ${new Date(now.atMs).toISOString().slice(11, 19)}\n${renderLoad(load)}\n`
+          : [`${clear}${address}  ${new Date(now.atMs).toISOString().slice(11, 19)}`, ...renderLoad(load), ""]
       )
       before = now
     }

@@ -12,11 +12,12 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
 import { fewReplicasWarning, hasFewReplicas } from "../render/fewReplicas.ts"
+import { print, type Text, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { type Column, renderTable } from "../render/table.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { alterAndWarn, unitWarning } from "./RetentionWarning.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
 import { withClient } from "./WithClient.ts"
@@ -40,7 +41,7 @@ export function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string>
 /** Runs `action` for each topic argument in order, and prints its result. Stops at the first failure. */
 async function forEachTopic(
   parsed: Parsed,
-  action: (client: KafkaClient, name: string) => Effect.Effect<string, ClientError>
+  action: (client: KafkaClient, name: string) => Effect.Effect<Text, ClientError>
 ): Promise<number> {
   await withClient(parsed, (client) =>
     Effect.forEach(new Set(parsed.arguments), (name) =>
@@ -56,7 +57,7 @@ async function forEachTopic(
 export function create(parsed: Parsed): Promise<number> {
   const retention = parsed.flags.get("config")?.findLast((text) => text.startsWith("retention.ms="))
   const shortRetention = unitWarning("retention.ms", retention?.slice("retention.ms=".length))
-  if (shortRetention !== undefined) process.stderr.write(`warning: ${shortRetention}\n`)
+  if (shortRetention !== undefined) warn(shortRetention)
   const settings = {
     partitions: optionalInt(parsed, "partitions", 100_000, "a partition count"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
@@ -68,7 +69,7 @@ export function create(parsed: Parsed): Promise<number> {
       const nodes = yield* nodeCount(client)
       const created = yield* Admin.createTopic(client, { name, ...settings })
       if (hasFewReplicas(created.replicationFactor, nodes))
-        process.stderr.write(`warning: ${fewReplicasWarning([name], created.replicationFactor, nodes)}\n`)
+        warn(fewReplicasWarning([name], created.replicationFactor, nodes))
       return `Topic ${name} created${sizeOf(created)}.`
     }).pipe(
       Effect.catch((error) =>
@@ -142,7 +143,7 @@ export const describe = (parsed: Parsed): Promise<number> =>
     Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, isSet(parsed, "json")))
   )
 
-function renderTopic(name: string, { topic, offsets, configs }: Described, json: boolean): string {
+function renderTopic(name: string, { topic, offsets, configs }: Described, json: boolean): Text {
   const own = configs.filter((config) => config.source === TOPIC_SOURCE)
   if (json) {
     const partitions = topic.partitions.map((partition, i) => ({
@@ -172,8 +173,8 @@ function renderTopic(name: string, { topic, offsets, configs }: Described, json:
   return [
     `Topic ${name}  id ${topic.topicId}${topic.isInternal ? "  internal" : ""}`,
     ...own.map((config) => `  ${config.name} = ${config.value ?? ""}`),
-    renderTable(columns, rows)
-  ].join("\n")
+    ...renderTable(columns, rows)
+  ]
 }
 
 export const remove = (parsed: Parsed): Promise<number> =>
@@ -181,7 +182,7 @@ export const remove = (parsed: Parsed): Promise<number> =>
     Admin.deleteTopic(client, name).pipe(
       Effect.map(() => {
         const warning = deletionWarning(name)
-        if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`)
+        if (warning !== undefined) warn(warning)
         return `Topic ${name} deleted.`
       }),
       Effect.catch((error) =>

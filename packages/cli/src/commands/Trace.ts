@@ -1,12 +1,13 @@
 /** `trace`: prints request traces as waterfalls, or the requests in flight, from all nodes of the cluster. */
+
 import { foldSameWaits, latencyMs, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
 import type { AdminApi, Trace, TracesAsked } from "../admin/AdminApi.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { renderInFlight } from "../render/inFlight.ts"
-import { paintFor } from "../render/paint.ts"
+import { print, stderr, stdout } from "../render/Output.ts"
 import { renderTrace } from "../render/waterfall.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { type AdminTarget, countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 
 const ORDERS = ["slowest", "last", "failed"] as const
@@ -31,7 +32,7 @@ const everyNode = async ({ admin, at }: AdminTarget, oneNode: boolean): Promise<
         (error: Error) => error.message
       )
       if (problem === undefined) return [other]
-      process.stderr.write(`The requests of node ${node} (${address}) are not shown. ${problem}\n`)
+      stderr.print(`The requests of node ${node} (${address}) are not shown. ${problem}`)
       return []
     })
   )
@@ -54,7 +55,7 @@ const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Pr
         EXIT_FAILED
       )
     })
-    print(isSet(parsed, "json") ? JSON.stringify(found) : renderInFlight(found, paintFor(process.stdout, process.env)))
+    print(isSet(parsed, "json") ? JSON.stringify(found) : renderInFlight(found, stdout.paint))
   })
 }
 
@@ -76,8 +77,9 @@ export async function trace(parsed: Parsed): Promise<number> {
   const order: Order = ORDERS.find((one) => isSet(parsed, one)) ?? "slowest"
   const limit = count ?? (order === "last" ? 1 : 10)
   const isJson = isSet(parsed, "json")
-  const paint = paintFor(process.stdout, process.env)
-  const show = (one: Trace, others = 0) => print(isJson ? JSON.stringify(one) : `${renderTrace(one, paint, others)}\n`)
+  const { paint } = stdout
+  const show = (one: Trace, others = 0) =>
+    print(isJson ? JSON.stringify(one) : [...renderTrace(one, paint, others), ""])
   return withAdmin(parsed, async (target) => {
     const nodes = await everyNode(target, isSet(parsed, "one-node"))
     if (isSet(parsed, "follow")) {

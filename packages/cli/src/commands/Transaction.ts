@@ -10,10 +10,11 @@ import * as TransactionAdmin from "@chronik-effect/client/TransactionAdmin.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const MINUTE_MS = 60_000

@@ -8,10 +8,11 @@ import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
 import { readPasswordFile } from "./ClientAccess.ts"
-import { isSet, print } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { writePendingUser } from "./PendingUser.ts"
 import { withClient } from "./WithClient.ts"
 

@@ -9,6 +9,8 @@ import { DEFAULT_ADDRESS, isAdminError, openClients } from "../admin/NodeClient.
 import type { TestingApi } from "../admin/TestingClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { linesOf } from "../render/escaped.ts"
+import { reportLostOutput, stdout, type Text } from "../render/Output.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { readText } from "./ClientAccess.ts"
@@ -47,8 +49,11 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   // If the user chose TLS, use it for the other nodes too, so that the admin key is never sent in clear text.
   const scheme = address.startsWith("https://") ? "https://" : ""
   const at = (other: string) => clients.connect({ address: other.includes("://") ? other : scheme + other, key })
-  // Lets `events | head` exit cleanly.
-  process.stdout.on("error", () => process.exit(0))
+  // A command that follows a stream would otherwise never end, as in `events | head`.
+  stdout.onError((error) => {
+    reportLostOutput(error)
+    process.exit()
+  })
   try {
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
     // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
@@ -62,7 +67,9 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   }
 }
 
-const message = ({ _tag, message }: AdminError, address: string): string => {
+const message = ({ _tag, message }: AdminError, address: string): Text => {
+  // A wait of the test kit adds a report.
+  if (String(_tag) === "TimedOut") return linesOf(message)
   if (_tag === "Unreachable") {
     return (
       `${message} Is the broker running? It prints its admin address at startup. If that is not ${address}, pass ` +

@@ -11,6 +11,7 @@ import type * as Scope from "effect/Scope"
 import { localBootstrap } from "../admin/LocalCluster.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { stderr } from "../render/Output.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { accessOf } from "./ClientAccess.ts"
@@ -59,7 +60,7 @@ export async function withClient<A>(
   process.on("SIGTERM", onSignal)
   const timeoutMs = timeoutOf(parsed)
   const onWaiting = (error: ClientError) =>
-    process.stderr.write(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${error.message}\n`)
+    stderr.print(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${error.message}`)
   const options = {
     bootstrap,
     timeoutMs,

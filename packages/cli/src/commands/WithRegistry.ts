@@ -9,7 +9,6 @@ import { RegistryClient } from "@chronik-effect/server/client/schemas/RegistryCl
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure } from "../CliFailure.ts"
-import { escapedText } from "../render/escaped.ts"
 import { accessOf, clientConfigOf } from "./ClientAccess.ts"
 import { discoveredAuthorization, isOnHost, type RegistrySettings, registrySettingsOf } from "./RegistrySettings.ts"
 import { timeoutOf, withClient } from "./WithClient.ts"
@@ -34,7 +33,7 @@ const tlsElsewhere = (tls: ClientTls | undefined): ClientTls | undefined => {
 const explainWith =
   (loginAdvice: string): Registry["explain"] =>
   ({ kind, message }) =>
-    escapedText(kind === "login" ? `${message} ${loginAdvice}` : message)
+    kind === "login" ? `${message} ${loginAdvice}` : message
 
 export const givenRegistry = (
   parsed: Parsed,
@@ -95,10 +94,12 @@ async function findRegistry(parsed: Parsed): Promise<Registry> {
 /** Runs `program` against the registry. It connects to a broker only to ask for the registry's URL. */
 export async function withRegistry<A>(
   parsed: Parsed,
-  program: (client: RegistryClient) => Effect.Effect<A, RegistryError>
+  program: (client: RegistryClient) => Effect.Effect<A, RegistryError | CliFailure>
 ): Promise<A> {
   const { client, explain } = await findRegistry(parsed)
   return Effect.runPromise(
-    Effect.mapError(program(client), (cause) => new CliFailure(explain(cause), undefined, { cause }))
+    Effect.mapError(program(client), (cause) =>
+      cause instanceof CliFailure ? cause : new CliFailure(explain(cause), undefined, { cause })
+    )
   )
 }

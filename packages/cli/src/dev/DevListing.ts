@@ -1,8 +1,10 @@
 /** Writes the file through which clients find a running `cluster dev` (`admin/LocalCluster`). */
+
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
 import { clusterFile, type LocalCluster } from "../admin/LocalCluster.ts"
 import { isPrivateFolder } from "../admin/LocalKey.ts"
+import { warn } from "../render/Output.ts"
 import type { DevNode } from "./DevNode.ts"
 
 /**
@@ -28,9 +30,7 @@ export function listCluster(nodes: ReadonlyArray<DevNode>): () => void {
       renameSync(`${file}.tmp`, file)
       if (!process.listeners("exit").includes(remove)) process.once("exit", remove)
     } catch (error) {
-      process.stderr.write(
-        `warning: Cannot write ${file}: ${(error as Error).message}. Other commands need --admin to find this cluster.\n`
-      )
+      warn(`Cannot write ${file}: ${(error as Error).message}. Other commands need --admin to find this cluster.`)
     }
   }
   const remove = (): void => rmSync(file, { force: true })

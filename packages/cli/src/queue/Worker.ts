@@ -11,6 +11,7 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as FiberSet from "effect/FiberSet"
 import type * as Scope from "effect/Scope"
+import { escapedText } from "../render/escaped.ts"
 import { CONTROL, type Control } from "./Control.ts"
 import { QueueError, type QueueErrorCode, RejectJob } from "./Errors.ts"
 import { DEFAULT_RULES, prepareGroup } from "./GroupSetup.ts"
@@ -52,7 +53,7 @@ const outcomeOf = (error: QueueError | undefined): Outcome => {
 }
 
 const print = ({ code, message, cause }: QueueError): void =>
-  console.error("chronik-effect/queue:", message, ...(code === "HANDLER_FAILED" ? ["\n", cause] : []))
+  console.error("chronik-effect/queue:", escapedText(message), ...(code === "HANDLER_FAILED" ? ["\n", cause] : []))
 
 /** Calls a hook without waiting for it. Its failure must not affect a job. */
 const callHook = (name: string, hook: () => unknown): void =>

@@ -87,7 +87,7 @@ const METADATA_ACKS_WARNING = "metadata.acks=leader: a failover may lose acknowl
 const TESTING_WARNING =
   'FOR TESTS ONLY: the admin port can inject faults and erase all data; see "chronik-effect testing --help"'
 
-export function renderBanner(report: StartReport, paint: Paint = plain): string {
+export function renderBanner(report: StartReport, paint: Paint = plain): ReadonlyArray<string> {
   const safe = report.durability === "durable"
   const rows: ReadonlyArray<readonly [string, string]> = [
     ...kafka(report),
@@ -107,5 +107,5 @@ export function renderBanner(report: StartReport, paint: Paint = plain): string 
     ["node", `${report.nodeId} of cluster ${report.clusterId}`]
   ]
   const head = `${paint("bold", `chronik-effect ${report.version}`)} ready in ${paint("bold", duration(report.readyMs))}`
-  return [head, ...rows.map(([name, value]) => `  ${paint("dim", name.padEnd(10))}  ${value}`)].join("\n")
+  return [head, ...rows.map(([name, value]) => `  ${paint("dim", name.padEnd(10))}  ${value}`)]
 }

@@ -13,12 +13,11 @@ export interface ProcessEvent {
   readonly fields?: object
 }
 
-/** Returns one line, including the newline. */
 export function renderEvent(format: LogFormat, event: ProcessEvent, now: Date): string {
-  if (format === "pretty") return `${event.sentence}\n`
+  if (format === "pretty") return event.sentence
   const { message, level, sentence: text, fields } = event
   const record = { message, level, timestamp: now.toISOString(), sentence: text, ...fields }
-  return format === "json" ? `${JSON.stringify(record)}\n` : `${logfmt(record)}\n`
+  return format === "json" ? JSON.stringify(record) : logfmt(record)
 }
 
 const logfmt = (record: object, prefix = ""): string =>

@@ -45,17 +45,17 @@ const componentRows = (fibers: ReadonlyArray<FiberView>): ReadonlyArray<Readonly
   return rowsUnder(null, 1)
 }
 
-export const renderFibers = ({ fibers, leftOut, leftOutIdle }: Fibers): string => {
-  if (fibers.length + leftOut === 0) return "No fiber matches the search."
+export const renderFibers = ({ fibers, leftOut, leftOutIdle }: Fibers): ReadonlyArray<string> => {
+  if (fibers.length + leftOut === 0) return ["No fiber matches the search."]
   const rows = [...Map.groupBy(fibers, ({ part }) => part)].flatMap(([part, own]) => [[part], ...componentRows(own)])
-  const lines = [renderTable(COLUMNS, rows)]
+  const lines = [...renderTable(COLUMNS, rows)]
   if (leftOut > 0) {
     const idle = leftOutIdle === undefined ? "" : ` (${leftOutIdle === leftOut ? "all" : leftOutIdle} idle)`
     lines.push(`and ${leftOut} more${idle}; use --search or --limit to see them`)
   }
   for (const { name, lastFailure } of fibers) {
     if (lastFailure !== null)
-      lines.push(`\n${name} failed ${milliseconds(lastFailure.agoMs)} ago: ${lastFailure.cause}`)
+      lines.push("", `${name} failed ${milliseconds(lastFailure.agoMs)} ago: ${lastFailure.cause}`)
   }
-  return lines.join("\n")
+  return lines
 }

@@ -22,15 +22,15 @@ const rowOf = (request: InFlightRequest): ReadonlyArray<string> => [
   request.waitsFor
 ]
 
-export function renderInFlight({ requests, omitted, nodes }: InFlight, paint: Paint): string {
+export function renderInFlight({ requests, omitted, nodes }: InFlight, paint: Paint): ReadonlyArray<string> {
   const problems = nodes.flatMap(({ problem }) => (problem === null ? [] : [paint("yellow", problem)]))
   const isPartial = nodes.some(({ state }) => state !== "responding")
   const none = isPartial ? "No requests are waiting on the nodes that responded." : "No requests are waiting."
   return [
-    ...(requests.length > 0 ? [renderTable(COLUMNS, requests.map(rowOf))] : omitted === 0 ? [none] : []),
+    ...(requests.length > 0 ? renderTable(COLUMNS, requests.map(rowOf)) : omitted === 0 ? [none] : []),
     ...(omitted === 0
       ? []
       : [`and ${plural(omitted, "more request")}; pass a larger count, --api or --topic to see them`]),
     ...(problems.length === 0 ? [] : ["", ...problems])
-  ].join("\n")
+  ]
 }

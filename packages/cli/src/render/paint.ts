@@ -11,7 +11,18 @@ export type Paint = (style: Style, text: string) => string
 
 export const plain: Paint = (_style, text) => text
 
-const colored: Paint = (style, text) => `\u001b[${CODES[style]}m${text}\u001b[0m`
+/**
+ * Stands for the start of a control sequence until the text around it has been escaped. It is random and never
+ * printed, so a client cannot put it into a name.
+ */
+const CONTROL = `<${Math.random()}>`
+
+export const CLEAR_SCREEN: string = `${CONTROL}H${CONTROL}J`
+export const CLEAR_LINE: string = `${CONTROL}G${CONTROL}K`
+
+export const withControls = (escaped: string): string => escaped.replaceAll(CONTROL, "\u001b[")
+
+const colored: Paint = (style, text) => `${CONTROL}${CODES[style]}m${text}${CONTROL}0m`
 
 /** Chooses whether to use colors. Honors NO_COLOR (https://no-color.org) and FORCE_COLOR. */
 export function paintFor(

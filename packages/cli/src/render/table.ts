@@ -1,6 +1,6 @@
 /**
- * Renders rows of text as an aligned table. Alignment is set per column. Control characters are escaped, because
- * clients choose many of the names.
+ * Renders rows of text as an aligned table. Alignment is set per column. Cells are escaped before they are
+ * measured.
  */
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 
@@ -9,9 +9,14 @@ export interface Column {
   readonly align?: "left" | "right"
 }
 
-export function renderTable(columns: ReadonlyArray<Column>, given: ReadonlyArray<ReadonlyArray<string>>): string {
+export function renderTable(
+  columns: ReadonlyArray<Column>,
+  given: ReadonlyArray<ReadonlyArray<string>>
+): ReadonlyArray<string> {
   const rows = given.map((row) => row.map(printable))
-  const widths = columns.map((column, i) => Math.max(column.title.length, ...rows.map((row) => (row[i] ?? "").length)))
+  const widths = columns.map((column, i) =>
+    rows.reduce((width, row) => Math.max(width, (row[i] ?? "").length), column.title.length)
+  )
   const line = (cells: ReadonlyArray<string>) =>
     columns
       .map((column, i) => {
@@ -20,5 +25,5 @@ export function renderTable(columns: ReadonlyArray<Column>, given: ReadonlyArray
       })
       .join("  ")
       .trimEnd()
-  return [line(columns.map((column) => column.title)), ...rows.map(line)].join("\n")
+  return [line(columns.map((column) => column.title)), ...rows.map(line)]
 }

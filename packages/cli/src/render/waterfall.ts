@@ -48,7 +48,7 @@ const headingOf = (trace: Trace, paint: Paint): string => {
 }
 
 /** Renders a `normalized` trace. `others` is the number of further requests with the same cause at the same time. */
-export function renderTrace(trace: Trace, paint: Paint, others = 0): string {
+export function renderTrace(trace: Trace, paint: Paint, others = 0): ReadonlyArray<string> {
   const { spans, node } = trace
   const width = Math.max(12, ...spans.map((span) => nameOf(span, node).length))
   // Repeated stalls of one kind share a row.
@@ -68,5 +68,5 @@ export function renderTrace(trace: Trace, paint: Paint, others = 0): string {
     ...lines,
     ...(trace.traceparent === null ? [] : [`  traceparent ${trace.traceparent}`]),
     ...(others === 0 ? [] : [`  and ${plural(others, `more ${trace.api} request`)} with this cause at the same time`])
-  ].join("\n")
+  ]
 }

@@ -42,5 +42,6 @@ export function attempt({ problems }: Resolution, step: () => void): void {
 
 export function throwProblems({ problems }: Resolution): void {
   if (problems.length === 1) throw usage(problems[0]!)
-  if (problems.length > 1) throw usage(`${problems.length} settings are invalid:\n- ${problems.join("\n- ")}`)
+  if (problems.length > 1)
+    throw usage([`${problems.length} settings are invalid:`, ...problems.map((one) => `- ${one}`)])
 }

@@ -324,7 +324,7 @@ describe("restore", () => {
   })
 
   it("stores the request of a killed run only once, and notices another producer", async () => {
-    const progress = new Progress({ write: () => undefined }, true)
+    const progress = new Progress({ isTerminal: false, print: () => undefined }, true)
     const directory = join(folder, "intact")
     const [saved] = await Effect.runPromise(
       verifyTopics(directory, await runWithFiles(completeManifest(directory)), [], progress)

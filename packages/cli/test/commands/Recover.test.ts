@@ -28,7 +28,9 @@ it("cluster recover lists the worst losses first", () => {
     partition,
     state: partition === 3 ? ("no-replica" as const) : ("in-sync" as const)
   }))
-  const text = recoveryText({ node: 1, outcome: "planned", clusterId: "c", removedNodes: [2, 3], partitions })
+  const text = recoveryText({ node: 1, outcome: "planned", clusterId: "c", removedNodes: [2, 3], partitions }).join(
+    "\n"
+  )
   const rows = rowsOf(text).slice(1, 3)
   expect(rows.map((row) => row.slice(0, 3))).toEqual([
     ["t", "3", "none"],

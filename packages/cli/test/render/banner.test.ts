@@ -31,7 +31,7 @@ const report: StartReport = {
 
 describe("renderBanner", () => {
   it("shows the startup time, addresses, durability and recovery", () => {
-    expect(renderBanner(report).split("\n")).toEqual([
+    expect(renderBanner(report)).toEqual([
       "chronik-effect 0.1.0 ready in 85 ms",
       "  kafka       127.0.0.1:9092",
       "  data        /data",
@@ -43,8 +43,8 @@ describe("renderBanner", () => {
 
   it("shows the admin address, and why it is not on the default port", () => {
     const admin = { host: "127.0.0.1", port: 5_000 }
-    expect(renderBanner({ ...report, admin })).toMatch(/^ {2}admin {7}127\.0\.0\.1:5000$/m)
-    expect(renderBanner({ ...report, admin: { ...admin, insteadOf: 9_094 } })).toContain(
+    expect(renderBanner({ ...report, admin }).join("\n")).toMatch(/^ {2}admin {7}127\.0\.0\.1:5000$/m)
+    expect(renderBanner({ ...report, admin: { ...admin, insteadOf: 9_094 } }).join("\n")).toContain(
       "127.0.0.1:5000 (port 9094 is in use)"
     )
   })
@@ -54,11 +54,13 @@ describe("renderBanner", () => {
     ["0.0.0.0", "127.0.0.1"],
     ["::", "[::1]"]
   ])("shows the console's URL for an admin port on %s", (host, inUrl) => {
-    expect(renderBanner({ ...report, admin: { host, port: 9_094 } })).toContain(`  console     http://${inUrl}:9094/\n`)
+    expect(renderBanner({ ...report, admin: { host, port: 9_094 } }).join("\n")).toContain(
+      `  console     http://${inUrl}:9094/\n`
+    )
   })
 
   it("names the advertised address where it differs", () => {
-    const page = renderBanner({ ...report, host: "0.0.0.0", advertisedHost: "::1", advertisedPort: 19_092 })
+    const page = renderBanner({ ...report, host: "0.0.0.0", advertisedHost: "::1", advertisedPort: 19_092 }).join("\n")
     expect(page).toContain("0.0.0.0:9092, advertised as [::1]:19092")
   })
 
@@ -68,11 +70,7 @@ describe("renderBanner", () => {
       { ...inside, advertised: { host: "kafka", port: 9_092 } },
       { ...inside, name: "OUTSIDE", port: 29_092, advertised: { host: "localhost", port: 29_092 } }
     ]
-    expect(
-      renderBanner({ ...report, listeners })
-        .split("\n")
-        .slice(1, 4)
-    ).toEqual([
+    expect(renderBanner({ ...report, listeners }).slice(1, 4)).toEqual([
       "  kafka       INSIDE (PLAINTEXT) 0.0.0.0:9092, advertised as kafka:9092",
       "              OUTSIDE (PLAINTEXT) 0.0.0.0:29092, advertised as localhost:29092",
       '  access      OPEN: no authentication on 0.0.0.0:9092 and 0.0.0.0:29092; see "chronik-effect user --help"'
@@ -81,14 +79,18 @@ describe("renderBanner", () => {
 
   it("shows what was recovered after a crash", () => {
     const recovery = { ...report.recovery, cleanStop: false, walFrames: 1_234, tornBytes: 4_096 }
-    expect(renderBanner({ ...report, recovery })).toContain(
+    expect(renderBanner({ ...report, recovery }).join("\n")).toContain(
       "after a crash: 1,234 batches from the WAL, an incomplete write of 4,096 bytes truncated"
     )
   })
 
   it("warns if acknowledged records are not durable", () => {
-    expect(renderBanner({ ...report, durability: "unsafe-no-fsync", fsyncMicros: undefined })).toContain("UNSAFE")
-    expect(renderBanner({ ...report, durability: "ephemeral", dataDir: undefined })).toContain("in memory only")
+    expect(renderBanner({ ...report, durability: "unsafe-no-fsync", fsyncMicros: undefined }).join("\n")).toContain(
+      "UNSAFE"
+    )
+    expect(renderBanner({ ...report, durability: "ephemeral", dataDir: undefined }).join("\n")).toContain(
+      "in memory only"
+    )
   })
 })
 
@@ -100,7 +102,7 @@ describe("renderTable", () => {
         ["a", "10"],
         ["longer", "9"]
       ]
-    )
+    ).join("\n")
     expect(page).toBe("NAME     N\na       10\nlonger   9")
   })
 })

@@ -15,7 +15,7 @@ it("draws the tree, hides the wait of an idle fiber, and marks a stuck one", () 
     { ...released(2, "child", "log"), activity: "idle", parent: "flusher", parentId: 1 },
     { ...released(1, "flusher", "log"), activity: "idle" }
   ]
-  expect(renderFibers({ parts: [], fibers, leftOut: 7, leftOutIdle: 7 }).split("\n")).toEqual([
+  expect(renderFibers({ parts: [], fibers, leftOut: 7, leftOutIdle: 7 })).toEqual([
     "FIBER            STATE    SINCE  MAILBOX  OLDEST     BUSY  RESTARTS  WAITING FOR",
     "partitions",
     "  partition t-0  STUCK  59.00 s      2/8  2.50 s  12.0 ms         0  the disk is full",
@@ -27,7 +27,7 @@ it("draws the tree, hides the wait of an idle fiber, and marks a stuck one", () 
 })
 
 it("shows the status of a node that reports no activity", () => {
-  expect(renderFibers({ parts: [], fibers: [released(1, "flusher", "log")], leftOut: 2 })).toMatch(
+  expect(renderFibers({ parts: [], fibers: [released(1, "flusher", "log")], leftOut: 2 }).join("\n")).toMatch(
     /flusher +waiting +59\.00 s +0 +a write that did not fit\nand 2 more;/
   )
 })
