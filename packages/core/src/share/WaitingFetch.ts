@@ -140,7 +140,10 @@ export class WaitingFetch {
     this.#response.holdForCommit(led, (error) => {
       context.heldBytes -= delivery.bytes
       if (error !== undefined) return
-      const isSent = this.#session.isOpen && this.#request.connection.isOpen
+      // A commit can take seconds, so the permission is checked once more.
+      const mayRead = this.#request.mayRead(led.topicId)
+      if (!mayRead) result.fetchError = NOT_AUTHORIZED
+      const isSent = mayRead && this.#session.isOpen && this.#request.connection.isOpen
       if (!isSent) return records.takeBack(acquisition)
       records.sent(acquisition, context.committedAt)
       result.records = delivery.records

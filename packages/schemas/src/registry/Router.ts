@@ -46,16 +46,17 @@ const SETTING_ROUTES: Routes = {
   }
 }
 
-const ROUTES = Object.entries<Routes[string]>({
-  "GET ": () => read(() => ({})),
-  ...SCHEMA_ROUTES,
-  ...SUBJECT_ROUTES,
-  ...SETTING_ROUTES,
-  ...Object.fromEntries(Object.entries(SETTING_ROUTES).map(([name, route]) => [`${name}/*`, route]))
-}).map(([name, route]) => {
-  const [method, path] = name.split(" ") as [string, string]
-  return { method, pattern: path === "" ? [] : path.split("/"), route }
-})
+export const ROUTES: ReadonlyArray<{ method: string; pattern: ReadonlyArray<string>; route: Routes[string] }> =
+  Object.entries<Routes[string]>({
+    "GET ": () => read(() => ({})),
+    ...SCHEMA_ROUTES,
+    ...SUBJECT_ROUTES,
+    ...SETTING_ROUTES,
+    ...Object.fromEntries(Object.entries(SETTING_ROUTES).map(([name, route]) => [`${name}/*`, route]))
+  }).map(([name, route]) => {
+    const [method, path] = name.split(" ") as [string, string]
+    return { method, pattern: path === "" ? [] : path.split("/"), route }
+  })
 
 const segmentsOf = (path: string): Array<string> => {
   try {

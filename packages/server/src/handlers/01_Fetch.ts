@@ -47,7 +47,7 @@ import { BUFFERS_KEPT } from "../storage/segment/SegmentFileBuffers.ts"
 import { makeRecordAccess, type RecordAccess, readAccessCheck } from "./access/RecordAccess.ts"
 import { closestReplicas } from "./ClosestReplica.ts"
 import { CurrentLeaders } from "./CurrentLeaders.ts"
-import { type PartitionRead, type ReadOptions, readPartitions, releaseReads } from "./FetchRead.ts"
+import { type PartitionRead, type ReadOptions, readPartitions, releaseReads, withoutRevoked } from "./FetchRead.ts"
 import { buildFetchResult, isLedElsewhere } from "./FetchResult.ts"
 import { type FetchContext, FetchSessions, type FetchTarget } from "./FetchSessions.ts"
 import type { HotHandler } from "./Handler.ts"
@@ -322,7 +322,7 @@ class PendingFetch implements EndOfTickTask, Handling {
     this.#coldBytesMax = Math.ceil(this.#request.responseBytesMax / ++this.#services.runningColdReads)
     return Effect.suspend(() => Effect.forEach(this.#read(false), warm)).pipe(
       Effect.ensuring(Effect.sync(() => this.#services.runningColdReads--)),
-      Effect.map((all) => this.#respond(all)),
+      Effect.map((all) => this.#respond(withoutRevoked(this.#readOptions, all))),
       Effect.catchCause((cause) =>
         Effect.map(logAssertion(cause), () => {
           if (this.#request.connection.isOpen) this.#fail(Cause.pretty(cause))

@@ -77,6 +77,20 @@ export const readPartitions = (
   return reads
 }
 
+/** Replaces the reads of topics that the client may no longer read. Call it if the reads have waited for the disk. */
+export const withoutRevoked = (
+  options: ReadOptions,
+  reads: ReadonlyArray<PartitionRead>
+): ReadonlyArray<PartitionRead> => {
+  const accessError = options.accessCheck?.()
+  return reads.map((read) => {
+    const errorCode = accessError?.(read.target) ?? ErrorCode.NONE
+    if (errorCode === ErrorCode.NONE) return read
+    releaseReads([read])
+    return failed(read.target, undefined, errorCode)
+  })
+}
+
 const readPartition = (
   options: ReadOptions,
   target: FetchTarget,

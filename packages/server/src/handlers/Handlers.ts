@@ -3,6 +3,7 @@
  */
 
 import { Effect } from "effect"
+import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import * as Produce from "./00_Produce.ts"
 import * as Fetch from "./01_Fetch.ts"
 import * as ListOffsets from "./02_ListOffsets.ts"
@@ -109,6 +110,10 @@ const wrapAll = <E, R>(
   wait: (handler: AnyHandler) => Effect.Effect<AnyHandler, E, R>
 ) => Effect.forEach(handlers, (handler) => Effect.flatMap(guarded(handler), wait))
 
+/** Both waits precede the guard. Otherwise, a topic that is deleted meanwhile would be auto-created for any client. */
+const metadataWaits = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore> =>
+  Effect.flatMap(afterFailover(handler), withCurrentMetadata(METADATA_WAIT_MS))
+
 const handlers = Effect.gen(function* () {
   const hot = [yield* Produce.make, yield* Fetch.make, yield* ShareFetch.make, yield* ShareAcknowledge.make]
   const records = [
@@ -170,7 +175,7 @@ const handlers = Effect.gen(function* () {
   ]
   const { administration: ofSecurity, credentials } = yield* security
   const forked = [
-    ...(yield* wrapAll([yield* afterFailover(yield* Metadata.make)], withCurrentMetadata(METADATA_WAIT_MS))),
+    ...(yield* wrapAll([yield* Metadata.make], metadataWaits)),
     ...(yield* wrapAll([...administration, ...ofSecurity], withCurrentMetadata())),
     ...(yield* wrapAll(records, retryOnUnknownTopic)),
     ...(yield* wrapAll([...others, ...credentials], Effect.succeed))

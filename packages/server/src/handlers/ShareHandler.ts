@@ -73,6 +73,11 @@ class ShareHandling implements Handling {
 const rejected = (errorCode: ErrorCode, message: string): Effect.Effect<ShareResult> =>
   Effect.succeed(failedResult({ errorCode, message }))
 
+const GROUP_DENIED = rejected(ErrorCode.GROUP_AUTHORIZATION_FAILED, "Group authorization failed.")
+
+const isDenied = ({ fetchError, acknowledgeError }: PartitionResult): boolean =>
+  (fetchError ?? acknowledgeError)?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+
 export const makeShareHandler = Effect.fnUntraced(function* <
   Req extends ShareAcknowledgeRequest,
   Res extends ShareAcknowledgeResponse
@@ -90,7 +95,7 @@ export const makeShareHandler = Effect.fnUntraced(function* <
     if (shareVersion(image()) === 0) return rejected(ErrorCode.UNSUPPORTED_VERSION, shareDisabledReason(image())!)
     if (groupId === null) return rejected(ErrorCode.INVALID_REQUEST, "The request needs a group id.")
     const mayRead = access === undefined ? () => true : shareAccessCheck(access, connection, api.key, groupId)
-    if (mayRead === undefined) return rejected(ErrorCode.GROUP_AUTHORIZATION_FAILED, "Group authorization failed.")
+    if (!mayRead()) return GROUP_DENIED
     if (memberId === null || memberId === "" || memberId.length > MEMBER_ID_LENGTH_MAX)
       return rejected(ErrorCode.INVALID_REQUEST, `The member id must have 1 to ${MEMBER_ID_LENGTH_MAX} characters.`)
     const fetch = fetchOf(body, request)
@@ -110,7 +115,11 @@ export const makeShareHandler = Effect.fnUntraced(function* <
       mayRead,
       pollEnded
     })
-    return Effect.tap(asked, ({ error }) =>
+    // The actor reports a permission that was revoked during the wait as a denied topic, even if it is the group's.
+    const checked = Effect.flatMap(asked, (result) =>
+      result.partitions.some(isDenied) && !mayRead() ? GROUP_DENIED : Effect.succeed(result)
+    )
+    return Effect.tap(checked, ({ error }) =>
       error?.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED
         ? Effect.map(Effect.sleep(Math.min(fetch?.maxWaitMs ?? 0, LIMIT_DELAY_MS_MAX)), pollEnded)
         : Effect.void

@@ -8,8 +8,10 @@ import { type Principal, principalText } from "@chronik-effect/core/security/Pri
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { type Action, type Permissions, UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
 import { Code, fail, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
-import { Effect } from "effect"
+import { Deferred, Effect } from "effect"
 import type { NodeAccess } from "../access/AccessControl.ts"
+import type { Denial } from "../access/Audit.ts"
+import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Authenticator, Credentials } from "../network/Authenticator.ts"
 
 export const AUDITED_API = "SchemaRegistry"
@@ -22,26 +24,65 @@ const OPERATIONS: Readonly<Record<Action, Operation>> = {
   "alter-configs": Operation.ALTER_CONFIGS
 }
 
-export const permissionsOf = ({ authorizer, audit }: NodeAccess, requester: Requester): Permissions => {
-  if (authorizer === undefined) return UNRESTRICTED
-  return {
+const permissionFor = (action: Action, subject: string | null): Denial => ({
+  operation: OPERATIONS[action],
+  resourceType: subject === null ? ResourceType.CLUSTER : ResourceType.TOPIC,
+  name: subject === null ? CLUSTER_NAME : SUBJECT_PREFIX + subject
+})
+
+const denialMessage = ({ principal }: Requester, action: Action, subject: string | null): string => {
+  const [what, flag] =
+    subject === null ? ["the cluster", "--cluster"] : [`the subject "${subject}"`, "--subject SUBJECT"]
+  return (
+    `${principalText(principal)} lacks the permission "${action}" on ${what}. ` +
+    `An administrator can grant it with "chronik-effect acl add USER ${action} ${flag}".`
+  )
+}
+
+const REVOKED = "It was revoked during this request, so a requested change may still take effect."
+
+/**
+ * Serves a request with its client's permissions. If a permission that the request has used is revoked, the request
+ * fails at once, whatever it waits for. That also withdraws a write from the writer's queue, here or on the leader.
+ */
+export const withPermissions = <A>(
+  { authorizer, audit }: NodeAccess,
+  { subscribe }: Pick<MetadataStore["Service"], "subscribe">,
+  requester: Requester | undefined,
+  serve: (permissions: Permissions) => Effect.Effect<A, RegistryError>
+): Effect.Effect<A, RegistryError> => {
+  if (authorizer === undefined || requester === undefined) return serve(UNRESTRICTED)
+  const used: Array<readonly [Action, string | null]> = []
+  const has = (action: Action, subject: string | null): boolean => {
+    const { operation, resourceType, name } = permissionFor(action, subject)
     // A list checks every subject. `explain` keeps those decisions out of the cache that Produce and Fetch rely on.
-    allows: (action, subject) =>
-      authorizer.explain(requester, OPERATIONS[action], ResourceType.TOPIC, SUBJECT_PREFIX + subject).allowed,
-    demand: (action, subject) => {
-      const operation = OPERATIONS[action]
-      const resourceType = subject === null ? ResourceType.CLUSTER : ResourceType.TOPIC
-      const name = subject === null ? CLUSTER_NAME : SUBJECT_PREFIX + subject
-      if (authorizer.authorize(requester, operation, resourceType, name)) return
-      audit?.logDenial(requester, AUDITED_API, { operation, resourceType, name })
-      const [who, flag] = [principalText(requester.principal), subject === null ? "--cluster" : "--subject SUBJECT"]
-      fail(
-        Code.FORBIDDEN,
-        `${who} lacks the permission "${action}" on ${subject === null ? "the cluster" : `the subject "${subject}"`}. ` +
-          `An administrator can grant it with "chronik-effect acl add USER ${action} ${flag}".`
-      )
-    }
+    return authorizer.explain(requester, operation, resourceType, name).allowed
   }
+  const allows: typeof has = (action, subject) => {
+    const isAllowed = has(action, subject)
+    if (isAllowed) used.push([action, subject])
+    return isAllowed
+  }
+  const deny = (action: Action, subject: string | null): string => {
+    audit?.logDenial(requester, AUDITED_API, permissionFor(action, subject))
+    return denialMessage(requester, action, subject)
+  }
+  const demand: Permissions["demand"] = (action, subject) => {
+    if (!allows(action, subject)) fail(Code.FORBIDDEN, deny(action, subject))
+  }
+  const revoked = Deferred.makeUnsafe<never, RegistryError>()
+  const watch = (): (() => void) =>
+    subscribe(({ aclsAdded, aclsRemoved }) => {
+      if (aclsAdded.length === 0 && aclsRemoved.length === 0) return
+      const lost = used.find((permission) => !has(...permission))
+      if (lost === undefined) return
+      Deferred.doneUnsafe(revoked, Effect.fail(new RegistryError(Code.FORBIDDEN, `${deny(...lost)} ${REVOKED}`)))
+    })
+  return Effect.acquireUseRelease(
+    Effect.sync(watch),
+    () => Effect.raceFirst(Deferred.await(revoked), serve({ allows, demand })),
+    (unsubscribe) => Effect.sync(unsubscribe)
+  )
 }
 
 const credentialsOf = (authorization: string): Credentials | undefined => {

@@ -14,10 +14,11 @@ import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
 import { Cause, Effect, Fiber, Option, type Scope } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import type { RegistryRequest, RegistryResponse } from "../client/schemas/RegistryTransport.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
 import type { RegistryPort } from "../network/RegistryPort.ts"
 import { PeerTunnels } from "../peer/Peers.ts"
-import { AUDITED_API, permissionsOf } from "./Access.ts"
+import { AUDITED_API, withPermissions } from "./Access.ts"
 import { SchemaLog } from "./SchemaLog.ts"
 import { makeWriter, type Write } from "./SchemaWriter.ts"
 import { attempt, makeRunTask, type RunTask } from "./Tasks.ts"
@@ -83,6 +84,7 @@ const makeForwarding = Effect.fnUntraced(function* (
 
 export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
   const access = yield* AccessControl
+  const store = yield* MetadataStore
   const log = yield* SchemaLog.make(highestIds)
   const runTask = yield* makeRunTask
   const write = yield* makeWriter(log, runTask)
@@ -105,21 +107,20 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
     // Every serializer registers its schema when it starts. That needs no writer.
     const repeated = plan.repeated && (yield* read.current(plan.repeated))
     if (repeated !== undefined) return { status: 200, body: repeated.body }
-    const response = yield* Effect.catch(writeAtLeader(request, plan.run), (error) => Effect.succeed(error.response))
-    if (requester !== undefined) {
-      const what = `${request.method} ${request.url}`
-      access.audit?.logChange(
-        { ...requester, clientId: null },
-        AUDITED_API,
-        what,
-        response.status === 200 ? "ok" : `HTTP ${response.status}`
-      )
-    }
+    const what = `${request.method} ${request.url}`
+    const audit = (outcome: string): void =>
+      requester && access.audit?.logChange({ ...requester, clientId: null }, AUDITED_API, what, outcome)
+    const response = yield* writeAtLeader(request, plan.run).pipe(
+      Effect.catch((error) => Effect.succeed(error.response)),
+      Effect.onInterrupt(() => Effect.sync(() => audit("interrupted")))
+    )
+    audit(response.status === 200 ? "ok" : `HTTP ${response.status}`)
     return response
   })
   const respond: Registry["respond"] = (request, requester) =>
-    attempt(() => planOf(request, requester === undefined ? UNRESTRICTED : permissionsOf(access, requester))).pipe(
-      Effect.flatMap((plan) => execute(plan, request, requester)),
+    withPermissions(access, store, requester, (permissions) =>
+      attempt(() => planOf(request, permissions)).pipe(Effect.flatMap((plan) => execute(plan, request, requester)))
+    ).pipe(
       withinRequestTime,
       Effect.catch((error) => Effect.succeed(error.response)),
       Effect.catchDefect((defect) =>

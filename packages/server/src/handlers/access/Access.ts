@@ -18,6 +18,8 @@ export class Access {
   readonly broker: BrokerConfig
   readonly denials: Array<Denial> = []
   readonly #authorizer: Authorizer
+  /** Every permission that was checked and is missing. */
+  readonly #missing = new Set<string>()
 
   constructor(authorizer: Authorizer, context: RequestContext, image: MetadataImage, broker: BrokerConfig) {
     this.#authorizer = authorizer
@@ -27,7 +29,14 @@ export class Access {
   }
 
   sees(operation: Operation, resourceType: ResourceType, name: string): boolean {
-    return this.#authorizer.authorize(this.context, operation, resourceType, name)
+    const allowed = this.#authorizer.authorize(this.context, operation, resourceType, name)
+    if (!allowed) this.#missing.add(`${operation} ${resourceType} ${name}`)
+    return allowed
+  }
+
+  /** Whether these checks denied something that the earlier checks of the same request did not deny. */
+  deniesMoreThan(earlier: Access): boolean {
+    return [...this.#missing].some((permission) => !earlier.#missing.has(permission))
   }
 
   may(operation: Operation, resourceType: ResourceType, name: string): boolean {

@@ -24,6 +24,8 @@ import { UpdateFeaturesApi } from "@chronik-effect/core/protocol/messages/57_Upd
 import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_UnregisterBroker.ts"
 import { AddRaftVoterApi } from "@chronik-effect/core/protocol/messages/80_AddRaftVoter.ts"
 import { RemoveRaftVoterApi } from "@chronik-effect/core/protocol/messages/81_RemoveRaftVoter.ts"
+import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
+import { DeleteShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/92_DeleteShareGroupOffsets.ts"
 import { nameOf, Operation, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 
 interface Change {
@@ -111,7 +113,15 @@ const CHANGES: ReadonlyArray<Change> = [
   change(UpdateFeaturesApi, ({ featureUpdates }) => featureUpdates.map(({ feature }) => feature)),
   change(UnregisterBrokerApi, ({ brokerId }) => [String(brokerId)]),
   change(AddRaftVoterApi, ({ voterId }) => [String(voterId)]),
-  change(RemoveRaftVoterApi, ({ voterId }) => [String(voterId)])
+  change(RemoveRaftVoterApi, ({ voterId }) => [String(voterId)]),
+  change(AlterShareGroupOffsetsApi, ({ groupId, topics }) => [
+    `group ${groupId}`,
+    ...topics.map((one) => one.topicName)
+  ]),
+  change(DeleteShareGroupOffsetsApi, ({ groupId, topics }) => [
+    `group ${groupId}`,
+    ...topics.map((one) => one.topicName)
+  ])
 ]
 
 const BY_KEY: ReadonlyMap<number, Change> = new Map(CHANGES.map((one) => [one.key, one]))

@@ -17,13 +17,13 @@ import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_U
 import { AddRaftVoterApi } from "@chronik-effect/core/protocol/messages/80_AddRaftVoter.ts"
 import { RemoveRaftVoterApi } from "@chronik-effect/core/protocol/messages/81_RemoveRaftVoter.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
-import { failure, type Guard, guard } from "./Guard.ts"
+import { dataGuard, failure, type Guard, guard } from "./Guard.ts"
 import { clusterBits } from "./TopicGuards.ts"
 
 const REJECTED = failure(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
 const { errorCode } = REJECTED
 
-const describeAcls = guard(DescribeAclsApi, (_request, access) =>
+const describeAcls = dataGuard(DescribeAclsApi, (_request, access) =>
   access.mayCluster(Operation.DESCRIBE) ? undefined : { response: REJECTED }
 )
 
@@ -50,7 +50,7 @@ const alterReplicaLogDirs = guard(AlterReplicaLogDirsApi, ({ dirs }, access) =>
       }
 )
 
-const describeLogDirs = guard(DescribeLogDirsApi, (_request, access) =>
+const describeLogDirs = dataGuard(DescribeLogDirsApi, (_request, access) =>
   access.mayCluster(Operation.DESCRIBE) ? undefined : { response: { errorCode } }
 )
 
@@ -82,7 +82,7 @@ const alterPartitionReassignments = guard(AlterPartitionReassignmentsApi, ({ top
       }
 )
 
-const listPartitionReassignments = guard(ListPartitionReassignmentsApi, ({ topics }, access) =>
+const listPartitionReassignments = dataGuard(ListPartitionReassignmentsApi, ({ topics }, access) =>
   access.mayCluster(Operation.DESCRIBE)
     ? undefined
     : {
@@ -96,7 +96,7 @@ const listPartitionReassignments = guard(ListPartitionReassignmentsApi, ({ topic
       }
 )
 
-const describeUserScramCredentials = guard(DescribeUserScramCredentialsApi, ({ users }, access) =>
+const describeUserScramCredentials = dataGuard(DescribeUserScramCredentialsApi, ({ users }, access) =>
   access.mayCluster(Operation.DESCRIBE)
     ? undefined
     : { response: { ...REJECTED, results: (users ?? []).map(() => ({ user: "", ...REJECTED })) } }
@@ -108,7 +108,7 @@ const alterUserScramCredentials = guard(AlterUserScramCredentialsApi, ({ deletio
   return { response: { results: [...users].sort().map((user) => ({ user, ...REJECTED })) } }
 })
 
-const describeQuorum = guard(DescribeQuorumApi, (_request, access) =>
+const describeQuorum = dataGuard(DescribeQuorumApi, (_request, access) =>
   access.mayCluster(Operation.DESCRIBE) ? undefined : { response: REJECTED }
 )
 
@@ -117,7 +117,7 @@ const updateFeatures = guard(UpdateFeaturesApi, (_request, access) =>
 )
 
 /** Any client may list the brokers. */
-const describeCluster = guard(DescribeClusterApi, (request, access) =>
+const describeCluster = dataGuard(DescribeClusterApi, (request, access) =>
   request.includeClusterAuthorizedOperations
     ? {
         request,

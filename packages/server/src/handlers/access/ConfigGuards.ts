@@ -8,7 +8,7 @@ import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_
 import { ListConfigResourcesApi } from "@chronik-effect/core/protocol/messages/74_ListConfigResources.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import type { Access } from "./Access.ts"
-import { failure, type Guard, guard, partition } from "./Guard.ts"
+import { dataGuard, failure, type Guard, guard, partition } from "./Guard.ts"
 
 const { CLUSTER_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED } = ErrorCode
 
@@ -50,7 +50,7 @@ const splitAuthorized = <R extends Resource>(operation: Operation, resources: Re
   return { kept, answers: responses }
 }
 
-const describeConfigs = guard(DescribeConfigsApi, (request, access) => {
+const describeConfigs = dataGuard(DescribeConfigsApi, (request, access) => {
   const { kept, answers: responses } = splitAuthorized(Operation.DESCRIBE_CONFIGS, request.resources, access)
   if (responses.length === 0) return undefined
   return {
@@ -77,11 +77,11 @@ const incrementalAlterConfigs = guard(IncrementalAlterConfigsApi, (request, acce
   }
 })
 
-const listConfigResources = guard(ListConfigResourcesApi, (_request, access) =>
+const listConfigResources = dataGuard(ListConfigResourcesApi, (_request, access) =>
   access.mayCluster(Operation.DESCRIBE_CONFIGS) ? undefined : { response: { errorCode: CLUSTER_AUTHORIZATION_FAILED } }
 )
 
-const describeClientQuotas = guard(DescribeClientQuotasApi, (_request, access) =>
+const describeClientQuotas = dataGuard(DescribeClientQuotasApi, (_request, access) =>
   access.mayCluster(Operation.DESCRIBE_CONFIGS)
     ? undefined
     : { response: { ...failure(CLUSTER_AUTHORIZATION_FAILED), entries: null } }

@@ -26,7 +26,7 @@ import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/7
 import { ShareGroupDescribeApi } from "@chronik-effect/core/protocol/messages/77_ShareGroupDescribe.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Access } from "./Access.ts"
-import { type Guard, guard, partition } from "./Guard.ts"
+import { dataGuard, type Guard, guard, partition } from "./Guard.ts"
 import { SHARE_OFFSET_GUARDS } from "./ShareOffsetGuards.ts"
 
 const { GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED } = ErrorCode
@@ -119,7 +119,7 @@ const withoutHidden = (response: GroupResponse, access: Access): GroupResponse =
 
 const BATCHED_FROM = 8
 
-const offsetFetch = guard(OffsetFetchApi, (request, access) => {
+const offsetFetch = dataGuard(OffsetFetchApi, (request, access) => {
   if (access.context.apiVersion < BATCHED_FROM) return offsetFetchOfOne(request, access)
   const fetches = request.groups.map((group) => groupFetch(group, access))
   const groups = fetches.flatMap(({ allowed }) => (allowed === undefined ? [] : [allowed]))
@@ -165,7 +165,7 @@ const offsetFetchOfOne = (request: OffsetFetchRequest, access: Access) => {
 
 // --- members
 
-const joinGroup = guard(JoinGroupApi, ({ groupId }, access) =>
+const joinGroup = dataGuard(JoinGroupApi, ({ groupId }, access) =>
   access.mayGroup(Operation.READ, groupId)
     ? undefined
     : {
@@ -176,7 +176,7 @@ const joinGroup = guard(JoinGroupApi, ({ groupId }, access) =>
       }
 )
 
-const heartbeat = guard(HeartbeatApi, ({ groupId }, access) =>
+const heartbeat = dataGuard(HeartbeatApi, ({ groupId }, access) =>
   access.mayGroup(Operation.READ, groupId) ? undefined : { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
 )
 
@@ -184,11 +184,11 @@ const leaveGroup = guard(LeaveGroupApi, ({ groupId }, access) =>
   access.mayGroup(Operation.READ, groupId) ? undefined : { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
 )
 
-const syncGroup = guard(SyncGroupApi, ({ groupId }, access) =>
+const syncGroup = dataGuard(SyncGroupApi, ({ groupId }, access) =>
   access.mayGroup(Operation.READ, groupId) ? undefined : { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
 )
 
-const consumerGroupHeartbeat = guard(ConsumerGroupHeartbeatApi, ({ groupId, subscribedTopicNames }, access) => {
+const consumerGroupHeartbeat = dataGuard(ConsumerGroupHeartbeatApi, ({ groupId, subscribedTopicNames }, access) => {
   if (!access.mayGroup(Operation.READ, groupId)) return { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
   const hidden = (subscribedTopicNames ?? []).filter((name) => !access.mayTopic(Operation.DESCRIBE, name))
   return hidden.length === 0 ? undefined : { response: { errorCode: TOPIC_AUTHORIZATION_FAILED } }
@@ -197,7 +197,7 @@ const consumerGroupHeartbeat = guard(ConsumerGroupHeartbeatApi, ({ groupId, subs
 // --- administration
 
 /** As in Kafka, the denied groups come first in the response. */
-const describeGroups = guard(DescribeGroupsApi, (request, access) => {
+const describeGroups = dataGuard(DescribeGroupsApi, (request, access) => {
   const [groups, rejected] = partition(request.groups, (groupId) => access.mayGroup(Operation.DESCRIBE, groupId))
   const responses = rejected.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
   return {
@@ -220,7 +220,7 @@ const withOperations = <
     ? { ...group, authorizedOperations: access.operations(ResourceType.GROUP, group.groupId ?? "") }
     : group
 
-const consumerGroupDescribe = guard(ConsumerGroupDescribeApi, (request, access) => {
+const consumerGroupDescribe = dataGuard(ConsumerGroupDescribeApi, (request, access) => {
   const [groupIds, rejected] = partition(request.groupIds, (groupId) => access.mayGroup(Operation.DESCRIBE, groupId))
   const responses = rejected.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
   return {
@@ -254,7 +254,7 @@ const hasHiddenTopic = (
     )
   )
 
-const listGroups = guard(ListGroupsApi, (request, access) =>
+const listGroups = dataGuard(ListGroupsApi, (request, access) =>
   access.seesCluster(Operation.DESCRIBE)
     ? undefined
     : {

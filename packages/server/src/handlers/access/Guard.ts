@@ -22,12 +22,21 @@ export type Verdict<Req, Res> =
 export interface Guard {
   readonly api: Api
   readonly check: (request: never, access: Access) => Verdict<unknown, unknown>
+  /** Whether the request is authorized again after a wait. */
+  readonly returnsData: boolean
 }
 
+/** Guards a change. Once a change is authorized, the client learns its true result, even if it loses the permission. */
 export const guard = <Req, Res>(
   api: Api<Req, Res>,
   check: (request: Req, access: Access) => Verdict<Req, Res>
-): Guard => ({ api, check: check as Guard["check"] })
+): Guard => ({ api, check: check as Guard["check"], returnsData: false })
+
+/**
+ * Guards a request whose response has data. If the client loses a permission while the handler waits, the response is
+ * discarded and the request starts again. The handler must be safe to repeat, unless each denial is a whole response.
+ */
+export const dataGuard: typeof guard = (api, check) => ({ ...guard(api, check), returnsData: true })
 
 export const partition = <A>(
   items: ReadonlyArray<A>,

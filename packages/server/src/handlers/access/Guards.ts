@@ -61,18 +61,26 @@ const withGuard = (
   authorizer: Authorizer,
   audit: Audit | undefined,
   { image, brokerConfig }: MetadataStore["Service"]
-): AnyHandler => ({
-  ...handler,
-  handle: (request, context) => {
+): AnyHandler => {
+  /** Any change of the metadata counts, because a topic id that was unknown may now name a hidden topic. */
+  const isRevoked = (request: never, earlier: Access): boolean => {
+    if (image() === earlier.image) return false
+    const access = new Access(authorizer, earlier.context, image(), brokerConfig())
+    guard.check(request, access)
+    return access.deniesMoreThan(earlier)
+  }
+  const handle: AnyHandler["handle"] = (request, context) => {
     const access = new Access(authorizer, context, image(), brokerConfig())
-    const verdict = guard.check(request, access)
+    const verdict = guard.check(request, access) ?? { request, finish: (response: unknown) => response }
     for (const rejection of access.denials) audit?.logDenial(context, handler.api.key, rejection)
-    if (verdict === undefined) return handler.handle(request, context)
     if ("response" in verdict) return Effect.succeed(verdict.response)
     const finish = verdict.finish as (response: unknown) => unknown
-    return Effect.map(handler.handle(verdict.request as never, context), finish)
+    return Effect.flatMap(handler.handle(verdict.request as never, context), (response) =>
+      guard.returnsData && isRevoked(request, access) ? handle(request, context) : Effect.succeed(finish(response))
+    )
   }
-})
+  return { ...handler, handle }
+}
 
 const withAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
   const { api, handle } = handler

@@ -91,16 +91,15 @@ export const readAccessCheck = (access: RecordAccess, connection: Connection, is
   return (topic) => (isNode || (!isReplica && mayRead(topic)) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 
-/** Returns the uncached topic check for a share request, or undefined if the client may not read the group. */
-export const shareAccessCheck = (
-  access: RecordAccess,
-  connection: Connection,
-  apiKey: number,
-  groupId: string
-): ((topicId: string) => boolean) | undefined =>
-  mayDo(access, connection, apiKey, Operation.READ, ResourceType.GROUP, groupId)
-    ? (topicId) => mayUse(access, connection, apiKey, Operation.READ)({ topic: "", topicId })
-    : undefined
+/**
+ * Returns the check for a share request: whether the client may read the group, and the topic if one is given. Each
+ * call uses the current ACLs, because the request may have waited.
+ */
+export const shareAccessCheck =
+  (access: RecordAccess, connection: Connection, apiKey: number, groupId: string) =>
+  (topicId?: string): boolean =>
+    mayDo(access, connection, apiKey, Operation.READ, ResourceType.GROUP, groupId) &&
+    (topicId === undefined || mayUse(access, connection, apiKey, Operation.READ)({ topic: "", topicId }))
 
 /** Undefined without an authorizer. */
 export const makeRecordAccess: Effect.Effect<RecordAccess | undefined, never, MetadataStore> = Effect.gen(function* () {

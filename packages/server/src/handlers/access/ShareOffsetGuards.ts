@@ -4,12 +4,12 @@ import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/mess
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { DeleteShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/92_DeleteShareGroupOffsets.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import { failure, type Guard, guard, partition } from "./Guard.ts"
+import { dataGuard, failure, type Guard, guard, partition } from "./Guard.ts"
 
 const GROUP_DENIED = failure(ErrorCode.GROUP_AUTHORIZATION_FAILED)
 const TOPIC_DENIED = failure(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 
-const describeOffsets = guard(DescribeShareGroupOffsetsApi, (request, access) => {
+const describeOffsets = dataGuard(DescribeShareGroupOffsetsApi, (request, access) => {
   const checked = request.groups.map(({ groupId, topics }) => {
     if (!access.mayGroup(Operation.DESCRIBE, groupId)) return { groupId, allowed: undefined, denied: [] }
     const [kept, rejected] = partition(topics ?? [], ({ topicName }) => access.mayTopic(Operation.DESCRIBE, topicName))

@@ -16,11 +16,11 @@ import {
 } from "@chronik-effect/core/protocol/messages/75_DescribeTopicPartitions.ts"
 import { CLUSTER_NAME, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Access } from "./Access.ts"
-import { failure, type Guard, guard, partition } from "./Guard.ts"
+import { dataGuard, failure, type Guard, guard, partition } from "./Guard.ts"
 
 const { TOPIC_AUTHORIZATION_FAILED } = ErrorCode
 
-const listOffsets = guard(ListOffsetsApi, (request, access) => {
+const listOffsets = dataGuard(ListOffsetsApi, (request, access) => {
   const [topics, rejected] = partition(request.topics, ({ name }) => access.mayTopic(Operation.DESCRIBE, name))
   if (rejected.length === 0) return undefined
   const responses = rejected.map(({ name, partitions }) => ({
@@ -57,7 +57,7 @@ const requestsAll = ({ topics }: MetadataRequest, version: number): boolean =>
  * A client that may not describe a topic does not learn whether it exists. If a missing topic would be auto-created and
  * the client may not create it, the client gets the same authorization error and the topic is not created.
  */
-const metadata = guard(MetadataApi, (request, access) => {
+const metadata = dataGuard(MetadataApi, (request, access) => {
   const version = access.context.apiVersion
   const all = requestsAll(request, version)
   const creates = (version < 4 || request.allowAutoTopicCreation) && access.broker.boolean("auto.create.topics.enable")
@@ -185,7 +185,7 @@ const deleteRecords = guard(DeleteRecordsApi, (request, access) => {
   }
 })
 
-const offsetForLeaderEpoch = guard(OffsetForLeaderEpochApi, (request, access) => {
+const offsetForLeaderEpoch = dataGuard(OffsetForLeaderEpochApi, (request, access) => {
   if (access.seesCluster(Operation.CLUSTER_ACTION)) return undefined
   const [topics, rejected] = partition(request.topics, ({ topic }) => access.mayTopic(Operation.DESCRIBE, topic))
   if (rejected.length === 0) return undefined
@@ -212,7 +212,7 @@ const createPartitions = guard(CreatePartitionsApi, (request, access) => {
   }
 })
 
-const describeProducers = guard(DescribeProducersApi, (request, access) => {
+const describeProducers = dataGuard(DescribeProducersApi, (request, access) => {
   const [topics, rejected] = partition(request.topics, ({ name }) => access.mayTopic(Operation.READ, name))
   if (rejected.length === 0) return undefined
   const responses = rejected.map(({ name, partitionIndexes }) => ({
@@ -225,7 +225,7 @@ const describeProducers = guard(DescribeProducersApi, (request, access) => {
   }
 })
 
-const describeTopicPartitions = guard(DescribeTopicPartitionsApi, (request, access) => {
+const describeTopicPartitions = dataGuard(DescribeTopicPartitionsApi, (request, access) => {
   const requested = request.topics.length === 0 ? allFrom(request, access) : request
   const [topics, rejected] = partition(requested.topics, ({ name }) =>
     request.topics.length === 0

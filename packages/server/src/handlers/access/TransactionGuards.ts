@@ -15,7 +15,7 @@ import { ListTransactionsApi } from "@chronik-effect/core/protocol/messages/66_L
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Access } from "./Access.ts"
 import { commitErrors, mayUseTopic } from "./GroupGuards.ts"
-import { failure, type Guard, guard, partition } from "./Guard.ts"
+import { dataGuard, failure, type Guard, guard, partition } from "./Guard.ts"
 
 const {
   CLUSTER_AUTHORIZATION_FAILED,
@@ -29,7 +29,7 @@ const COORDINATOR_OF_TRANSACTIONS = 1
 const COORDINATOR_OF_SHARE_STATE = 2
 const BATCHED_FROM = 4
 
-const findCoordinator = guard(FindCoordinatorApi, (request, access) => {
+const findCoordinator = dataGuard(FindCoordinatorApi, (request, access) => {
   const rejection = (key: string): Parameters<typeof failure>[0] | undefined => {
     switch (request.keyType) {
       case COORDINATOR_OF_GROUPS:
@@ -166,7 +166,7 @@ const txnOffsetCommit = guard(TxnOffsetCommitApi, (request, access) => {
   }
 })
 
-const describeTransactions = guard(DescribeTransactionsApi, (request, access) => {
+const describeTransactions = dataGuard(DescribeTransactionsApi, (request, access) => {
   const may = new Map(request.transactionalIds.map((id) => [id, access.mayTransaction(Operation.DESCRIBE, id)]))
   const transactionalIds = request.transactionalIds.filter((id) => may.get(id))
   return {
@@ -187,7 +187,7 @@ const describeTransactions = guard(DescribeTransactionsApi, (request, access) =>
   }
 })
 
-const listTransactions = guard(ListTransactionsApi, (request, access) => ({
+const listTransactions = dataGuard(ListTransactionsApi, (request, access) => ({
   request,
   finish: (response) => ({
     ...response,
