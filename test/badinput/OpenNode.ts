@@ -1,7 +1,7 @@
 /**
  * An in-process node that exposes its internals, such as the memory that requests hold.
  */
-import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import { defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
@@ -13,6 +13,7 @@ import { IN_TIME, runningClock } from "../support/Time.ts"
 
 export interface OpenNode extends AsyncDisposable {
   readonly port: number
+  readonly services: Context.Context<Layer.Success<ReturnType<typeof layer>>>
   readonly listener: KafkaListener["Service"]
   readonly metadata: MetadataStore["Service"]
   readonly partitions: Partitions["Service"]
@@ -25,7 +26,8 @@ export interface OpenNode extends AsyncDisposable {
 export const openNode = async (
   broker: Readonly<Record<string, string>> = {},
   logLevel: "error" | "info" = "error",
-  overrides: Context.Context<never> = Context.empty()
+  overrides: Context.Context<never> = Context.empty(),
+  values: Partial<NodeConfigValues> = {}
 ): Promise<OpenNode> => {
   const errors: Array<string> = []
   const spy = vi.spyOn(console, "error").mockImplementation((line) => void errors.push(String(line)))
@@ -36,7 +38,8 @@ export const openNode = async (
     durability: "ephemeral",
     logFormat: "json",
     logLevel,
-    broker: new Map(Object.entries(broker))
+    broker: new Map(Object.entries(broker)),
+    ...values
   })
   const services = await Effect.runPromise(
     Layer.build(node).pipe(
@@ -47,6 +50,7 @@ export const openNode = async (
   const listener = Context.get(services, KafkaListener)
   return {
     port: listener.port,
+    services,
     listener,
     metadata: Context.get(services, MetadataStore),
     partitions: Context.get(services, Partitions),

@@ -61,38 +61,6 @@ describe("with users and ACLs", () => {
     // An ACL for a topic of the same name grants nothing.
     expect(await as("bob").call("GET /schemas")).toEqual([])
   })
-
-  const references = [{ name: "Order", subject: "salaries-value", version: 1 }]
-  it.each([
-    ["GET /schemas/ids/1"],
-    ["GET /schemas/ids/1/schema?subject=orders-value"],
-    ["GET /schemas/ids/1/versions"],
-    ["GET /subjects/salaries-value/versions"],
-    ["GET /subjects/:.:salaries-value/versions/1"],
-    ["POST /subjects/salaries-value", { schema: avro("salary") }],
-    ["POST /compatibility/subjects/salaries-value/versions?verbose=true", { schema: '"int"' }],
-    ["POST /subjects/salaries-value/versions", { schema: avro() }],
-    ["POST /subjects/orders-list/versions", { schema: '["Order"]', references }],
-    ["DELETE /subjects/orders-value"],
-    ["PUT /config/orders-value", { compatibility: "NONE" }],
-    ["PUT /config", { compatibility: "NONE" }],
-    ["PUT /mode", { mode: "READONLY" }]
-  ])("denies %s", async (request, body?: object) => {
-    const { status, body: text } = await as("alice").send(request, body)
-    expect([status, JSON.parse(text).error_code]).toEqual([403, FORBIDDEN])
-    expect(text).not.toContain('salary\\"')
-  })
-
-  it("does not show a schema to a user who may only write its subject", async () => {
-    await acl("bob", "write", "--subject", "salaries-value")
-    expect(await as("bob").call("POST /subjects/salaries-value/versions", { metadata: {} })).toBe(FORBIDDEN)
-  })
-
-  it("needs a cluster permission for the import mode", async () => {
-    await acl("bob", "all", "--subject", "own")
-    expect(await as("bob").call("PUT /mode/own", { mode: "READONLY" })).toEqual({ mode: "READONLY" })
-    expect(await as("bob").call("PUT /mode/own", { mode: "IMPORT" })).toBe(FORBIDDEN)
-  })
 })
 
 it("accepts Bearer tokens if the listener has OAUTHBEARER", async () => {

@@ -19,7 +19,7 @@ import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteA
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import { SAMPLES } from "../../access/Samples.ts"
+import { SAMPLES } from "./AccessSamples.ts"
 import type { Findings } from "./Findings.ts"
 import { Run } from "./Run.ts"
 import { createUsers, enableAuthentication, sendUnauthenticated } from "./ScramUsers.ts"

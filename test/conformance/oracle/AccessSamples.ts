@@ -1,21 +1,9 @@
-/**
- * A sample request for one API. It uses the given name as its topic, group id and transactional id. everyApi.test.ts
- * fails if a supported API has no sample.
- */
-
+/** A sample request for each API. It uses the given name as its topic, group id and transactional id. */
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 
 export interface Sample {
   /** `ids` maps topic names to topic ids, for the versions that use ids. */
   readonly request: (name: string, version: number, ids: ReadonlyMap<string, string>) => object
-  /** Whether the API needs a cluster permission. A permission on a topic, group or transactional id is not enough. */
-  readonly cluster?: true
-  /**
-   * For APIs that filter their response instead of rejecting the request. Returns whether the response shows `name`.
-   */
-  shows?(response: object, name: string): boolean
-  /** Whether any client may use the API. */
-  readonly open?: true
   /** The last version to test. Later versions are for brokers and have their own rules. */
   readonly maxVersion?: number
 }
@@ -44,14 +32,6 @@ const aclFilter = {
   operation: 1,
   permissionType: 1
 }
-
-const has =
-  (list: string, key: string) =>
-  (response: Record<string, ReadonlyArray<Record<string, unknown>>>, name: string): boolean =>
-    response[list]!.some((one) => one[key] === name)
-
-/** Versions before 3 have no error code for an authorization failure. */
-const hasDirectories = (response: { readonly results: ReadonlyArray<unknown> }) => response.results.length > 0
 
 const topic = (name: string, ids: ReadonlyMap<string, string>, byId: boolean) =>
   byId ? { topicId: ids.get(name) ?? ZERO } : { name }
@@ -138,8 +118,8 @@ export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
     }
   ],
   [15, { request: (name) => ({ groups: [name] }) }],
-  [16, { request: () => ({}), shows: has("groups", "groupId") }],
-  [18, { request: () => ({ clientSoftwareName: "s", clientSoftwareVersion: "1" }), open: true }],
+  [16, { request: () => ({}) }],
+  [18, { request: () => ({ clientSoftwareName: "s", clientSoftwareVersion: "1" }) }],
   [
     19,
     {
@@ -176,8 +156,7 @@ export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
   [
     27,
     {
-      request: (name) => ({ markers: [{ producerId: 77, topics: [{ name, partitionIndexes: [0] }] }] }),
-      cluster: true
+      request: (name) => ({ markers: [{ producerId: 77, topics: [{ name, partitionIndexes: [0] }] }] })
     }
   ],
   [
@@ -190,46 +169,45 @@ export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
       })
     }
   ],
-  [29, { request: () => aclFilter, cluster: true }],
-  [30, { request: () => ({ creations: [acl] }), cluster: true }],
-  [31, { request: () => ({ filters: [aclFilter] }), cluster: true }],
+  [29, { request: () => aclFilter }],
+  [30, { request: () => ({ creations: [acl] }) }],
+  [31, { request: () => ({ filters: [aclFilter] }) }],
   [32, { request: (name) => ({ resources: [{ resourceType: 2, resourceName: name, configurationKeys: null }] }) }],
   [33, { request: (name) => ({ resources: [{ resourceType: 2, resourceName: name }], validateOnly: true }) }],
-  [34, { request: (name) => ({ dirs: [{ path: "/nowhere", topics: [{ name, partitions: [0] }] }] }), cluster: true }],
-  [35, { request: () => ({ topics: null }), cluster: true, shows: hasDirectories }],
+  [34, { request: (name) => ({ dirs: [{ path: "/nowhere", topics: [{ name, partitions: [0] }] }] }) }],
+  [35, { request: () => ({ topics: null }) }],
   [37, { request: (name) => ({ topics: [{ name, count: 2, assignments: null }], timeoutMs, validateOnly: true }) }],
-  [38, { request: () => ({ maxLifetimeMs: -1 }), open: true }],
-  [39, { request: () => ({ renewPeriodMs: -1 }), open: true }],
-  [40, { request: () => ({ expiryTimePeriodMs: -1 }), open: true }],
-  [41, { request: () => ({ owners: null }), open: true }],
+  [38, { request: () => ({ maxLifetimeMs: -1 }) }],
+  [39, { request: () => ({ renewPeriodMs: -1 }) }],
+  [40, { request: () => ({ expiryTimePeriodMs: -1 }) }],
+  [41, { request: () => ({ owners: null }) }],
   [42, { request: (name) => ({ groupsNames: [`${name}-gone`] }) }],
-  [43, { request: (name) => ({ topicPartitions: [{ topic: name, partitions: [0] }] }), cluster: true }],
+  [43, { request: (name) => ({ topicPartitions: [{ topic: name, partitions: [0] }] }) }],
   [44, { request: (name) => ({ resources: [{ resourceType: 2, resourceName: name }], validateOnly: true }) }],
-  [45, { request: (name) => ({ topics: [{ name, partitions: [{ partitionIndex: 7 }] }] }), cluster: true }],
-  [46, { request: () => ({ topics: null }), cluster: true }],
+  [45, { request: (name) => ({ topics: [{ name, partitions: [{ partitionIndex: 7 }] }] }) }],
+  [46, { request: () => ({ topics: null }) }],
   [47, { request: (name) => ({ groupId: name, topics: [{ name, partitions }] }) }],
-  [48, { request: () => ({ components: [] }), cluster: true }],
+  [48, { request: () => ({ components: [] }) }],
   [
     49,
     {
       request: () => ({
         entries: [{ entity: [{ entityType: "user", entityName: "u" }], ops: [] }],
         validateOnly: true
-      }),
-      cluster: true
+      })
     }
   ],
-  [50, { request: () => ({ users: [{ name: "nobody" }] }), cluster: true }],
-  [51, { request: () => ({ deletions: [{ name: "nobody", mechanism: 1 }] }), cluster: true }],
-  [55, { request: () => ({ topics: [{ topicName: "__cluster_metadata", partitions }] }), cluster: true }],
-  [57, { request: () => ({ featureUpdates: [] }), cluster: true }],
-  [17, { request: () => ({ mechanism: "PLAIN" }), open: true }],
-  [36, { request: () => ({ authBytes: new Uint8Array(0) }), open: true }],
-  [60, { request: () => ({}), open: true }],
+  [50, { request: () => ({ users: [{ name: "nobody" }] }) }],
+  [51, { request: () => ({ deletions: [{ name: "nobody", mechanism: 1 }] }) }],
+  [55, { request: () => ({ topics: [{ topicName: "__cluster_metadata", partitions }] }) }],
+  [57, { request: () => ({ featureUpdates: [] }) }],
+  [17, { request: () => ({ mechanism: "PLAIN" }) }],
+  [36, { request: () => ({ authBytes: new Uint8Array(0) }) }],
+  [60, { request: () => ({}) }],
   [61, { request: (name) => ({ topics: [{ name, partitionIndexes: [0] }] }) }],
-  [64, { request: () => ({ brokerId: 99 }), cluster: true }],
+  [64, { request: () => ({ brokerId: 99 }) }],
   [65, { request: (name) => ({ transactionalIds: [name] }) }],
-  [66, { request: () => ({}), shows: has("transactionStates", "transactionalId") }],
+  [66, { request: () => ({}) }],
   [
     68,
     {
@@ -249,8 +227,8 @@ export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
   [90, { request: (name) => ({ groups: [{ groupId: name, topics: [{ topicName: name, partitions: [0] }] }] }) }],
   [91, { request: (name) => ({ groupId: name, topics: [{ topicName: name, partitions }] }) }],
   [92, { request: (name) => ({ groupId: name, topics: [{ topicName: name }] }) }],
-  [74, { request: () => ({}), cluster: true }],
+  [74, { request: () => ({}) }],
   [75, { request: (name) => ({ topics: [{ name }] }) }],
-  [80, { request: () => ({ clusterId: null, voterId: 99, listeners: [] }), cluster: true }],
-  [81, { request: () => ({ clusterId: null, voterId: 99, voterDirectoryId: "kkkkkkkkTTTTTTTTaaaaaQ" }), cluster: true }]
+  [80, { request: () => ({ clusterId: null, voterId: 99, listeners: [] }) }],
+  [81, { request: () => ({ clusterId: null, voterId: 99, voterDirectoryId: "kkkkkkkkTTTTTTTTaaaaaQ" }) }]
 ])

@@ -1,0 +1,162 @@
+/**
+ * The permission matrix. Each row of the tables in `matrix/` is tried with one operation at a time on each resource. A
+ * denied request must get the right error, reveal nothing and change nothing. An allowed request must succeed.
+ */
+import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { ROUTES } from "@chronik-effect/schemas/registry/Router.ts"
+import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
+import { Context } from "effect"
+import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { CLUSTER_ROWS } from "./matrix/ClusterRows.ts"
+import { type Fixture, prepare, SECRET } from "./matrix/Fixture.ts"
+import { aclOf, type Resource, type Trial, trialsOf } from "./matrix/Grants.ts"
+import { GROUP_ROWS } from "./matrix/GroupRows.ts"
+import { ADMIN_POSTS, ADMIN_READS, REGISTRY_ROWS } from "./matrix/HttpRows.ts"
+import type { KafkaRow } from "./matrix/KafkaRow.ts"
+import {
+  ADMIN_KEY,
+  type ApiName,
+  apiNamed,
+  errorsIn,
+  type SecuredNode,
+  startSecuredNode,
+  textOf
+} from "./matrix/SecuredNode.ts"
+import { TOPIC_ROWS } from "./matrix/TopicRows.ts"
+
+let node: SecuredNode
+
+beforeAll(async () => {
+  node = await startSecuredNode()
+})
+afterAll(() => node.close())
+
+/** Runs the trials of a row. `send` returns the response as text, with its actual and its expected outcome. */
+const runTrials = async <T extends Trial>(
+  { given, changes }: Pick<KafkaRow, "given" | "changes">,
+  trials: ReadonlyArray<T>,
+  send: (f: Fixture, trial: T) => Promise<{ text: string; actual: string; expected: string }>
+) => {
+  const authorizer = Context.get(node.services, AccessControl).authorizer!
+  const run = async (f: Fixture, trial: T) => {
+    // The ACLs bypass the metadata log, so that any new entry there is an effect of the request.
+    const acls = [...new Set(trial.grants)].map((grant) => aclOf(grant, f))
+    for (const acl of acls) authorizer.add(acl)
+    const { text, actual, expected } = await send(f, trial).finally(() => {
+      for (const acl of acls) authorizer.remove(acl)
+    })
+    if (actual !== expected)
+      expect.fail(`${JSON.stringify(trial)}: expected "${expected}", but got "${actual}": ${text}`)
+    if (trial.lacks !== undefined && text.includes(SECRET)) expect.fail(`${JSON.stringify(trial)} reveals ${text}`)
+  }
+  const fixture = await prepare(node, given)
+  const before = await fixture.state()
+  for (const trial of trials) if (trial.lacks !== undefined) await run(fixture, trial)
+  expect(await fixture.state(), "the state after the denied requests").toEqual(before)
+  const [first, ...others] = trials.filter(({ lacks }) => lacks === undefined)
+  await run(fixture, first!)
+  if (changes) expect(await fixture.state(), "the state after an allowed request").not.toEqual(before)
+  for (const trial of others) await run(changes ? await prepare(node, given) : fixture, trial)
+}
+
+const titleOf = (name: string, { variant, needs }: Pick<KafkaRow, "variant" | "needs">): string =>
+  `${variant === undefined ? name : `${name} ${variant}`} needs ${needs.map((need) => [need].flat().join(" or ")).join(", and ") || "no ACL"}`
+
+describe("the Kafka API", () => {
+  const ROWS = [...TOPIC_ROWS, ...GROUP_ROWS, ...CLUSTER_ROWS]
+  const ERRORS: Partial<Record<Resource, string>> = {
+    topic: "TOPIC_AUTHORIZATION_FAILED",
+    group: "GROUP_AUTHORIZATION_FAILED",
+    transaction: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+    cluster: "CLUSTER_AUTHORIZATION_FAILED",
+    user: "DELEGATION_TOKEN_AUTHORIZATION_FAILED"
+  }
+  const versionsOf = ({ api, from = 0, upTo = apiNamed(api).maxVersion }: Pick<KafkaRow, "api" | "from" | "upTo">) =>
+    Array.from({ length: upTo - from + 1 }, (_, i) => from + i).filter(apiNamed(api).serves)
+
+  it("has a row for every version of every API, except those that authenticate", async () => {
+    const served = (await node.guest("ApiVersions", {}, 0)).apiKeys.map(
+      ({ apiKey }) => apis.get(apiKey)!.name as ApiName
+    )
+    const hasRows = (api: ApiName) =>
+      versionsOf({ api }).every((version) => ROWS.some((row) => row.api === api && versionsOf(row).includes(version)))
+    expect(served.filter((api) => !hasRows(api))).toEqual(["SaslHandshake", "SaslAuthenticate"])
+  })
+
+  for (const row of ROWS) {
+    it(titleOf(row.api, row), async () => {
+      const { basic, single } = trialsOf(row.needs)
+      const trials = versionsOf(row).flatMap((version, at, all) =>
+        [...basic, ...(at === all.length - 1 ? single : [])].map((trial) => ({ ...trial, version }))
+      )
+      await runTrials(row, trials, async (f, { lacks, version }) => {
+        const response = await node.guest(row.api, row.request(f, version), version)
+        const [text, errors] = [textOf(response), errorsIn(response).join()]
+        row.after?.(f, response)
+        if (row.lists === undefined)
+          return { text, actual: errors, expected: (lacks ? (row.denied ?? ERRORS[lacks]) : row.allowed) ?? "" }
+        return {
+          text,
+          actual: errors || (text.includes(row.lists(f)) ? "listed" : "hidden"),
+          expected: lacks ? "hidden" : "listed"
+        }
+      })
+    })
+  }
+})
+
+describe("the schema registry", () => {
+  it("has a row for every route", () => {
+    const routes = ROUTES.map(({ method, pattern }) => `${method} /${pattern.join("/")}`)
+    const hasRow = (route: string) =>
+      REGISTRY_ROWS.some(({ line }) => new RegExp(`^${route.replaceAll("*", "[^/]+")}($|\\?)`).test(line))
+    expect(routes.filter((route) => !hasRow(route))).toEqual([])
+  })
+
+  for (const row of REGISTRY_ROWS) {
+    it(titleOf(row.line, row), async () => {
+      expect(await node.registryAs().call(row.line)).toBe(401)
+      await runTrials(row, Object.values(trialsOf(row.needs)).flat(), async (f, { lacks }) => {
+        const line = row.line
+          .replace("SUBJECT", f.subject)
+          .replace("GUID", f.schema.guid)
+          .replace("ID", String(f.schema.id))
+        const { status, body: text } = await node.registryAs("guest").send(line, row.body?.(f))
+        const success = row.lists && !text.includes(f.topic) ? "hidden" : "allowed"
+        const actual = status === 200 ? success : `${status} ${JSON.parse(text).error_code}`
+        return { text, actual, expected: lacks === undefined ? "allowed" : row.lists ? "hidden" : "403 40301" }
+      })
+    })
+  }
+})
+
+describe("the admin API", () => {
+  const CALLS = [...ADMIN_READS, ...ADMIN_POSTS]
+
+  it("has a row for every call", () => expect(CALLS.toSorted()).toEqual([...AdminRpcs.requests.keys()].sort()))
+
+  it.each(CALLS)("%s needs the admin key", async (tag) => {
+    const [superUser, wrong, right] = [
+      node.adminWith(`Basic ${btoa("root:root-secret")}`),
+      node.adminWith("Bearer wrong"),
+      node.adminWith(`Bearer ${ADMIN_KEY}`)
+    ]
+    const missing = { status: 401, body: expect.stringContaining("requires its admin key") }
+    expect(await node.adminWith("").send(`GET /api/${tag}`)).toEqual(missing)
+    expect(await superUser.send("POST /rpc", { _tag: "Request", id: "1", tag, payload: {}, headers: [] })).toEqual(
+      missing
+    )
+    expect(await wrong.send(`POST /api/${tag}`, {})).toEqual({
+      status: 401,
+      body: expect.stringContaining("not the admin key")
+    })
+    // A malformed body shows that the request passes the guard, without running the call.
+    expect(await right.send(`POST /api/${tag}`, Buffer.from("{"))).toEqual({
+      status: 400,
+      body: expect.stringContaining("JSON")
+    })
+    if (ADMIN_POSTS.includes(tag))
+      expect(await right.send(`GET /api/${tag}`)).toEqual({ status: 405, body: expect.stringContaining("POST") })
+  })
+})
