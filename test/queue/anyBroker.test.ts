@@ -220,11 +220,18 @@ it("rejects invalid arguments", async () => {
   await expect(t.work(undefined, { deadLetter: true, configureGroup: false })).rejects.toThrow("Remove one of them")
   await expect(t.queue.send(t.topic, 1, { delay: 5 } as never)).rejects.toThrow('there is no option "delay"')
   await expect(t.send(undefined)).rejects.toThrow("value must be a JSON value")
-  for (const value of [new ArrayBuffer(1), Promise.resolve(1), { nested: new Map() }]) {
+  for (const value of [new ArrayBuffer(1), Promise.resolve(1), { nested: new Map() }, [Number.NaN], [1].values()]) {
     await expect(t.send(value)).rejects.toThrow("must be a JSON value")
   }
   await expect(t.queue.send("no spaces", 1)).rejects.toThrow("249 ASCII letters")
   await expect(connectQueue({ ...broker, tls: { key: "k" } })).rejects.toThrow("must be set together")
+  await expect(t.queue.send(t.topic, 1, { key: "\ud83d" })).rejects.toThrow("unpaired surrogate")
+  const long = "ä".repeat(16_384)
+  const tooLong = { name: "QueueError", message: expect.stringContaining("at most 32767") }
+  await expect(t.queue.send(long, 1)).rejects.toMatchObject(tooLong)
+  await expect(t.work(undefined, { group: long })).rejects.toMatchObject(tooLong)
+  await expect(connectQueue({ ...broker, clientId: long })).rejects.toMatchObject(tooLong)
+  await expect(connectQueue({ ...broker, sasl: { username: "a", password: "b" } })).rejects.toThrow("does not use SASL")
 })
 
 it("the share consumer reports that it has caught up, and releases its records when it closes", async () => {

@@ -1,5 +1,6 @@
 /** The tests of the queue that need the test kit: faults, dead letters and security. */
 
+import { createPrivateKey } from "node:crypto"
 import { updateFeature } from "@chronik-effect/client/FeatureAdmin.ts"
 import { Locks } from "@chronik-effect/client/share/Locks.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -240,7 +241,7 @@ describe("the setup of a worker", () => {
   })
 
   it("works over TLS and SASL, and warns if it may not configure its group", async () => {
-    const pem = await signedCertificates([{ file: "node", subject: "CN=node", names: ["127.0.0.1"] }], 1)
+    const pem = await signedCertificates([{ file: "node", subject: "CN=node", names: ["127.0.0.1", "kafka.test"] }], 1)
     const config = {
       listeners: "SASL_SSL://127.0.0.1:0",
       "ssl.keystore.type": "PEM",
@@ -257,6 +258,22 @@ describe("the setup of a worker", () => {
       sasl: { username: "alice", password: "secret" }
     }
     await expect(connectQueue({ ...options, tls: true })).rejects.toThrow("certificate")
+    const [ca, node] = [Buffer.from(pem.get("ca.pem")!), pem.get("node")!]
+    await (await connectQueue({ ...options, tls: { ca: [ca], servername: "kafka.test" } })).close()
+    await expect(connectQueue({ ...options, tls: { ca, servername: "other.test" } })).rejects.toThrow(
+      "different hostname"
+    )
+    const key = createPrivateKey(node).export({ type: "pkcs8", format: "pem", cipher: "aes-128-cbc", passphrase: "a" })
+    for (const [tls, reason] of [
+      [{ cert: node, key, passphrase: "b" }, "passphrase"],
+      [{ cert: ca, key: node }, "does not match"],
+      [{ ca: "ca.pem" }, "no PEM certificate"]
+    ] as const) {
+      await expect(connectQueue({ ...options, tls })).rejects.toMatchObject({
+        code: "CONFIG",
+        message: expect.stringContaining(reason)
+      })
+    }
     await expect(connectQueue({ ...options, sasl: { username: "alice", password: "x" } })).rejects.toThrow(
       "Authentication"
     )

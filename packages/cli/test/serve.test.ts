@@ -1,7 +1,7 @@
 /**
  * The program as a user starts it: real processes, started through the launcher.
  */
-import { type ChildProcess, spawn } from "node:child_process"
+import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -86,6 +86,25 @@ describe("chronik-effect", () => {
     expect((await run(["topic", "delete", "orders", ...at])).code).toBe(0)
     expect((await run(["topic", "describe", "orders", ...at])).code).toBe(1)
     expect((await run(["topic", "delete", "orders", "--if-exists", ...at])).code).toBe(0)
+  })
+
+  it("warns about open access in a JSON log", async () => {
+    await using broker = await serve("--ephemeral", "--host", "0.0.0.0", "--admin-port", "off")
+    broker.child.kill()
+    expect((await broker.end).stderr).toMatch(/"level":"WARN".*no authentication on 0.0.0.0/)
+  })
+
+  it.each([
+    [folder, "Cannot remove"],
+    [join(folder, "missing/ready"), "Cannot write"]
+  ])("exits if it cannot use the ready file (%#)", async (path, reason) => {
+    const result = await run(["serve", "--ephemeral", "--kafka-port", "0", "--admin-port", "off", "--ready-file", path])
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining(`${reason} the --ready-file`) })
+  })
+
+  it.runIf(existsSync("/dev/full"))("fails if its output is lost", () => {
+    const { status, stderr } = spawnSync("sh", ["-c", '"$0" "$1" --version >/dev/full', process.execPath, LAUNCHER])
+    expect([status, String(stderr)]).toEqual([1, expect.stringMatching(/^error: Cannot write to stdout: ENOSPC/)])
   })
 
   it("benchmarks every mode and reads back what it wrote", async () => {

@@ -88,7 +88,8 @@ export const deleteAcls = (
   client.atController((connection) =>
     Effect.gen(function* () {
       const response = yield* connection.request(DeleteAclsApi, { filters: filters.map(filterFields) })
-      for (const result of response.filterResults) yield* check("Deleting ACLs", result)
+      for (const result of response.filterResults.flatMap((one) => [one, ...one.matchingAcls]))
+        yield* check("Deleting ACLs", result)
       return response.filterResults.flatMap(({ matchingAcls }) => matchingAcls.map((acl) => aclOf(acl, acl)))
     })
   )

@@ -4,9 +4,11 @@
  * SCRAM does not send the password, and the broker must prove that it knows the credentials too. The client rejects a
  * broker that cannot prove it.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
+import { SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
 import { parseScramChallenge, scramName } from "@chronik-effect/core/security/ScramMessages.ts"
 import * as Effect from "effect/Effect"
 import { type ClientError, clientError } from "./ClientError.ts"
@@ -22,6 +24,8 @@ export interface ClientLogin {
   readonly mechanism?: string | undefined
   /** Whether `user` is the id of a delegation token and `password` its secret. */
   readonly token?: boolean | undefined
+  /** If set, a listener without SASL is used without authentication, and this is called. Otherwise it is an error. */
+  readonly onNoSasl?: ((address: string) => void) | undefined
 }
 
 const DEFAULT_MECHANISM = "SCRAM-SHA-256"
@@ -40,7 +44,13 @@ export const authenticate = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, ClientError> {
   const { mechanism = DEFAULT_MECHANISM } = login
   const chosen = yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism })
-  if (chosen.errorCode === ErrorCode.ILLEGAL_SASL_STATE) return
+  if (chosen.errorCode === ErrorCode.ILLEGAL_SASL_STATE) {
+    if (login.onNoSasl !== undefined) return login.onNoSasl(connection.address)
+    return yield* authenticationError(
+      connection,
+      "that listener does not use SASL. Connect to a SASL listener, or remove the credentials."
+    )
+  }
   if (chosen.errorCode !== ErrorCode.NONE) {
     const offered = chosen.mechanisms.join(", ")
     return yield* authenticationError(
@@ -72,6 +82,13 @@ const scram = Effect.fnUntraced(function* (
   const parsed = parseScramChallenge(challenge)
   if (parsed === undefined || !parsed.nonce.startsWith(nonce)) {
     return yield* authenticationError(connection, "its response is not a valid SCRAM message.")
+  }
+  // With fewer iterations, the password would be easier to guess from the proof.
+  if (parsed.iterations < SCRAM_ITERATIONS_MIN) {
+    return yield* authenticationError(
+      connection,
+      `it asks for ${parsed.iterations} SCRAM iterations, but the minimum is ${SCRAM_ITERATIONS_MIN}.`
+    )
   }
   const final = `c=biws,r=${parsed.nonce}`
   const authMessage = `${first},${challenge},${final}`

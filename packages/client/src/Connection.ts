@@ -12,6 +12,7 @@
 
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
+import { isTooLong, VALUE_BYTES_MAX } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -220,6 +221,8 @@ export class Connection {
     value: Partially<Req>,
     waitMs = 0
   ): Effect.Effect<Res, ClientError> {
+    const tooLong = tooLongIn(value)
+    if (tooLong !== undefined) return Effect.fail(tooLong)
     return Effect.callback((resume) => {
       const correlationId = this.allocateCorrelationId()
       const parts = encodeRequestFrame(api, version, correlationId, this.clientId, value)
@@ -270,6 +273,8 @@ export class Connection {
 export const connect = Effect.fnUntraced(function* (
   options: ConnectionOptions
 ): Effect.fn.Return<Connection, ClientError, Scope.Scope> {
+  const tooLong = tooLongIn(options.clientId)
+  if (tooLong !== undefined) return yield* tooLong
   const connection = new Connection(options, yield* Clock.Clock)
   const frames = new FrameAssembler(
     options.maxFrameBytes ?? MAX_FRAME_BYTES,
@@ -309,6 +314,23 @@ export const connect = Effect.fnUntraced(function* (
   if (options.login !== undefined) yield* authenticate(connection, options.login)
   return connection
 })
+
+/** Returns an error if a request has a string that the protocol cannot encode. Users choose most of these strings. */
+function tooLongIn(value: unknown): ClientError | undefined {
+  if (typeof value === "string" && isTooLong(value)) {
+    // The text is not shown, because it may be a secret.
+    return clientError(
+      "unsupported",
+      `A name or value has ${Buffer.byteLength(value)} bytes, but Kafka's protocol allows at most ${VALUE_BYTES_MAX}.`
+    )
+  }
+  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return undefined
+  for (const field of Object.values(value)) {
+    const error = tooLongIn(field)
+    if (error !== undefined) return error
+  }
+  return undefined
+}
 
 const timeoutError = ({ address }: Connection): ClientError =>
   clientError("timeout", `The broker ${address} did not respond in time.`)

@@ -10,6 +10,7 @@ import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -174,6 +175,15 @@ interface PartitionState {
   nextSequence: number
 }
 
+/**
+ * Waits until the broker has read the earlier requests, which closing the connection could otherwise drop. With acks=0,
+ * a broker reports a rejected batch only by disconnecting.
+ */
+const untilReceived = (connection: Connection): Effect.Effect<unknown, ClientError> =>
+  Effect.mapError(connection.requestIn(ApiVersionsApi, 0, {}), ({ message }) =>
+    clientError("protocol", `${message} The broker may have rejected the records. With acks=0, it does not say why.`)
+  )
+
 export const makeProducer = Effect.fnUntraced(function* (
   client: KafkaClient,
   options: ProducerOptions = {}
@@ -201,6 +211,7 @@ export const makeProducer = Effect.fnUntraced(function* (
           const { topicId } = yield* client.placement(topic)
           const lane = yield* produceLane(connection, { topic, topicId, partition }, acks, client.timeoutMs)
           const appended = yield* lane.produce(batch)
+          if (acks === 0) yield* untilReceived(connection)
           // Advance only after the response: an unacknowledged batch is retried with the same sequence number.
           state.nextSequence = incrementSequence(state.nextSequence, records.length)
           return appended

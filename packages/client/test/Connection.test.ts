@@ -1,9 +1,17 @@
 import { setImmediate } from "node:timers/promises"
 import { setFlagsFromString } from "node:v8"
 import { runInNewContext } from "node:vm"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
+import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
+import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
+import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
 import { Clock, Effect } from "effect"
 import { expect, it } from "vitest"
-import { Connection } from "../src/Connection.ts"
+import { deleteAcls } from "../src/AclAdmin.ts"
+import { Connection, connect } from "../src/Connection.ts"
+import { makeKafkaClient } from "../src/KafkaClient.ts"
+import { startFakeBroker } from "./FakeBroker.ts"
 
 setFlagsFromString("--expose-gc")
 const collectGarbage = runInNewContext("gc") as () => void
@@ -24,4 +32,31 @@ it("releases a request that has its response while later requests are in flight"
   collectGarbage()
   expect(requests.map((request) => request.deref() !== undefined)).toEqual([false, true])
   expect(connection.inFlight).toBe(1)
+})
+
+it("sends no SCRAM proof with too few iterations", async () => {
+  const offered = [SaslHandshakeApi, SaslAuthenticateApi].map((api) => ({ api, minVersion: 1, maxVersion: 1 }))
+  await using broker = await startFakeBroker(offered, ({ value, reply }) => {
+    const nonce = /r=.*/.exec(new TextDecoder().decode((value as { authBytes?: Uint8Array }).authBytes))
+    reply(nonce === null ? {} : { authBytes: Buffer.from(`${nonce}x,s=AAAA,i=4095`) })
+  })
+  const login = { user: "a", password: "b" }
+  const connecting = connect({ host: "127.0.0.1", port: broker.port, clientId: "test", timeoutMs: 60_000, login })
+  await expect(Effect.runPromise(Effect.scoped(connecting))).rejects.toThrow("4095 SCRAM iterations")
+  expect(broker.asked).toHaveLength(2)
+})
+
+it("fails if one of the matching ACLs was not deleted", async () => {
+  const offered = [MetadataApi, DeleteAclsApi].map((api) => ({ api, minVersion: 3, maxVersion: api.maxVersion }))
+  await using broker = await startFakeBroker(offered, ({ apiKey, socket, reply }) =>
+    reply(
+      apiKey === MetadataApi.key
+        ? { controllerId: 1, brokers: [{ nodeId: 1, host: "127.0.0.1", port: socket.localPort }] }
+        : { filterResults: [{ matchingAcls: [{ errorCode: -1, errorMessage: "not stored" }] }] }
+    )
+  )
+  const deleting = Effect.flatMap(makeKafkaClient({ bootstrap: `127.0.0.1:${broker.port}` }), (client) =>
+    deleteAcls(client, [EVERY_ACL])
+  )
+  await expect(Effect.runPromise(Effect.scoped(deleting))).rejects.toThrow("not stored")
 })

@@ -136,6 +136,7 @@ function checkArguments(command: Command, path: ReadonlyArray<string>, given: Re
 
 /** Parses a command line. Throws a `CliFailure` if it is invalid. */
 export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
+  if (argv.some((word) => word.includes("\0"))) throw usage("An argument contains a NUL character. Remove it.")
   const { command, path } = findSubcommand(root, argv)
   const flags = new Map<string, Array<string>>()
   const positional: Array<string> = []
@@ -164,7 +165,7 @@ export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
       if (written !== "true" && written !== "false") {
         throw usage(`The flag "--${flag.name}" is a switch. Use it without a value, or with =true or =false.`)
       }
-      value = written
+      value = String((written === "true") !== negated)
     }
     const earlier = flags.get(flag.name)
     if (earlier === undefined) flags.set(flag.name, [value])

@@ -13,6 +13,8 @@ export async function promptPassword(prompt: string, advice: string): Promise<st
   stderr.print(`${prompt}: `, "")
   const password = await new Promise<string>((resolve, reject) => {
     lines.question("", resolve)
+    // Ctrl-D ends the input without an answer.
+    lines.on("close", () => resolve(""))
     lines.on("SIGINT", () => reject(new CliFailure("Interrupted.", 130)))
   }).finally(() => lines.close())
   stderr.print("")

@@ -5,8 +5,10 @@
  * **Format** `{ format, sha256, backup }`, where `sha256` covers `JSON.stringify(backup)`. `docs/backup.md` describes
  * the fields.
  */
+
 import { createHash } from "node:crypto"
 import { join } from "node:path"
+import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import * as Schema from "effect/Schema"
@@ -94,7 +96,8 @@ export const readManifest = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Manifest | undefined, CliFailure, FileSystem> {
   const fs = yield* FileSystem
   const path = join(directory, MANIFEST)
-  const text = yield* fs.readFileString(path).pipe(
+  const text = yield* fs.readFile(path).pipe(
+    Effect.map(lenientText),
     Effect.catchReason("PlatformError", "NotFound", () => Effect.undefined),
     orFileFailure("read", path)
   )

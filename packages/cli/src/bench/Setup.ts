@@ -3,12 +3,14 @@
  *
  * A topic that the run created is deleted when the scope closes, even after a failure or an interrupt.
  */
+
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type KafkaClient, retrying } from "@chronik-effect/client/KafkaClient.ts"
 import { initProducerId, type ProduceLane, produceLane } from "@chronik-effect/client/Produce.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import { warn } from "../render/Output.ts"
 import { BatchSource } from "./Content.ts"
 import type { Ledger } from "./Ledger.ts"
 import type { Plan } from "./Plan.ts"
@@ -47,7 +49,9 @@ export const prepareSetup = (
     if (!preexisting) {
       const { partitions, replicationFactor } = plan
       yield* Effect.acquireRelease(Admin.createTopic(client, { name, partitions, replicationFactor }), () =>
-        Effect.ignore(Admin.deleteTopic(client, name))
+        Effect.catch(Admin.deleteTopic(client, name), ({ message }) =>
+          Effect.sync(() => warn(`The temporary topic ${name} may still exist. ${message}`))
+        )
       )
     }
     // Each attempt fetches fresh metadata: the cluster may need a moment to elect a leader for every partition.

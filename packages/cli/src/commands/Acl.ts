@@ -27,7 +27,7 @@ import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
-import { print } from "../render/Output.ts"
+import { print, warn } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
@@ -125,6 +125,11 @@ function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
   const resources = resourcesOf(parsed)
   if (resources.length === 0) throw usage("Specify a resource with --topic, --group, --transactional-id or --cluster.")
   checkSupported(operations, resources)
+  for (const operation of operations) {
+    if (operation === Operation.ALL || resources.some((one) => operationsOf(one.resourceType).includes(operation)))
+      continue
+    warn(`No ACL is added for ${cliNameOf(Operation, operation)}, because none of these resources supports it.`)
+  }
   const host = parsed.flags.get("host")?.[0] ?? WILDCARD
   const permission = isSet(parsed, "deny") ? Permission.DENY : Permission.ALLOW
   return resources.flatMap((resource) =>

@@ -30,12 +30,14 @@ import { linesOf } from "../render/escaped.ts"
 import { print, stderr, stdout } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { VERSION } from "../Version.ts"
+import { warnIfOverridden } from "./Flags.ts"
 import { bootstrapOf, withClient } from "./WithClient.ts"
 
 const PROGRESS_MS = 2_000
 
 export async function bench(parsed: Parsed): Promise<number> {
   const plan = readPlan(parsed)
+  warnIfOverridden(parsed, { topic: ["partitions", "replication-factor"] })
   const target = bootstrapOf(parsed)
   const quiet = parsed.flags.get("quiet")?.[0] === "true"
   const results = await withClient(parsed, (client) =>

@@ -33,6 +33,11 @@ export async function dev(parsed: Parsed): Promise<number> {
   const invalidName = clients.find((client) => !/^[\w.@-]+$/.test(client))
   if (invalidName !== undefined)
     throw usage(`--client may contain only letters, digits and ._@-, but is "${invalidName}".`)
+  const reserved = clients.find((client) => client === "ca" || client === "broker")
+  if (reserved !== undefined) throw usage(`--client ${reserved} would overwrite ${reserved}.pem. Choose another name.`)
+  const invalidHost = names.find((name) => isIP(name) === 0 && !/^[\w*.-]{0,253}$/.test(name))
+  if (invalidHost !== undefined)
+    throw usage(`--name must be one ASCII host name or IP address, but is "${invalidHost}".`)
   const wanted: ReadonlyArray<CertificateRequest> = [
     { file: "broker.pem", subject: `CN=${names.at(-1)}`, names },
     ...clients.map((client) => ({ file: `${client}.pem`, subject: `CN=${client}`, names: [] }))

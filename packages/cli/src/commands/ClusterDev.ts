@@ -5,7 +5,7 @@
  * from other terminals arrive through `dev/DevControl`.
  */
 
-import { mkdirSync } from "node:fs"
+import { accessSync, constants, mkdirSync } from "node:fs"
 import { resolve } from "node:path"
 import { REGISTRY_PORT_DEFAULT } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import { DEFAULT_KAFKA_PORT } from "../admin/LocalCluster.ts"
@@ -57,7 +57,12 @@ export async function dev(parsed: Parsed): Promise<number> {
   const registryPort = registryPortOf(parsed, nodes)
   const directory = directoryOf(parsed)
   const startMs = performance.now()
-  mkdirSync(directory, { recursive: true })
+  try {
+    mkdirSync(directory, { recursive: true })
+    accessSync(directory, constants.W_OK | constants.X_OK)
+  } catch (error) {
+    throw new CliFailure(`Cannot use the --data-dir ${directory}: ${(error as Error).message}.`)
+  }
   const { paint } = stdout
   const report = (node: DevNode, what: string) =>
     print(`  ${paint("bold", `node ${node.node}`)}  127.0.0.1:${node.kafkaPort}  ${what}`)

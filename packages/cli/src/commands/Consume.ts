@@ -21,7 +21,7 @@ import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import type { DecodeSome } from "./ConsumeDecoding.ts"
 import { resolveEpochMs, startOf } from "./ConsumeStart.ts"
-import { isSet } from "./Flags.ts"
+import { isSet, warnIfOverridden } from "./Flags.ts"
 import { templateOf } from "./RecordFormat.ts"
 import { type OutputFormat, writeRecords } from "./RecordOutput.ts"
 import type { RegistrySettings } from "./RegistrySettings.ts"
@@ -212,6 +212,7 @@ function outputFormatOf(parsed: Parsed): OutputFormat {
   if (format !== undefined && (json || raw || keySeparator !== undefined)) {
     throw usage("--format cannot be combined with --json, --raw, --keys or --key-separator.")
   }
+  warnIfOverridden(parsed, { json: ["keys", "key-separator"] })
   return {
     json,
     keySeparator,

@@ -1,6 +1,8 @@
 /** `consume --from`: where reading starts in each partition. */
+
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { StartAt } from "@chronik-effect/client/TopicReader.ts"
+import { readTime } from "../args/Time.ts"
 import { usage } from "../CliFailure.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
 
@@ -20,9 +22,9 @@ export function startOf(text: string, nowMs: number = Date.now()): StartAt {
     const agoMs = toConfigUnit("time.ms", word.slice(1))
     // Clamp the time to 0, because negative timestamps have special meanings in Kafka.
     if (/^\d+$/.test(agoMs)) return at(Math.max(0, nowMs - Number(agoMs)))
-  } else if (/\b\d{4}\b/.test(word) && Number.isNaN(Number(word)) && !Number.isNaN(Date.parse(word))) {
-    // A date needs a year, because `Date.parse` also accepts text such as "1.5".
-    return at(Math.max(0, Date.parse(word)))
+  } else if (/\b\d{4}\b/.test(word) && Number.isNaN(Number(word))) {
+    const ms = readTime(word, "--from")
+    if (ms !== undefined) return at(ms)
   }
   throw usage(
     `--from must be earliest, latest, an offset, -N, a relative time (-1h), an ISO 8601 time (2026-12-18T10:00:00Z) or epoch milliseconds, but is "${text}".`

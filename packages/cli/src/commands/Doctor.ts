@@ -17,7 +17,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
 import { fewReplicasWarning } from "../render/fewReplicas.ts"
-import { print, stdout } from "../render/Output.ts"
+import { print, stdout, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { describeProblem, NO_CONTROLLER, withFewReplicas } from "./ClusterStatus.ts"
 import { isSet } from "./Flags.ts"
@@ -195,7 +195,12 @@ const roundTrip = (client: KafkaClient): Effect.Effect<ReadonlyArray<Finding>, C
             )
           ]
     })
-    return yield* Effect.ensuring(visit, Effect.ignore(Admin.deleteTopic(client, name)))
+    return yield* Effect.ensuring(
+      visit,
+      Effect.catch(Admin.deleteTopic(client, name), ({ message }) =>
+        Effect.sync(() => warn(`The temporary topic ${name} may still exist. ${message}`))
+      )
+    )
   })
 
 export async function doctor(parsed: Parsed): Promise<number> {

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import type { GeneratedKeys } from "@chronik-effect/server/config/NodeConfig.ts"
 import { CHALLENGE_HEADER, isPrivateFolder, keyFileIn, keyFolders, proofOf } from "../admin/LocalKey.ts"
 
@@ -18,7 +19,7 @@ const newKey = (): string => randomBytes(32).toString("base64url")
 /** Reads a token file. Returns undefined if the file is missing, unreadable or damaged. The token is then replaced. */
 const readKeyFile = (path: string): string | undefined => {
   try {
-    return /^[\x21-\x7e]{16,}$/.exec(readFileSync(path, "utf8").trim())?.[0]
+    return /^[\x21-\x7e]{16,}$/.exec(lenientText(readFileSync(path)).trim())?.[0]
   } catch {
     return undefined
   }

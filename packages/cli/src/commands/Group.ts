@@ -109,12 +109,11 @@ function shareTables(
 /** Parses `orders` or `orders:0,2`. */
 function topicsOf(parsed: Parsed): ReadonlyArray<ResetScope> {
   return (parsed.flags.get("topic") ?? []).map((text) => {
-    const [name = "", numbers] = text.split(":")
-    const partitions = numbers === undefined ? [] : numbers.split(",").map(Number)
-    if (name === "" || partitions.some((partition) => !Number.isInteger(partition) || partition < 0)) {
+    const [, name, numbers = ""] = /^([^:]+)(?::( *\d{1,9} *(?:, *\d{1,9} *)*),?)?$/.exec(text) ?? []
+    if (name === undefined) {
       throw usage(`--topic must be a topic with optional partitions, such as orders or orders:0,2, but is "${text}".`)
     }
-    return { name, partitions }
+    return { name, partitions: [...new Set(numbers.match(/\d+/g)?.map(Number))] }
   })
 }
 
@@ -170,7 +169,9 @@ export async function reset(parsed: Parsed): Promise<number> {
     topics.map(({ name }) => name)
   )
   if (moves.length === 0) {
-    print(`Group ${groupId} has no committed offsets. Specify the topics with --topic.`)
+    const message = `Group ${groupId} has no committed offsets. Specify the topics with --topic.`
+    if (execute) throw new CliFailure(message)
+    print(message)
     return 0
   }
   print(

@@ -18,8 +18,13 @@ export function watchParent(onExit: () => void): () => void {
   if (process.env.npm_lifecycle_event === undefined) return () => {}
   const shell = process.ppid
   const npm = parentOf(shell)
+  let isGone = false
   const timer = setInterval(() => {
-    if (process.ppid === shell && parentOf(shell) === npm) return
+    // Timers run before signal handlers. One more interval lets a pending SIGHUP stop the watch.
+    if (!isGone) {
+      isGone = process.ppid !== shell || parentOf(shell) !== npm
+      return
+    }
     clearInterval(timer)
     onExit()
   }, POLL_MS)

@@ -17,12 +17,12 @@ import * as Stream from "effect/Stream"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { fileFailure } from "../FileAccess.ts"
-import { stderr } from "../render/Output.ts"
+import { stderr, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
-import { isSet } from "./Flags.ts"
+import { isSet, warnIfOverridden } from "./Flags.ts"
 import { encodingOf } from "./ProduceEncoding.ts"
-import { type InputFormat, isSkipped, Lines, recordOf, recordOfLine } from "./RecordInput.ts"
+import { type InputFormat, isSkipped, Lines, lineCleaner, recordOf, recordOfLine } from "./RecordInput.ts"
 import type { PartitionedRecord } from "./RecordJson.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -44,6 +44,14 @@ function inputFormatOf(parsed: Parsed): InputFormat {
   const keySeparator = bytesOf(textOf(parsed, "key-separator"))
   if (keySeparator?.length === 0)
     throw usage('--key-separator is empty. Give the text between key and value, such as ":".')
+  warnIfOverridden(
+    parsed,
+    isSet(parsed, "whole")
+      ? { whole: ["json", "key-separator"] }
+      : isSet(parsed, "json")
+        ? { json: ["key-separator", "tombstones"] }
+        : { "key-separator": ["key"] }
+  )
   const key = textOf(parsed, "key")
   return {
     json: isSet(parsed, "json"),
@@ -64,7 +72,7 @@ interface Chunk {
  * Reads the records of one source in chunks, so that input of any length needs little memory. It uses Node's streams,
  * because `FileSystem` cannot read standard input.
  */
-function chunksOf(path: string, whole: boolean, form: InputFormat): Stream.Stream<Chunk, CliFailure> {
+function chunksOf(path: string, whole: boolean, form: InputFormat, onWarning = warn): Stream.Stream<Chunk, CliFailure> {
   const name = path === STDIN ? "standard input" : path
   const bytes = NodeStream.fromReadable({
     evaluate: () => (path === STDIN ? process.stdin : createReadStream(path)),
@@ -80,9 +88,11 @@ function chunksOf(path: string, whole: boolean, form: InputFormat): Stream.Strea
     return Stream.fromEffect(Effect.flatMap(Stream.runCollect(bytes), chunkOf))
   }
   const lines = new Lines(LINE_BYTES_MAX)
+  const clean = lineCleaner(name, form, onWarning)
   const parse = (found: Iterable<Uint8Array>): Chunk => {
     const records: Array<PartitionedRecord> = []
-    for (const line of found) {
+    for (const given of found) {
+      const line = clean(given, lines.count)
       if (isSkipped(line, form)) continue
       const place = `${lines.count} of ${name}`
       records.push(encode(recordOfLine(line, form, `Line ${place}`), `line ${place}`))
@@ -105,7 +115,7 @@ const highestPartition = (records: ReadonlyArray<PartitionedRecord>): number =>
  */
 const checkFiles = (paths: ReadonlyArray<string>, form: InputFormat): Effect.Effect<number, CliFailure> =>
   Stream.fromIterable(paths.filter((path) => path !== STDIN && !path.startsWith("/dev/") && isFile(path))).pipe(
-    Stream.flatMap((path) => chunksOf(path, false, form)),
+    Stream.flatMap((path) => chunksOf(path, false, form, () => {})),
     Stream.runFold(
       () => 0,
       (highest, { records }) => Math.max(highest, highestPartition(records))
@@ -166,7 +176,9 @@ function* batchesOf(records: ReadonlyArray<PartitionedRecord>): Generator<Readon
       (sum, one) => sum + (one.key?.length ?? 0) + (one.value?.length ?? 0),
       0
     )
-    if (i > from && bytes + size > BATCH_BYTES_MAX) {
+    // A batch stores each timestamp as its distance from the first.
+    const isNear = Number.isSafeInteger(timed[i]!.timestamp! - timed[from]!.timestamp!)
+    if (i > from && (bytes + size > BATCH_BYTES_MAX || !isNear)) {
       yield timed.slice(from, i)
       from = i
       bytes = 0
@@ -195,7 +207,7 @@ export async function produce(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const format = inputFormatOf(parsed)
   const acks = ACKS[textOf(parsed, "acks") ?? "all"]
-  if (acks === undefined) throw usage(`--acks must be all, 1 or 0, but is "${textOf(parsed, "acks")}".`)
+  if (typeof acks !== "number") throw usage(`--acks must be all, 1 or 0, but is "${textOf(parsed, "acks")}".`)
   const codec =
     CODECS[
       readChoice(

@@ -2,12 +2,18 @@
  * `serve --ready-file`: a file with the broker's address that exists only while the broker is ready. It is for scripts
  * that can only wait for a file.
  */
+
 import { renameSync, rmSync, writeFileSync } from "node:fs"
-import { CliFailure } from "../CliFailure.ts"
+import { CliFailure, usage } from "../CliFailure.ts"
 
 /** Removes the file. This also runs before startup, because a killed process may have left a stale file. */
 export const removeReadyFile = (path: string | undefined): void => {
-  if (path !== undefined) rmSync(path, { force: true })
+  if (path === "") throw usage("--ready-file is empty. Set it to a file, or omit it.")
+  try {
+    if (path !== undefined) rmSync(path, { force: true })
+  } catch (error) {
+    throw new CliFailure(`Cannot remove the --ready-file ${path}: ${(error as Error).message}.`)
+  }
 }
 
 /** Writes the file atomically, because a script may read it as soon as it appears. */

@@ -1,7 +1,9 @@
 /**
- * Turns lines and files into records. Bytes are preserved: only the newline between two lines is removed, and only JSON
- * input is decoded.
+ * Turns lines and files into records. A plain line keeps all its bytes but the newline.
  */
+
+import { isUtf8 } from "node:buffer"
+import { encodingOf } from "@chronik-effect/core/config/TextFile.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import { usage } from "../CliFailure.ts"
@@ -58,6 +60,50 @@ export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputF
   value: form.tombstones && value.length === 0 ? null : value,
   headers: form.headers
 })
+
+const CR = 0x0d
+const UTF16_WITHOUT_MARK = /^\0?([\t\r -~]\0){3,}$/
+
+/**
+ * Returns a function for the lines of one source. If the lines are parsed, it removes what Windows adds: a byte-order
+ * mark, and the CR of each line if the first has one. It warns once about each such byte that stays in a record.
+ */
+export function lineCleaner(
+  name: string,
+  form: InputFormat,
+  warn: (message: string) => void
+): (line: Uint8Array, number: number) => Uint8Array {
+  const isParsed =
+    form.json || form.keySeparator !== undefined || form.tombstones || form.encoding?.parts.includes("value") === true
+  const hasMark = (line: Uint8Array) => line[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf
+  const oddities = new Map<string, (line: Uint8Array) => boolean>([
+    ["a byte-order mark", hasMark],
+    ["a carriage return (CR)", (line) => line.includes(CR)],
+    ["a byte that is not UTF-8", (line) => isParsed && !isUtf8(line)]
+  ])
+  let dropsCr = false
+  return (given, number) => {
+    let line = given
+    if (number === 1) {
+      if (
+        encodingOf(line) !== "utf-8" ||
+        UTF16_WITHOUT_MARK.test(Buffer.from(line).toString("latin1", 0, line[0] === 0 ? 257 : 256))
+      ) {
+        throw usage(`The text of ${name} is UTF-16. Save it as UTF-8, or send it as one record with --whole.`)
+      }
+      if (isParsed && hasMark(line)) line = line.subarray(3)
+      dropsCr = isParsed && line.at(-1) === CR
+    }
+    if (dropsCr && line.at(-1) === CR) line = line.subarray(0, -1)
+    if (form.json || isSkipped(line, form)) return line
+    for (const [what, isIn] of oddities) {
+      if (!isIn(line)) continue
+      oddities.delete(what)
+      warn(`Line ${number} of ${name} has ${what}, which is kept. If it is text, save it as UTF-8 with LF line ends.`)
+    }
+    return line
+  }
+}
 
 /** Splits the chunks of a stream at newlines. `end` yields the text after the last newline. */
 export class Lines {

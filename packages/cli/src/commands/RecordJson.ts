@@ -89,10 +89,16 @@ export function recordOfJson(
     throw invalid(error instanceof Error ? error.message.replace(/\.$/, "") : String(error))
   }
   const fields = fieldsOf(parsed, FIELDS, "it", invalid)
-  const bytes = (name: RecordPart) =>
-    encoded.includes(name) && `${name}Json` in fields
-      ? Buffer.from(sourceOf(text, `${name}Json`))
-      : bytesOf(fields, name, invalid, () => sourceOf(text, name))
+  // Parsing may have rounded numbers, and dropped or reordered members, unless printing gives the same text.
+  const members = JSON.stringify(parsed) === text ? undefined : uniqueMembers(text, invalid)
+  const sourceOf = (name: string) => members?.get(name) ?? JSON.stringify(fields[name])
+  const bytes = (name: RecordPart) => {
+    if (encoded.includes(name) && `${name}Json` in fields) return Buffer.from(sourceOf(`${name}Json`))
+    if (`${name}Json` in fields && !(name in fields || `${name}Base64` in fields)) {
+      throw invalid(`"${name}Json" without "${name}" needs ${name === "key" ? "--key-schema" : "--schema"}`)
+    }
+    return bytesOf(fields, name, invalid, () => sourceOf(name))
+  }
   const { partition, timestamp } = fields
   if (partition !== undefined && !(Number.isSafeInteger(partition) && (partition as number) >= 0)) {
     throw invalid('"partition" must be a whole number, 0 or more')
@@ -103,7 +109,7 @@ export function recordOfJson(
   return {
     key: bytes("key"),
     value: bytes("value"),
-    headers: headersOf(fields.headers, invalid),
+    headers: headersOf(fields.headers, members?.get("headers"), invalid),
     ...(partition === undefined ? {} : { partition: partition as number }),
     ...(timestamp === undefined ? {} : { timestamp: timestamp as number })
   }
@@ -122,6 +128,8 @@ function bytesOf(fields: Fields, name: "key" | "value", invalid: Invalid, source
   if (base64 !== null) {
     const bytes = typeof base64 === "string" ? decodeBase64(base64) : undefined
     if (bytes === undefined) throw invalid(`"${name}Base64" is not valid base64`)
+    const text = fields[name] ?? ""
+    if (text !== "" && text !== Buffer.from(bytes).toString()) throw invalid(`"${name}" and "${name}Base64" differ`)
     return bytes
   }
   const value = fields[name] ?? null
@@ -131,12 +139,15 @@ function bytesOf(fields: Fields, name: "key" | "value", invalid: Invalid, source
   return Buffer.from(value)
 }
 
-function headersOf(headers: unknown, invalid: Invalid): ReadonlyArray<RecordHeader> {
+/** `source` is the text of the headers, if parsing may have dropped a repeated name. */
+function headersOf(headers: unknown, source: string | undefined, invalid: Invalid): ReadonlyArray<RecordHeader> {
   if (headers === undefined) return []
   if (typeof headers !== "object" || headers === null) throw invalid('"headers" must be an object or a list')
+  const entries = (): ReadonlyArray<readonly [string, unknown]> =>
+    source === undefined ? Object.entries(headers) : membersOf(source).map(([key, json]) => [key, JSON.parse(json)])
   const list: ReadonlyArray<unknown> = Array.isArray(headers)
     ? headers
-    : Object.entries(headers).flatMap(([key, values]) => [values].flat().map((value) => ({ key, value })))
+    : entries().flatMap(([key, values]) => [values].flat().map((value) => ({ key, value })))
   const notText = (): never => {
     throw invalid("the name and the value of a header must be strings")
   }
@@ -150,18 +161,24 @@ function headersOf(headers: unknown, invalid: Invalid): ReadonlyArray<RecordHead
 /** A string, a punctuation mark, or a number or literal. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\]:,]|[^\s"{}[\]:,]+/g
 
-/**
- * Returns the source text of the member `name` in the valid JSON object `text`, without whitespace. The text is copied,
- * because parsing and printing it would round its numbers.
- */
-function sourceOf(text: string, name: string): string {
+function uniqueMembers(text: string, invalid: Invalid): ReadonlyMap<string, string> {
+  const members = new Map<string, string>()
+  for (const [name, source] of membersOf(text)) {
+    if ((members.get(name) ?? source) !== source) throw invalid(`it has two values for "${name}"`)
+    members.set(name, source)
+  }
+  return members
+}
+
+/** Returns the members of the valid JSON object `text` in order, each with its source text without whitespace. */
+function membersOf(text: string): ReadonlyArray<readonly [name: string, source: string]> {
   let depth = 0
   let member: Array<string> = []
-  let found = ""
+  const found: Array<readonly [string, string]> = []
   for (const [token] of text.matchAll(TOKEN)) {
     if (token === "}" || token === "]") depth--
     if (depth === 0 || (depth === 1 && token === ",")) {
-      if (member[0] === `"${name}"`) found = member.slice(2).join("")
+      if (member.length > 0) found.push([JSON.parse(member[0]!), member.slice(2).join("")])
       member = []
     } else member.push(token.includes("\\") ? JSON.stringify(JSON.parse(token)) : token)
     if (token === "{" || token === "[") depth++

@@ -2,12 +2,14 @@
  * The schema registry's URL and credentials, from flags, variables or the `--command-config` file, and the rule for
  * sending credentials to a registry that a broker has named.
  */
+
 import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
 import { basicAuthorization, parseRegistryUrls } from "@chronik-effect/server/client/schemas/HttpTransport.ts"
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"
 import { usage } from "../CliFailure.ts"
-import { type ClientAccess, clientConfigOf, given, readPasswordFile, readText } from "./ClientAccess.ts"
+import { type ClientAccess, clientConfigOf, given } from "./ClientAccess.ts"
+import { readPasswordFile, readText } from "./InputFiles.ts"
 
 export interface RegistrySettings {
   /** Undefined means that the broker is asked. */

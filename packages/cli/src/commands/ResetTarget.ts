@@ -1,15 +1,18 @@
 /**
  * Parses the flags that choose the target offsets of `group reset`.
  */
+
 import type { ResetTarget } from "@chronik-effect/client/GroupPositions.ts"
 import type { Parsed } from "../args/Command.ts"
+import { readTime } from "../args/Time.ts"
 import { usage } from "../CliFailure.ts"
+import { isGiven } from "./Flags.ts"
 
 const FLAGS = ["to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime"] as const
 
 /** Requires exactly one of the flags. */
 export function resetTargetOf(parsed: Parsed): ResetTarget {
-  const given = FLAGS.filter((name) => parsed.flags.has(name))
+  const given = FLAGS.filter((name) => isGiven(parsed, name))
   const [name] = given
   if (name === undefined || given.length > 1) {
     const problem = name === undefined ? "none was given" : `${given.map((one) => `--${one}`).join(" and ")} were given`
@@ -26,8 +29,8 @@ export function resetTargetOf(parsed: Parsed): ResetTarget {
     case "shift-by":
       return { _tag: "Shift", by: wholeNumber(name, text, Number.MIN_SAFE_INTEGER) }
     case "to-datetime": {
-      const timestampMs = Date.parse(text)
-      if (Number.isNaN(timestampMs)) {
+      const timestampMs = readTime(text.trim(), "--to-datetime")
+      if (timestampMs === undefined) {
         throw usage(`--to-datetime must be an ISO 8601 time, such as 2026-11-27T20:00:00Z, but is "${text}".`)
       }
       return { _tag: "Time", timestampMs }

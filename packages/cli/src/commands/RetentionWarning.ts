@@ -18,6 +18,8 @@ const SHORT_RETENTION_MS = 3_600_000
 
 /** Returns a warning if a retention time is a bare number that is small enough to be meant in another unit. */
 export function unitWarning(name: string, text: string | undefined): string | undefined {
+  if (/\d\s*M$/.test(text ?? ""))
+    return `${name}=${text} means minutes. If you meant months, change it to days now, as in ${name}=30d.`
   if (text === undefined || !/^\d+$/.test(text) || Number(text) >= SHORT_RETENTION_MS) return undefined
   return (
     `${name}=${text} keeps records for only ${durationInWords(Number(text))}. If you meant another unit, change it ` +

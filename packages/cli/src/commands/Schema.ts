@@ -1,6 +1,6 @@
 /** `schema list | get | register | check | delete | compatibility`, for any registry with Confluent's REST API. */
 
-import { text as readStream } from "node:stream/consumers"
+import { buffer } from "node:stream/consumers"
 import { COMPATIBILITY_LEVELS, SCHEMA_TYPE_NAMES } from "@chronik-effect/core/admin/SchemaNames.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import type { RegistryError } from "@chronik-effect/server/client/schemas/RegistryCalls.ts"
@@ -10,9 +10,10 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { linesOf } from "../render/escaped.ts"
 import { print, stderr, type Text } from "../render/Output.ts"
+import { fileText } from "../settings/FileText.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
-import { readText } from "./ClientAccess.ts"
 import { isSet } from "./Flags.ts"
+import { readText } from "./InputFiles.ts"
 import { readVersion } from "./ProduceEncoding.ts"
 import { withRegistry } from "./WithRegistry.ts"
 
@@ -79,7 +80,9 @@ async function proposalOf(parsed: Parsed) {
   const references = (parsed.flags.get("reference") ?? []).map(referenceOf)
   const stated = textOf(parsed, "type")
   const statedType = stated === undefined ? undefined : readChoice(stated, "--type", SCHEMA_TYPE_NAMES)
-  const schema = file === "-" ? await readStream(process.stdin) : readText(file, "schema file")
+  const text = file === "-" ? fileText(await buffer(process.stdin), "on standard input") : readText(file, "schema file")
+  // Only a line feed ends a Protobuf comment, which would swallow a file whose lines end with CR alone.
+  const schema = text.includes("\n") ? text : text.replaceAll("\r", "\n")
   const type = statedType ?? inferType(schema, file)
   return (client: RegistryClient): Effect.Effect<SchemaBody, RegistryError> =>
     Effect.map(

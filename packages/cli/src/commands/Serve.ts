@@ -13,7 +13,7 @@ import type { RunningNode, StartReport } from "@chronik-effect/server/observe/St
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { devLink } from "../dev/DevLink.ts"
-import { renderBanner } from "../render/banner.ts"
+import { openWarnings, renderBanner } from "../render/banner.ts"
 import { type ProcessEvent, renderEvent } from "../render/event.ts"
 import { print, stderr, stdout } from "../render/Output.ts"
 import { restrictsClients } from "../settings/Protection.ts"
@@ -62,8 +62,15 @@ export async function serve(parsed: Parsed): Promise<number> {
   const readyFile = parsed.flags.get("ready-file")?.[0]
   removeReadyFile(readyFile)
   const node = await start(startNode, config)
-  writeReadyFile(readyFile, node.bootstrap)
+  try {
+    writeReadyFile(readyFile, node.bootstrap)
+  } catch (error) {
+    await node.close()
+    throw error
+  }
   const { report } = node
+  // The banner of the pretty format includes this warning.
+  if (config.logFormat !== "pretty") openWarnings(report.listeners).forEach(warn)
   if (restrictsClients(values) && report.dataDir !== undefined) warnIfReadable(report.dataDir, warn)
   if (report.dataDir !== undefined) directoryWarnings(directoryFacts(report.dataDir)).forEach(warn)
   announce(config, {

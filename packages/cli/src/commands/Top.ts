@@ -11,6 +11,7 @@ import { isSet } from "./Flags.ts"
 import { countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 
 const INTERVAL_MS = 1_000
+const TIMER_MS_MAX = 2 ** 31 - 1
 const APIS_MAX = 8
 const GROUPS_MAX = 8
 
@@ -56,7 +57,7 @@ export const renderLoad = (load: Load): ReadonlyArray<string> => [
 
 export const top = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin, address }) => {
-    const intervalMs = timeOf(parsed, "interval") ?? INTERVAL_MS
+    const intervalMs = timeOf(parsed, "interval", TIMER_MS_MAX) ?? INTERVAL_MS
     const count = countOf(parsed.flags.get("count")?.[0], "--count") ?? Number.POSITIVE_INFINITY
     const json = isSet(parsed, "json")
     const clear = stdout.isTerminal && !json ? CLEAR_SCREEN : ""

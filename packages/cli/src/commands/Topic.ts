@@ -33,6 +33,7 @@ export function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string>
     const equals = text.indexOf("=")
     if (equals <= 0) throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const config = text.slice(0, equals).trim()
+    if (found.has(config)) warn(`--${name} sets ${config} more than once. The last value is used.`)
     found.set(config, toConfigUnit(config, text.slice(equals + 1).trim()))
   }
   return found

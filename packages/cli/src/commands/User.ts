@@ -11,8 +11,8 @@ import { CliFailure, usage } from "../CliFailure.ts"
 import { print } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
-import { readPasswordFile } from "./ClientAccess.ts"
 import { isSet } from "./Flags.ts"
+import { readPasswordFile } from "./InputFiles.ts"
 import { writePendingUser } from "./PendingUser.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -48,6 +48,7 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
   const name = nameOf(parsed)
   const iterations = iterationsOf(parsed)
   const directory = parsed.flags.get("data-dir")?.[0]
+  if (directory === "") throw usage("--data-dir is empty. Set it to the broker's data directory, or omit it.")
   if (directory !== undefined) {
     print(await writePendingUser(directory, name, await newPassword(parsed, name), iterations))
     return 0

@@ -2,7 +2,6 @@
  * Runs a command with an admin client, and turns the client's errors into messages for the terminal.
  */
 
-import { readFileSync } from "node:fs"
 import type { AdminApi, AdminError } from "../admin/AdminApi.ts"
 import { localAdminAddress } from "../admin/LocalCluster.ts"
 import { DEFAULT_ADDRESS, isAdminError, openClients } from "../admin/NodeClient.ts"
@@ -13,7 +12,7 @@ import { linesOf } from "../render/escaped.ts"
 import { reportLostOutput, stdout, type Text } from "../render/Output.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
-import { readText } from "./ClientAccess.ts"
+import { readText } from "./InputFiles.ts"
 
 export interface AdminTarget {
   readonly admin: AdminApi
@@ -29,12 +28,7 @@ const textOf = (parsed: Parsed, flag: string, variable: string): string | undefi
 
 const keyOf = (parsed: Parsed): string | undefined => {
   const file = textOf(parsed, "admin-key-file", "CHRONIK_ADMIN_KEY_FILE")
-  if (file === undefined) return undefined
-  try {
-    return readFileSync(file, "utf8").trim()
-  } catch (cause) {
-    throw usage(`Cannot read the admin key: ${cause instanceof Error ? cause.message : cause}.`)
-  }
+  return file === undefined ? undefined : readText(file, "admin key").trim()
 }
 
 export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Promise<void>): Promise<number> {
@@ -82,7 +76,7 @@ const message = ({ _tag, message }: AdminError, address: string): Text => {
 }
 
 /** Parses a duration flag such as `30s` or `5m` into milliseconds. */
-export const timeOf = (parsed: Parsed, flag: string): number | undefined => {
+export const timeOf = (parsed: Parsed, flag: string, msMax = 10 ** 12): number | undefined => {
   const text = parsed.flags.get(flag)?.[0]
   return text === undefined
     ? undefined
@@ -90,7 +84,7 @@ export const timeOf = (parsed: Parsed, flag: string): number | undefined => {
         toConfigUnit("time.ms", text),
         `--${flag}`,
         0,
-        10 ** 12,
+        msMax,
         "a duration such as 500ms, 30s or 5m, or a number of milliseconds"
       )
 }

@@ -5,8 +5,10 @@
  * Any user with write access to the directory may send commands. Both sides change into the directory and use a
  * relative socket path, because an absolute path may exceed the system's length limit.
  */
+
 import { existsSync, rmSync } from "node:fs"
 import { connect, createServer, type Server } from "node:net"
+import { join } from "node:path"
 import type { DevAction } from "@chronik-effect/core/admin/DevRpcs.ts"
 
 const SOCKET = "control.sock"
@@ -67,7 +69,7 @@ export async function listenForCommands(
 
 /** Sends a command. Returns undefined if no cluster is running in `directory`. */
 export async function sendCommand(directory: string, command: DevCommand): Promise<DevResult | undefined> {
-  if (!existsSync(directory)) return undefined
+  if (!existsSync(join(directory, SOCKET))) return undefined
   process.chdir(directory)
   const text = await exchange(`${command.action} ${command.node}\n`)
   return text === undefined || text === "" ? undefined : (JSON.parse(text) as DevResult)

@@ -25,8 +25,23 @@ const booleanOr =
     typeof value === "boolean" ? undefined : check(value, name)
 export const callback: Check = satisfying("a function", (value) => typeof value === "function")
 
+const pem: Check = (value, name) =>
+  typeof value === "string" || ArrayBuffer.isView(value) ? undefined : `${name} must be a string or a Uint8Array.`
+
+const pems: Check = (value, name) => {
+  if (!Array.isArray(value)) return pem(value, name)
+  return value.length === 0 ? `${name} is empty. Omit it to trust Node's default CAs.` : listOf(pem)(value, name)
+}
+
+const utf8: Check = (value, name) =>
+  string(value, name) ??
+  ((value as string).isWellFormed() ? undefined : `${name} has an unpaired surrogate, which UTF-8 cannot represent.`)
+
 const tls: Check = (value, name) =>
-  fields({ ca: string, cert: string, key: string, passphrase: string } satisfies Checks<TlsOptions>)(value, name) ??
+  fields({ ca: pems, cert: pem, key: pem, passphrase: string, servername: text } satisfies Checks<TlsOptions>)(
+    value,
+    name
+  ) ??
   (((value as TlsOptions).cert === undefined) === ((value as TlsOptions).key === undefined)
     ? undefined
     : "tls.cert and tls.key must be set together.")
@@ -43,7 +58,7 @@ export const QUEUE_OPTIONS: Check = fields({
   } satisfies Checks<SaslOptions>)
 } satisfies Checks<QueueOptions>)
 
-export const SEND_OPTIONS: Check = fields({ key: string, headers: recordOf(string) } satisfies Checks<SendOptions>)
+export const SEND_OPTIONS: Check = fields({ key: utf8, headers: recordOf(utf8) } satisfies Checks<SendOptions>)
 
 export const STOP_OPTIONS: Check = fields({ timeoutMs: integer(0, TIMER_MS_MAX) } satisfies Checks<StopOptions>)
 

@@ -8,14 +8,19 @@ import type { Job, SendOptions, WorkOptions } from "./Types.ts"
 /** The headers of the job whose handler is running. */
 export const runningHeaders = new AsyncLocalStorage<Job["headers"] | undefined>()
 
-const OPAQUE = / ((Shared)?ArrayBuffer|DataView|Blob|File|Promise|(Weak)?(Map|Set)|RegExp|(Async)?Generator)]$/
+const OPAQUE =
+  / ((Shared)?ArrayBuffer|DataView|Blob|File|Promise|(Weak)?(Map|Set)|RegExp|(Async)?Generator|Iterator|Headers|FormData|URLSearchParams)]$/
 const encoder = new TextEncoder()
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true })
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
-/** Rejects objects such as a `Map` or a `Promise`, which JSON would store as `{}`. */
+/** Rejects what JSON would store as `{}` or `null`, such as a `Map` or `NaN`. */
 function withoutLoss(key: string, value: unknown): unknown {
-  if (typeof value !== "object" || value === null || !OPAQUE.test(Object.prototype.toString.call(value))) return value
+  const isLost =
+    typeof value === "number"
+      ? !Number.isFinite(value)
+      : typeof value === "object" && OPAQUE.test(Object.prototype.toString.call(value))
+  if (!isLost) return value
   throw new TypeError(`send(): ${mismatch(key === "" ? "value" : `the field "${key}"`, "a JSON value", value)}`)
 }
 

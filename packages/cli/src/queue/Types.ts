@@ -12,12 +12,14 @@ export interface QueueOptions {
   readonly sasl?: SaslOptions | undefined
 }
 
-/** The certificates and the key are PEM text. */
+/** The certificates and the key are PEM, as text or bytes. */
 export interface TlsOptions {
-  readonly ca?: string | undefined
-  readonly cert?: string | undefined
-  readonly key?: string | undefined
+  readonly ca?: string | Uint8Array | ReadonlyArray<string | Uint8Array> | undefined
+  readonly cert?: string | Uint8Array | undefined
+  readonly key?: string | Uint8Array | undefined
   readonly passphrase?: string | undefined
+  /** The host name that every broker's certificate must have. Default: the broker's own. */
+  readonly servername?: string | undefined
 }
 
 export interface SaslOptions {

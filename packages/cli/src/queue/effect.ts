@@ -17,7 +17,7 @@ import * as Stream from "effect/Stream"
 import * as Tracer from "effect/Tracer"
 import { CONTROL, type Control } from "./Control.ts"
 import { connectQueue, QueueError, RejectJob } from "./index.ts"
-import { WORKER_CHECKS } from "./OptionChecks.ts"
+import { SEND_OPTIONS, WORKER_CHECKS } from "./OptionChecks.ts"
 import type {
   Handler,
   Job,
@@ -187,9 +187,11 @@ function topicOf<A, I>(queue: Queue, topic: string, schema: Schema.Codec<A, I>):
             (cause) => new QueueError("INVALID_PAYLOAD", `Cannot send to ${topic}: ${cause.message}`, cause)
           ),
           Effect.flatMap((payload) =>
-            attempt(() =>
-              queue.send(topic, payload, { ...options, headers: { ...headersOf(span), ...options?.headers } })
-            )
+            attempt(() => {
+              // Spreading would turn a `Map` into no headers.
+              checkArgument("send()", "options", { headers: options?.headers ?? {} }, SEND_OPTIONS)
+              return queue.send(topic, payload, { ...options, headers: { ...headersOf(span), ...options?.headers } })
+            })
           )
         )
       ),

@@ -7,17 +7,20 @@
  * await queue.work("emails", (job) => deliver(job.value), { concurrency: 10 })
  * ```
  */
+
 import { BatchingProducer, type Stored } from "@chronik-effect/client/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { type ClientTls, tlsProblem } from "@chronik-effect/client/io/NetClient.ts"
 import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
+import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
 import { QueueError } from "./Errors.ts"
 import { callback, QUEUE_OPTIONS, SEND_OPTIONS, STOP_OPTIONS, WORK_OPTIONS } from "./OptionChecks.ts"
 import { recordOf } from "./Records.ts"
-import type { Queue, QueueOptions, Worker } from "./Types.ts"
+import type { Queue, QueueOptions, TlsOptions, Worker } from "./Types.ts"
 import { JobWorker, queueErrorOf } from "./Worker.ts"
 
 export { QueueError, type QueueErrorCode, RejectJob } from "./Errors.ts"
@@ -44,12 +47,26 @@ const run = <A>(effect: Effect.Effect<A, ClientError | QueueError>): Promise<A> 
 const closed = (caller: string): QueueError =>
   new QueueError("CLOSED", `${caller}: the queue is closed. Call connectQueue() for a new one.`)
 
+const pemOf = (given: TlsOptions["ca"]): string | undefined =>
+  given &&
+  [given]
+    .flat()
+    .map((one) => (typeof one === "string" ? one : lenientText(one)))
+    .join("\n")
+
+function clientTlsOf({ ca, cert, key, passphrase, servername }: TlsOptions): ClientTls {
+  const tls = { authorities: pemOf(ca), cert: pemOf(cert), key: pemOf(key), passphrase, servername }
+  const problem = tlsProblem(tls)
+  if (problem !== undefined) throw new QueueError("CONFIG", `connectQueue(): the tls option is invalid. ${problem}`)
+  return tls
+}
+
 const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: QueueOptions): KafkaClientOptions => ({
   bootstrap: brokers.join(),
   clientId: clientId ?? "chronik-effect-queue",
   timeoutMs: requestTimeoutMs,
   passOverMs: PASS_OVER_MS,
-  tls: typeof tls === "object" ? { ...tls, authorities: tls.ca } : tls ? {} : undefined,
+  tls: typeof tls === "object" ? clientTlsOf(tls) : tls ? {} : undefined,
   login: sasl && { user: sasl.username, password: sasl.password, mechanism: sasl.mechanism }
 })
 

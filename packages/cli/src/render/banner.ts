@@ -75,7 +75,7 @@ function kafka({ listeners, ...report }: StartReport): ReadonlyArray<readonly [s
 }
 
 /** Returns a warning if other hosts can reach a listener that has no authentication. */
-const open = (listeners: StartReport["listeners"]): ReadonlyArray<string> => {
+export const openWarnings = (listeners: StartReport["listeners"]): ReadonlyArray<string> => {
   const reached = listeners.filter((listener) => listener.open).map(({ host, port }) => address(host, port))
   return reached.length === 0
     ? []
@@ -98,7 +98,7 @@ export function renderBanner(report: StartReport, paint: Paint = plain): Readonl
           ["console", consoleUrl(report.admin)]
         ] as const)),
     ...(report.schemaRegistryUrl === undefined ? [] : [["schemas", report.schemaRegistryUrl] as const]),
-    ...open(report.listeners).map((text) => ["access", paint("yellow", text)] as const),
+    ...openWarnings(report.listeners).map((text) => ["access", paint("yellow", text)] as const),
     ...(report.testing === true ? [["testing", paint("yellow", TESTING_WARNING)] as const] : []),
     ["data", report.dataDir ?? "none"],
     ["durability", paint(safe ? "green" : "yellow", durability(report))],

@@ -33,7 +33,8 @@ export const isSecret = (name: string): boolean =>
  * with placeholders are validated together later (`core/config/SettingReview.ts`).
  */
 export function applyBrokerSetting(name: string, written: string, where: string, broker: Map<string, string>): void {
-  const text = toConfigUnit(name, written)
+  const choice = definitionOf(name)?.values?.find((one) => one.toLowerCase() === written.trim().toLowerCase())
+  const text = choice ?? toConfigUnit(name, written)
   const flag = REPLACED_BY_FLAG.get(name)
   if (flag !== undefined) throw usage(`${where}: use ${flag} instead of the broker config "${name}".`)
   if (verdictOf(name, text).kind === "unknown") {

@@ -41,13 +41,22 @@ export function injectedNames(env: Env): ReadonlySet<string> {
   return injected
 }
 
+/**
+ * Expands `~` in a path such as `~/data`. A shell does not expand it after "=" or in a file, and a directory named "~"
+ * is never intended.
+ */
+export const expandHome = (path: string, env: Env): string => {
+  const home = env.HOME ?? env.USERPROFILE
+  return home !== undefined && /^~(?=$|[/\\])/.test(path) ? home + path.slice(1) : path
+}
+
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: "no such file",
   EACCES: "permission denied",
   EISDIR: "it is a directory"
 }
 
-export function readFile(path: string, input: SourceInput, what = "configuration"): string {
+export function readFile(path: string, input: SourceInput, what = "configuration", hasComments = false): string {
   let content: Uint8Array | string
   try {
     content = input.readFile(path)
@@ -55,7 +64,7 @@ export function readFile(path: string, input: SourceInput, what = "configuration
     const why = REASONS[(error as NodeJS.ErrnoException).code ?? ""] ?? String(error)
     throw usage(`Cannot read the ${what} file ${path}: ${why}.`)
   }
-  return typeof content === "string" ? content : fileText(content, path)
+  return typeof content === "string" ? content : fileText(content, path, hasComments)
 }
 
 /** Returns whether a file exists. An unreadable file counts as existing, so that reading it reports the reason. */

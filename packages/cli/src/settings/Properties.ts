@@ -11,3 +11,10 @@ export const isPropertiesFile = (text: string, isKafkaKey: (name: string) => boo
   const properties = parseProperties(text)
   return properties.some(({ name }) => isKafkaKey(name)) && properties.every(({ name }) => /^[\w.-]+$/.test(name))
 }
+
+/**
+ * Returns the name for use in messages. A name that does not look like a config is hidden, because it is probably part
+ * of a private key or password with an unescaped line break.
+ */
+export const nameToShow = (name: string): string =>
+  /^[\w-]+(\.[\w-]+)+$|^[a-z]{1,12}$/.test(name) ? name : "(a line that is not a property)"

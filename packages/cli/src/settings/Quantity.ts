@@ -33,7 +33,9 @@ export function toConfigUnit(name: string, text: string): string {
   const [, digits = "", word = ""] = match
   const unit = timeUnitOf(name)
   const factor = unit !== undefined ? timeFactor(word, unit) : isSize(name) ? sizeFactor(word) : undefined
-  const amount = Number(digits) * (factor ?? Number.NaN)
+  const product = Number(digits) * (factor ?? Number.NaN)
+  // In floating point, 1.1 hours is not a whole number of milliseconds.
+  const amount = Number.isInteger(product) ? product : Number(product.toPrecision(15))
   // A fractional result is invalid. The text is returned unchanged, so that the error shows what the user wrote.
   return Number.isSafeInteger(amount) ? String(amount) : text
 }

@@ -3,6 +3,7 @@
  * translated, broker configs are used as they are, and unsupported keys are listed in one warning. An unsupported
  * security setting is rejected, never ignored.
  */
+
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { KERBEROS_KEY, keepsEmptyValue, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
@@ -11,7 +12,8 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts
 import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
 import { applyBrokerSetting } from "./BrokerSettings.ts"
-import { parseProperties } from "./Properties.ts"
+import { expandHome } from "./Environment.ts"
+import { nameToShow, parseProperties } from "./Properties.ts"
 import { attempt, type Resolution } from "./Resolution.ts"
 import { settingByName } from "./Setting.ts"
 
@@ -64,12 +66,31 @@ function resolveEarly(properties: Map<string, KafkaProperty>, { draft, environme
   }
 }
 
-/**
- * Returns the name for use in messages. A name that does not look like a config is hidden, because it is probably part
- * of a private key or password with an unescaped line break.
- */
-const nameToShow = (name: string): string =>
-  /^[\w-]+(\.[\w-]+)+$|^[a-z]{1,12}$/.test(name) ? name : "(a line that is not a property)"
+/** Keeps one of `log.dirs` and `log.dir`. As in Kafka, `log.dirs` wins. */
+function chooseDirectory(properties: Map<string, KafkaProperty>, { environment, warnings }: Resolution): void {
+  const [dirs, dir] = [properties.get("log.dirs"), properties.get("log.dir")]
+  if (!dirs?.value.trim() || !dir?.value.trim() || dirs.value === dir.value) return
+  const hasData = ({ value }: KafkaProperty) =>
+    Result.isSuccess(environment.readText(`${expandHome(value, environment.env)}/node.json`))
+  const names = [...properties.keys()]
+  // Earlier releases used the later of the two, and such a node must not start empty after an upgrade.
+  const keepsDir = names.indexOf(dir.name) > names.indexOf(dirs.name) && hasData(dir) && !hasData(dirs)
+  properties.delete(keepsDir ? dirs.name : dir.name)
+  warnings.push(
+    keepsDir
+      ? `${dirs.where} has no effect, because this node's data is already in log.dir. To use ${dirs.value}, stop the ` +
+          `node, move the contents of ${dir.value} there, and remove log.dir.`
+      : `${dir.where} has no effect, because log.dirs is set.`
+  )
+}
+
+function checkNodeIds(properties: ReadonlyMap<string, KafkaProperty>, { problems }: Resolution): void {
+  const [node, broker] = [properties.get("node.id"), properties.get("broker.id")]
+  if (!node?.value || !broker?.value || Number(node.value) === Number(broker.value)) return
+  problems.push(
+    `${broker.where} is ${broker.value}, but node.id is ${node.value}. A node has one id: remove one of them.`
+  )
+}
 
 /**
  * Keys that must not be empty, as in Kafka. Falling back to their defaults would give the node another identity or less
@@ -122,6 +143,8 @@ export function applyKafkaProperties(
   const { draft, origins } = resolution
   const properties = new Map(given.map((property) => [property.name, property]))
   attempt(resolution, () => resolveEarly(properties, resolution))
+  chooseDirectory(properties, resolution)
+  checkNodeIds(properties, resolution)
   attempt(resolution, () => applyListeners(properties, source, resolution))
   const ignored = new Set<string>()
   for (const { name, value, where, origin } of properties.values()) {

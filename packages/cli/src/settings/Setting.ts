@@ -49,7 +49,7 @@ const invalidValue = (where: string, text: string, expected: string) =>
   usage(`${where} must be ${expected}, but is "${text}".`)
 
 export function readInt(text: string, where: string, min: number, max: number, what: string): number {
-  const value = /^[+-]?\d{1,15}$/.test(text.trim()) ? Number(text) : Number.NaN
+  const value = /^[+-]?\d{1,16}$/.test(text.trim()) ? Number(text) : Number.NaN
   if (!(value >= min && value <= max)) throw invalidValue(where, text, `${what} (an integer from ${min} to ${max})`)
   return value
 }
@@ -71,6 +71,7 @@ export function readSwitch(text: string, where: string): boolean {
 
 const readText = (text: string, where: string, what: string): string => {
   if (text.trim() === "") throw usage(`${where} is empty. Set it to ${what}, or omit it.`)
+  if (text.includes("\0")) throw usage(`${where} contains a NUL character. Set it to ${what}.`)
   return text.trim()
 }
 

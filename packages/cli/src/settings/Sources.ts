@@ -14,7 +14,7 @@ import { parse as parseToml, TomlError } from "smol-toml"
 import { usage } from "../CliFailure.ts"
 import { adminOf, avoidListenerPorts } from "./AdminChecks.ts"
 import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from "./BrokerSettings.ts"
-import { injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
+import { expandHome, injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { applyImageDefaults, mountedProperties, warnAboutIgnoredKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
 import { checkListeners, resolveNonSecretValues } from "./ListenerChecks.ts"
@@ -77,7 +77,8 @@ function applySources(input: SourceInput, resolution: Resolution): void {
   )
   const path =
     flags.get("config")?.[0] ?? nonEmptyEnv(env, "CHRONIK_CONFIG") ?? (kafkaEnv ? mountedProperties(input) : undefined)
-  const file = path === undefined ? [] : applyFile(path, readFile(expandHome(path, env), input), resolution)
+  const file =
+    path === undefined ? [] : applyFile(path, readFile(expandHome(path, env), input, "configuration", true), resolution)
   const properties = kafkaEnv ? withKafkaEnv(file, input, resolution) : file
   const source = [...(file.length > 0 ? [path] : []), ...(kafkaEnv ? ["the environment"] : [])].join(" and ")
   applyKafkaProperties(
@@ -91,15 +92,6 @@ function applySources(input: SourceInput, resolution: Resolution): void {
   applyOtelVariables(env, resolution)
   if (kafkaEnv) applyImageDefaults(input, resolution)
   else warnAboutIgnoredKafkaEnv(input, resolution)
-}
-
-/**
- * Expands `~` in a path such as `~/data`. A shell does not expand it after "=" or in a file, and a directory named "~"
- * is never intended.
- */
-const expandHome = (path: string, env: SourceInput["env"]): string => {
-  const home = env.HOME ?? env.USERPROFILE
-  return home !== undefined && /^~(?=$|[/\\])/.test(path) ? home + path.slice(1) : path
 }
 
 function applySetting(setting: Setting, text: string, where: string, origin: string, resolution: Resolution): void {
@@ -139,7 +131,7 @@ function applyFlags(flags: SourceInput["flags"], resolution: Resolution): void {
 }
 
 function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void {
-  const isOn = (name: string) => /^(true|1|yes|on)$/i.test(env[variableOf(name)] ?? "")
+  const isOn = (name: string) => /^(true|1|yes|on)$/i.test(env[variableOf(name)]?.trim() ?? "")
   rejectTwoModes(isOn, "The variables CHRONIK_EPHEMERAL and CHRONIK_UNSAFE_NO_FSYNC")
   const injected = injectedNames(env)
   for (const setting of SETTINGS) {
@@ -194,7 +186,7 @@ function applyFile(path: string, text: string, resolution: Resolution): Readonly
 
 function parseFile(path: string, text: string): Record<string, unknown> {
   try {
-    return parseToml(text)
+    return parseToml(text, { integersAsBigInt: "asNeeded" })
   } catch (error) {
     if (!(error instanceof TomlError)) throw error
     const reason = error.message.split("\n")[0]!.replace(/^Invalid TOML document: /, "")

@@ -35,6 +35,11 @@ describe("a record in JSON", () => {
     expect(printed(["id", Uint8Array.of(0, 0xc8)])).toEqual([{ key: "id", valueBase64: "AMg=" }])
   })
 
+  it("keeps repeated headers in their order", () => {
+    const { headers } = parse('{"headers":{"b":"1","2":"x","b":["3"],"__proto__":"4"}}')
+    expect(headers!.map(({ key, value }) => `${key}=${value}`)).toEqual(["b=1", "2=x", "b=3", "__proto__=4"])
+  })
+
   it("keeps the digits of numbers and the order of members", () => {
     const { key, value } = parse(
       '{"value": {"id": 1234567890123456789, "2": [10.10, 1e400, {"key": "\\u00e4 ,\\"}"}]}, "key": 9007199254740993}'
@@ -52,6 +57,9 @@ describe("a record in JSON", () => {
     ['{"headers":[{"value":"a"}]}', "must be strings"],
     ['{"headers":{"a":1}}', "must be strings"],
     ['{"value":"\\ud800"}', "unpaired surrogate"],
+    ['{"value":"a","value":"b"}', 'two values for "value"'],
+    ['{"value":"a","valueBase64":"Yg=="}', "differ"],
+    ['{"valueJson":{"id":1}}', "needs --schema"],
     ['{"partition":-1}', "0 or more"]
   ])("rejects %s", (line, reason) => expect(() => parse(line)).toThrow(reason))
 })

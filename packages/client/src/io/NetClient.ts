@@ -4,12 +4,15 @@
  * Each chunk passed to `data` is freshly allocated by Node and belongs to the receiver. This module deliberately has no
  * framing, no retries, and no Effect after the connect: the caller decides how to handle a broken connection.
  */
+
 import * as net from "node:net"
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import * as Context from "effect/Context"
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
 import { idleDescriptor, writeTo } from "./DirectWrite.ts"
 import type { NameCache } from "./NameCache.ts"
+import { reasonOf } from "./Thrown.ts"
 
 export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
   readonly host: string
@@ -78,8 +81,7 @@ export interface ClientSocket {
 }
 
 /**
- * How to verify the broker's certificate, and which client certificate to present. All strings but the passphrase are
- * PEM.
+ * How to verify the broker's certificate, and which client certificate to present. Certificates and keys are PEM.
  */
 export interface ClientTls {
   /** The trusted CAs. Defaults to Node's built-in CAs. */
@@ -89,6 +91,8 @@ export interface ClientTls {
   /** Certificate and key as PKCS12. */
   readonly pfx?: Uint8Array | undefined
   readonly passphrase?: string | undefined
+  /** The name that the certificate must have. Defaults to the host. */
+  readonly servername?: string | undefined
   /** Whether to skip hostname verification. */
   readonly anyName?: boolean | undefined
 }
@@ -156,8 +160,27 @@ export const tlsOptionsOf = (tls: ClientTls) => ({
   ...(tls.cert === undefined ? {} : { cert: tls.cert, key: tls.key }),
   ...(tls.pfx === undefined ? {} : { pfx: Buffer.from(tls.pfx) }),
   ...(tls.passphrase === undefined ? {} : { passphrase: tls.passphrase }),
+  ...(tls.servername === undefined ? {} : { servername: tls.servername }),
   ...(tls.anyName === true ? { checkServerIdentity: () => undefined } : {})
 })
+
+/** Returns why no connection can work with these settings. Node would throw, or would trust no certificate. */
+export function tlsProblem(tls: ClientTls): string | undefined {
+  if (tls.authorities && !tls.authorities.includes("CERTIFICATE-----"))
+    return "The trusted CAs contain no PEM certificate."
+  if (net.isIP(tls.servername ?? "") !== 0) return "The server name must be a host name, not an IP address."
+  try {
+    process.getBuiltinModule("node:tls").createSecureContext(tlsOptionsOf(tls))
+    return undefined
+  } catch (error) {
+    rethrowAssertion(error)
+    const reason = reasonOf(error)
+    if (/mismatch/.test(reason)) return "The client's key does not match its certificate."
+    if (/mac verify/.test(reason) || (tls.key?.includes("ENCRYPTED") && !/no start line/.test(reason)))
+      return "The passphrase of the client's key is missing or wrong."
+    return `The client's certificate or key cannot be read (${reason}).`
+  }
+}
 
 /** The function that opens connections. It uses this host's network, unless a simulated network replaces it. */
 export const Addresses: Context.Reference<Connect> = Context.Reference("chronik/io/Addresses", {

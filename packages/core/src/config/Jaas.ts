@@ -71,6 +71,17 @@ const modulesOf = (tokens: ReadonlyArray<Token>): Result.Result<ReadonlyArray<Lo
 export const parseJaas = (text: string): Result.Result<ReadonlyArray<LoginModule>, string> =>
   Result.flatMap(tokensOf(text, PROPERTY_TOKEN), modulesOf)
 
+const CLIENT_OPTION = new RegExp(String.raw`${SKIPPED}|([\w.-]+)(?:\s*=\s*(?:${QUOTED}|([^\s;]+)))?`, "g")
+
+/** Returns the options of a client's `sasl.jaas.config`. Unlike in `parseJaas`, a bare value may contain `/` and `=`. */
+export const clientJaasOptions = (text: string): ReadonlyMap<string, string> =>
+  new Map(
+    [...text.matchAll(CLIENT_OPTION)].flatMap(([, name, double, single, bare]) => {
+      const value = double ?? single ?? bare
+      return value === undefined ? [] : [[name!, unescapeText(value)] as const]
+    })
+  )
+
 /** Parses a JAAS file into its named sections, such as `KafkaServer { … };`. */
 export const parseJaasFile = (text: string): Result.Result<ReadonlyMap<string, ReadonlyArray<LoginModule>>, string> =>
   Result.flatMap(tokensOf(text, FILE_TOKEN), (tokens) => {

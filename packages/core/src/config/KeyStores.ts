@@ -2,6 +2,7 @@
  * Key store formats. A format is detected from the file's first bytes, because file extensions are often wrong. This
  * module also builds the conversion hints for error messages, each a sentence without its final period.
  */
+import { lenientText } from "./TextFile.ts"
 export type StoreFormat = "PEM" | "PKCS12" | "JKS"
 
 const PEM_BEGIN = "-----BEGIN "
@@ -14,7 +15,7 @@ const SEQUENCE = 0x30
 export const storeFormat = (bytes: Uint8Array): StoreFormat | undefined => {
   if (bytes.length >= 4 && JAVA.includes(new DataView(bytes.buffer, bytes.byteOffset).getUint32(0))) return "JKS"
   if (bytes[0] === SEQUENCE) return "PKCS12"
-  return new TextDecoder().decode(bytes).includes(PEM_BEGIN) ? "PEM" : undefined
+  return lenientText(bytes).includes(PEM_BEGIN) ? "PEM" : undefined
 }
 
 /** Returns a hint for converting a JKS store that holds a certificate and its key. */

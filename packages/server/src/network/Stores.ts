@@ -11,6 +11,7 @@ import {
   trustStoreConversionHint
 } from "@chronik-effect/core/config/KeyStores.ts"
 import { listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { bytesOfFile } from "../io/FileText.ts"
@@ -56,7 +57,8 @@ const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
   const format = storeFormat(bytes)
   if (format === undefined) throw reject(`${chain.name} is not a PEM, PKCS12 or JKS file.`)
   try {
-    if (format === "PEM") return identityOf(String(bytes), String(key.bytes()), keyPassword || storePassword || "")
+    if (format === "PEM")
+      return identityOf(lenientText(bytes), lenientText(key.bytes()), keyPassword || storePassword || "")
     const store = readJavaStore(format, bytes, storePassword || (format === "PKCS12" && keyPassword) || "")
     return identityOf(store.certificates, store.key(keyPassword || storePassword || "") ?? "", "")
   } catch (error) {
@@ -71,7 +73,7 @@ const readAnchors = (view: BrokerConfig, source: Source): string => {
   const format = storeFormat(bytes) ?? "PEM"
   const password = view.text("ssl.truststore.password") ?? ""
   try {
-    return anchorsOf(format === "PEM" ? String(bytes) : readJavaStore(format, bytes, password).trusted)
+    return anchorsOf(format === "PEM" ? lenientText(bytes) : readJavaStore(format, bytes, password).trusted)
   } catch (error) {
     const convert =
       format === "PEM" || isWrongPassword(error) ? "" : ` ${trustStoreConversionHint(format, source.name)}.`

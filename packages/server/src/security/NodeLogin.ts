@@ -22,5 +22,7 @@ export const NODE_NAME = " node"
 export const nodeLogin = (clusterSecret: Uint8Array): ClientLogin => ({
   user: NODE_NAME,
   password: Buffer.from(hmac("sha256", clusterSecret, "kafka listener")).toString("base64"),
-  mechanism: "SCRAM-SHA-256"
+  mechanism: "SCRAM-SHA-256",
+  // Only a direct connection to a SASL listener needs this login. A tunnel is already authenticated.
+  onNoSasl: () => {}
 })

@@ -1,0 +1,52 @@
+import { expect, it } from "vitest"
+import { resolveSettings } from "../../src/settings/Sources.ts"
+import { settledWith } from "./Resolve.ts"
+
+const read = (text: string, files = {}, env = {}) =>
+  settledWith(env, { "a.properties": text, ...files }, { config: "a.properties", "kafka-env": "true" })
+const readBytes = (name: string, bytes: Uint8Array) =>
+  resolveSettings({ flags: new Map([["config", [name]]]), env: {}, readFile: () => bytes }).values
+
+it("prefers log.dirs to log.dir in any order and from any source", () => {
+  for (const { values, warnings } of [
+    read("log.dirs=/a\nlog.dir=/b"),
+    read("log.dir=/b\nlog.dirs=/a", { "/b/node.json": "" }),
+    read("log.dirs=/a", {}, { KAFKA_LOG_DIR: "/b" })
+  ]) {
+    expect(values.dataDir).toBe("/a")
+    expect(warnings).toEqual([expect.stringContaining("because log.dirs is set")])
+  }
+})
+
+it("keeps the log.dir in which an earlier release stored the data, until that has been moved", () => {
+  const text = "log.dirs=/a\nlog.dir=/b"
+  expect(read(text, { "/b/node.json": "" })).toMatchObject({
+    values: { dataDir: "/b" },
+    warnings: [expect.stringContaining("already in log.dir")]
+  })
+  expect(read(text, { "/a/node.json": "", "/b/node.json": "" }).values.dataDir).toBe("/a")
+})
+
+it("rejects two different node ids", () => {
+  expect(() => read("node.id=1\nbroker.id=2")).toThrow("is 2, but node.id is 1")
+  expect(read("node.id=2\nbroker.id=2").values.nodeId).toBe(2)
+})
+
+it("ignores the case of a choice", () => {
+  const name = "group.consumer.migration.policy"
+  expect(read(`${name}=DISABLED`).values.broker.get(name)).toBe("disabled")
+})
+
+it("accepts Latin-1 only in comments, and no half of a UTF-16 character", () => {
+  expect(readBytes("a.properties", Buffer.from("# Müller\nnode.id=3", "latin1")).nodeId).toBe(3)
+  expect(() => readBytes("a.properties", Buffer.from("# ü\nbroker.rack=\\\n#ü", "latin1"))).toThrow("UTF-8 (line 3)")
+  expect(() => readBytes("a.properties", Buffer.from("\ufeffbroker.rack=ab", "utf16le").subarray(0, -1))).toThrow(
+    "not valid UTF-16LE"
+  )
+})
+
+it("keeps a 64-bit number in TOML, and rejects a NUL in a path", () => {
+  const { broker } = readBytes("a.toml", Buffer.from("[broker]\nlog.retention.ms = 9223372036854775807"))
+  expect(broker.get("log.retention.ms")).toBe("9223372036854775807")
+  expect(() => read("log.dirs=/a\\u0000")).toThrow("NUL character")
+})
