@@ -41,6 +41,7 @@ import {
 } from "./buildPlugins.ts"
 import { realTime } from "./buildTimers.ts"
 import { buildTypes } from "./buildTypes.ts"
+import { tooOld } from "./src/embedding/NodeVersion.ts"
 
 const ROOT = import.meta.dirname
 const REPOSITORY = join(ROOT, "../..")
@@ -65,6 +66,8 @@ const NODE_MODULES = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\
  */
 const STREAM_MODULES =
   /\/effect\/dist\/(Stream|Channel|Sink|FileSystem|PlatformError|ByteSize|PathFilter|internal\/(glob|pathFilter|stream))\.js/
+/** Without this function, the chunks fail while they load, before `checkNode` can run. */
+const NODE_CHECK = `if (!process.getBuiltinModule) throw new Error(${JSON.stringify(tooOld("%s"))}.replace("%s", process.versions.node));`
 
 async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const build = await rolldown({
@@ -96,6 +99,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     // time. The output is ASCII, because a single other character would make V8 store the whole source with two bytes
     // per character.
     minify: { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } },
+    banner: ({ isEntry }) => (isEntry ? NODE_CHECK : ""),
     entryFileNames: "[name].cjs",
     chunkFileNames: "chunks/[name]-[hash].cjs",
     // Each file adds half a millisecond to startup, so a broker loads only two chunks: the command line and the node.

@@ -1,4 +1,4 @@
-/** Makes a bundle use `src/RealTime.ts` instead of the global timers and clocks, which test runners replace. */
+/** Makes a bundle use `src/RealTime.ts` instead of the global timers, clocks and `Math.random`, which tests replace. */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { Plugin } from "rolldown"
@@ -14,6 +14,7 @@ const REPLACEMENTS: ReadonlyArray<readonly [global: string, exported: string]> =
   ["process.nextTick", "nextTick"],
   ["process.hrtime", "hrtime"],
   ["Date.now", "dateNow"],
+  ["Math.random", "random"],
   ["performance.now", "performanceNow"]
 ]
 

@@ -61,6 +61,25 @@ function checkImports(declarations: Declarations, { module, peer }: TypedEntry):
   }
 }
 
+/** These merge with the library `esnext.disposable`, which TypeScript has only from 5.2 on. */
+const DISPOSABLE = `declare global {
+    interface SymbolConstructor { readonly dispose: unique symbol; readonly asyncDispose: unique symbol }
+    interface Disposable { [Symbol.dispose](): void }
+    interface AsyncDisposable { [Symbol.asyncDispose](): PromiseLike<void> }
+}
+`
+/** TypeScript has this type from 5.4 on. */
+const NO_INFER = "type NoInfer<T> = [T][T extends unknown ? 0 : never];\n"
+
+/** Makes a declaration file compile from TypeScript 5.0 on, with the default libraries. */
+const portable = (text: string): string =>
+  [
+    /(Disposable|\bAsyncIterable)\b/.test(text) ? '/// <reference lib="es2018.asynciterable" />\n' : "",
+    text.replaceAll("Uint8Array<ArrayBufferLike>", "Uint8Array"),
+    /Disposable\b/.test(text) ? DISPOSABLE : "",
+    /\bNoInfer</.test(text) ? NO_INFER : ""
+  ].join("")
+
 function write(out: string, texts: ReadonlyMap<string, string>, format: "js" | "cjs"): void {
   for (const [module, text] of texts) {
     const relocated = text.replace(SPECIFIER, (quoted, specifier: string) => {
@@ -68,14 +87,9 @@ function write(out: string, texts: ReadonlyMap<string, string>, format: "js" | "
       if (target === undefined) return quoted
       return `"${posix.relative(posix.dirname(module), `${target}.${format}`).replace(/^(?!\.)/, "./")}"`
     })
-    // TypeScript does not know these types by default.
-    const references = [
-      ...(/Disposable\b/.test(text) ? ['/// <reference lib="esnext.disposable" />\n'] : []),
-      ...(/\bAsyncIterable\b/.test(text) ? ['/// <reference lib="es2018.asynciterable" />\n'] : [])
-    ]
     const file = join(out, `${module}.d.${format === "js" ? "ts" : "cts"}`)
     mkdirSync(dirname(file), { recursive: true })
-    writeFileSync(file, references.join("") + relocated)
+    writeFileSync(file, portable(relocated))
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Timers and clocks that a test runner cannot fake. The build redirects the bundles' uses of the globals to this module
- * (`buildTimers.ts`), including those in Effect's scheduler and `Clock`.
+ * Timers, clocks and random numbers that a test cannot fake. The build redirects the bundles' uses of the globals to
+ * this module (`buildTimers.ts`), including those in Effect's scheduler, `Clock`, `Random` and `Hash`.
  *
  * Each function is taken once, when the package is loaded, so a later fake does not reach it. Vitest and `node:test`
  * also patch `node:timers`. If they already have, an equivalent is built from a function that no runner patches.
@@ -105,13 +105,15 @@ export const nextTick: (task: Callback, ...args: Array<unknown>) => void =
 /** Undefined if it is already faked. Effect's `Clock` then uses `performanceNow`. */
 export const hrtime = isReal(node?.hrtime) ? node?.hrtime : undefined
 
-// The build would redirect `Date.now` here too.
-const { now } = Date
+/** A new context has its own built-ins. Creating one takes a millisecond, so this is done only for a fake. */
+function builtIn(owner: "Date" | "Math", name: string): () => number {
+  const current = Reflect.get(globalThis[owner], name)
+  if (isReal(current) && String(current).startsWith(`function ${name}() { [native code] }`)) return current
+  return node?.getBuiltinModule?.("node:vm").runInNewContext(`${owner}.${name}`) ?? current
+}
 
-/** A new context has its own `Date`. Creating one takes a millisecond, so this is done only if `Date` is faked. */
-export const dateNow: () => number = String(now).startsWith("function now() { [native code] }")
-  ? now
-  : (node?.getBuiltinModule?.("node:vm").runInNewContext("Date.now") ?? now)
+export const dateNow: () => number = builtIn("Date", "now")
+export const random: () => number = builtIn("Math", "random")
 
 let boundNow: (() => number) | undefined
 

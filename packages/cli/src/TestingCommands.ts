@@ -15,7 +15,8 @@ export const TESTING_FLAGS: ReadonlyArray<Flag> = [
     doc: "With --testing: create this topic at the start and after each reset",
     repeated: true
   },
-  { name: "from", value: "DIR", doc: "With --testing: start from a copy of this data directory, which is only read" }
+  { name: "from", value: "DIR", doc: "With --testing: start from a copy of this data directory, which is only read" },
+  { name: "strict", doc: "With --testing: reject and wait as a default Kafka does" }
 ]
 
 const NEEDS_TESTING = 'The broker must have been started with "serve --testing".'

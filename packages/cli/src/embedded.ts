@@ -5,6 +5,7 @@
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import type { EmbeddedBroker } from "./embedding/EmbeddedBroker.ts"
 import { valuesOf } from "./embedding/NodeValues.ts"
+import { checkNode } from "./embedding/NodeVersion.ts"
 import type { EmbeddedOptions } from "./embedding/Options.ts"
 import { embeddedBrokerOf, explained, inOptionTerms } from "./embedding/Started.ts"
 
@@ -12,6 +13,7 @@ export type { EmbeddedBroker, EmbeddedOptions }
 
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
 export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
+  checkNode()
   const values = valuesOf(options)
   return embeddedBrokerOf(await inOptionTerms(explained(startStandalone(values), values), values))
 }

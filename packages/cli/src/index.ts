@@ -16,7 +16,8 @@
  * The broker's spans, log lines and metrics go to the `Tracer`, the loggers and the metric registry with which the
  * layer is built (see `embedding/`).
  */
-import { boolean, type Check, type Checks, required, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
+import { boolean, type Checks, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
+import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -25,7 +26,8 @@ import type { AdminClient } from "./admin/index.ts"
 import { type EmbeddedOptions as BrokerOptions, type EmbeddedBroker, startEmbedded } from "./embedded.ts"
 import { logLevelOf, makeLog } from "./embedding/Logs.ts"
 import { makeMetricMirror } from "./embedding/Metrics.ts"
-import { checkBrokerOptions, EMBEDDED_CHECKS } from "./embedding/OptionChecks.ts"
+import { EMBEDDED_CHECKS } from "./embedding/OptionChecks.ts"
+import { readOptions, warnAbout } from "./embedding/OptionReading.ts"
 import { makeSpanSink } from "./embedding/Spans.ts"
 
 export type { BrokerOptions }
@@ -91,12 +93,12 @@ export interface DurableOptions extends LayerOptions {
  * gracefully when the scope closes.
  */
 export const layer = (options: DurableOptions): Layer.Layer<Broker, BrokerNotStarted> =>
-  make("layer()", options, DURABLE_CHECKS)
+  make(() => durableOptions(options))
 
 /** Runs an in-memory broker, on a free port unless `port` is set. Its data is discarded when the scope closes. */
 export const layerMemory = (
   options: Omit<LayerOptions, "dataDir" | "durability"> = {}
-): Layer.Layer<Broker, BrokerNotStarted> => make("layerMemory()", options, MEMORY_CHECKS)
+): Layer.Layer<Broker, BrokerNotStarted> => make(() => memoryOptions(options))
 
 const LAYER_CHECKS: Checks<LayerOptions> = {
   ...EMBEDDED_CHECKS,
@@ -104,21 +106,30 @@ const LAYER_CHECKS: Checks<LayerOptions> = {
   traceSample: satisfying("a fraction from 0 to 1", (value) => typeof value === "number" && value >= 0 && value <= 1),
   metrics: boolean
 }
-const DURABLE_CHECKS = { ...LAYER_CHECKS, dataDir: required(text) }
-const onlyOnDisk: Check = (_value, name) => `${name} does not apply to a broker in memory. Use layer() instead.`
-const MEMORY_CHECKS = { ...LAYER_CHECKS, dataDir: onlyOnDisk, durability: onlyOnDisk }
 
-const make = (
-  caller: string,
-  options: LayerOptions,
-  checks: Checks<LayerOptions>
-): Layer.Layer<Broker, BrokerNotStarted> => {
-  const check = Effect.try({ try: () => checkBrokerOptions(caller, options, checks), catch: notStarted })
-  return Layer.effect(
-    Broker,
-    Effect.flatMap(check, () => run(options))
-  )
+function durableOptions(given: DurableOptions): LayerOptions {
+  if (given?.dataDir === null) {
+    const { dataDir } = defaultNodeConfig
+    warnAbout("layer()", `dataDir is null, so the data is stored in ${dataDir}. Set dataDir, or use layerMemory().`)
+    return durableOptions({ ...given, dataDir })
+  }
+  const options = readOptions<LayerOptions>("layer()", given, LAYER_CHECKS)
+  if (options.dataDir === undefined) {
+    warnAbout("layer()", "without dataDir, the data is lost when the broker closes. Set dataDir, or use layerMemory().")
+  }
+  return options
 }
+
+function memoryOptions(given: LayerOptions): LayerOptions {
+  const options = readOptions("layerMemory()", given, LAYER_CHECKS)
+  if (options.dataDir !== undefined) {
+    warnAbout("layerMemory()", "dataDir is set, so the data is stored on disk. Remove dataDir, or use layer().")
+  }
+  return options
+}
+
+const make = (read: () => LayerOptions): Layer.Layer<Broker, BrokerNotStarted> =>
+  Layer.effect(Broker, Effect.flatMap(Effect.try({ try: read, catch: notStarted }), run))
 
 const notStarted = (cause: unknown): BrokerNotStarted =>
   new BrokerNotStarted(cause instanceof Error ? cause.message : String(cause), { cause })

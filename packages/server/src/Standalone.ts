@@ -18,6 +18,7 @@ import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { registryEndpoints } from "./network/RegistryPort.ts"
+import { loopWatch } from "./observe/LoopWatch.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
@@ -108,8 +109,9 @@ export const start = async <E>(
   const startedAt = values.durability === "ephemeral" ? monotonicMicros() / 1000 : 0
   const scope = Scope.makeUnsafe()
   const logging = layerLogging(values)
+  loopWatch.retain()
   const close = (exit: Exit.Exit<unknown, unknown>) =>
-    Effect.runPromise(Scope.close(scope, exit).pipe(Effect.provide(logging)))
+    Effect.runPromise(Scope.close(scope, exit).pipe(Effect.provide(logging))).finally(() => loopWatch.release())
   const built = await Effect.runPromiseExit(Layer.build(node).pipe(Scope.provide(scope), Effect.provide(logging)), {
     signal
   })

@@ -143,7 +143,7 @@ export interface Mode {
 
 async function modeOf(parsed: Parsed, settings: ResolvedSettings): Promise<Mode> {
   if (isSet(parsed, "testing")) return (await import("../testing/ServeTesting.ts")).testingMode(parsed, settings)
-  const needsTesting = ["topic", "from"].find((name) => parsed.flags.has(name))
+  const needsTesting = ["topic", "from", "strict"].find((name) => parsed.flags.has(name))
   if (needsTesting !== undefined)
     throw usage(`--${needsTesting} is only for a test broker. Add --testing, or remove it.`)
   const { values } = settings

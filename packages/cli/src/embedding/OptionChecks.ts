@@ -3,13 +3,13 @@ import {
   boolean,
   type Check,
   type Checks,
-  fields,
   integer,
   oneOf,
   recordOf,
   satisfying,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
+import { LOG_LEVELS } from "@chronik-effect/server/config/NodeDefaults.ts"
 import type { EmbeddedOptions } from "./Options.ts"
 
 const port = integer(0, 65_535)
@@ -22,22 +22,12 @@ export const EMBEDDED_CHECKS: Checks<EmbeddedOptions> = {
   port,
   adminPort: port,
   schemaRegistry: boolean,
-  host: text,
+  host: satisfying("a string", (value) => typeof value === "string"),
   config: recordOf(
     satisfying("a string, a number or a boolean", (value) => ["string", "number", "boolean"].includes(typeof value))
   ),
   users: recordOf(password),
   dataDir: text,
   durability: oneOf(["durable", "unsafe-no-fsync"]),
-  logLevel: oneOf(["trace", "debug", "info", "warn", "error", "fatal", "none"])
-}
-
-/** Throws a `TypeError` if an option is unknown, has the wrong type, or would have no effect. */
-export function checkBrokerOptions(caller: string, options: EmbeddedOptions, checks: Record<string, Check>): void {
-  const problem =
-    fields(checks)(options, "options") ??
-    (options.durability !== undefined && options.dataDir === undefined
-      ? "durability has no effect on a broker that keeps its data in memory. Set dataDir, or remove durability."
-      : undefined)
-  if (problem !== undefined) throw new TypeError(`${caller}: ${problem}`)
+  logLevel: oneOf(LOG_LEVELS)
 }

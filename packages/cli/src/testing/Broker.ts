@@ -1,5 +1,5 @@
 /** A single test broker. */
-import { boolean, checkArgument, fields, text } from "@chronik-effect/core/base/Arguments.ts"
+import { boolean, type Check, checkArgument, fields, text } from "@chronik-effect/core/base/Arguments.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { MEMORY_DIRECTORY } from "@chronik-effect/server/Layers.ts"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
@@ -7,7 +7,8 @@ import { saveSnapshot, startFrom, takeSnapshot } from "@chronik-effect/server/te
 import { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
 import type { EmbeddedBroker } from "../embedding/EmbeddedBroker.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
-import { checkBrokerOptions } from "../embedding/OptionChecks.ts"
+import { checkNode } from "../embedding/NodeVersion.ts"
+import { readOptions } from "../embedding/OptionReading.ts"
 import { embeddedBrokerOf, explained, inOptionTerms } from "../embedding/Started.ts"
 import { kitCall, withCallerStack } from "./Calls.ts"
 import { checkTicks } from "./FakeTicks.ts"
@@ -45,8 +46,9 @@ export interface Broker extends EmbeddedBroker, Kit {
 }
 
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
-export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCallerStack(async (options = {}) => {
-  checkBrokerOptions("startBroker()", options, BROKER_CHECKS)
+export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCallerStack(async (given = {}) => {
+  checkNode()
+  const options = readOptions("startBroker()", given, BROKER_CHECKS)
   checkTicks("startBroker()")
   const values = valuesOf(options)
   const node = await inOptionTerms(startNode(values, options), values)
@@ -102,7 +104,8 @@ function lifecycleOf(node: TestNode): Pick<Broker, "restart" | "stop" | "start">
   }
 }
 
-const { from: _from, dataDir: _dataDir, durability: _durability, ...FORK_CHECKS } = BROKER_CHECKS
+const notInFork: Check = (_value, name) => `there is no option "${name}". A fork copies its broker's data into memory.`
+const FORK_CHECKS = { ...BROKER_CHECKS, from: notInFork, dataDir: notInFork }
 
 function copiesOf(harness: Harness, options: BrokerOptions): Pick<Broker, "snapshot" | "fork" | "save"> {
   const { dataDir: _, durability: __, topics: ___, ...inherited } = options
@@ -115,8 +118,10 @@ function copiesOf(harness: Harness, options: BrokerOptions): Pick<Broker, "snaps
   }
   return {
     snapshot: kitCall(harness, async () => snapshotOf(await takeSnapshot(harness))),
-    fork: kitCall(harness, async (changes: ForkOptions = {}) => {
-      checkArgument("fork()", "options", changes, fields(FORK_CHECKS))
+    fork: kitCall(harness, async (given: ForkOptions = {}) => {
+      // An option that is set to undefined is not inherited.
+      const cleared = Object.fromEntries(Object.keys(given ?? {}).map((name) => [name, undefined]))
+      const changes = { ...cleared, ...readOptions("fork()", given, FORK_CHECKS) }
       return startBroker({ ...inherited, ...own, ...changes, from: snapshotOf(await takeSnapshot(harness)) })
     }),
     save: kitCall(harness, async (directory: string) => {

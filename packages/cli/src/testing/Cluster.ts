@@ -1,5 +1,6 @@
 /** A test cluster. Its code is loaded by the first call of `startCluster`. */
 import type { EmbeddedBroker } from "../embedding/EmbeddedBroker.ts"
+import { checkNode } from "../embedding/NodeVersion.ts"
 import { withCallerStack } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Kit } from "./Kit.ts"
@@ -90,6 +91,7 @@ export interface Cluster extends Kit, Pick<EmbeddedBroker, "adminClient" | "read
 }
 
 /** Starts a cluster, and resolves when all of its nodes accept clients. */
-export const startCluster: (options?: ClusterOptions) => Promise<Cluster> = withCallerStack(async (options = {}) =>
-  (await import("./ClusterStart.ts")).start(options)
-)
+export const startCluster: (options?: ClusterOptions) => Promise<Cluster> = withCallerStack(async (options = {}) => {
+  checkNode()
+  return (await import("./ClusterStart.ts")).start(options)
+})

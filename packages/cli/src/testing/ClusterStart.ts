@@ -1,11 +1,12 @@
 /** Checks the options of a test cluster, and starts it. */
-import { type Check, type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
+import { type Check, type Checks, checkArgument, integer, text } from "@chronik-effect/core/base/Arguments.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/EventLoopTick.ts"
 import { TestCluster } from "@chronik-effect/server/testing/cluster/TestCluster.ts"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveCluster } from "@chronik-effect/server/testing/Snapshot.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
+import { readOptions } from "../embedding/OptionReading.ts"
 import { embeddedBrokerOf, explained, inOptionTerms } from "../embedding/Started.ts"
 import { kitCall } from "./Calls.ts"
 import type { Cluster, ClusterNode, ClusterOptions } from "./Cluster.ts"
@@ -22,14 +23,11 @@ const unsupported =
   (_, name) =>
     `a cluster has no option "${name}". ${reason}`
 
-const IN_MEMORY = unsupported("Its nodes keep their data in memory.")
-
 const CLUSTER_CHECKS: Checks<ClusterOptions> & Record<string, Check> = {
   ...BROKER_CHECKS,
   nodes: integer(1, NODES_MAX),
   port: unsupported("Each node picks a free port. Read the addresses from cluster.brokers."),
-  dataDir: IN_MEMORY,
-  durability: IN_MEMORY,
+  dataDir: unsupported("Its nodes keep their data in memory."),
   from: unsupported("Only a single broker starts from a snapshot.")
 }
 
@@ -51,9 +49,9 @@ function checkConfigs({ broker }: NodeConfigValues, nodes: number): void {
   }
 }
 
-export async function start(options: ClusterOptions): Promise<Cluster> {
+export async function start(given: ClusterOptions): Promise<Cluster> {
   const startedMicros = monotonicMicros()
-  checkArgument("startCluster()", "options", options, fields(CLUSTER_CHECKS))
+  const options = readOptions("startCluster()", given, CLUSTER_CHECKS)
   checkTicks("startCluster()")
   const { nodes: count = 3 } = options
   const values = valuesOf(options)

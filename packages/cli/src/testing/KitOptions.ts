@@ -1,5 +1,6 @@
-/** The options that a test broker and a test cluster share: `topics`, `waitTimeout` and `fetchWait`. */
+/** The options that a test broker and a test cluster share. */
 import {
+  boolean,
   type Check,
   type Checks,
   fields,
@@ -30,10 +31,20 @@ const fetchWait: Check = (value, name) =>
     ? undefined
     : mismatch(name, '"client" or a duration of at least 1 ms', value)
 
-export const KIT_CHECKS: Checks<KitOptions> = { topics: listOf(topic), waitTimeout: duration, fetchWait }
+export const KIT_CHECKS: Checks<KitOptions> = {
+  topics: listOf(topic),
+  waitTimeout: duration,
+  fetchWait,
+  strict: boolean
+}
+
+/** Covers the initial rebalance delay of 3 s, and several heartbeats or fetches of 5 s. */
+const STRICT_DEFAULTS: KitOptions = { fetchWait: "client", waitTimeout: "20 seconds" }
 
 /** Applies checked options to a harness that has not started yet. */
-export function applyKitOptions(harness: Harness, { topics = [], waitTimeout, fetchWait }: KitOptions): void {
+export function applyKitOptions(harness: Harness, options: KitOptions): void {
+  harness.isStrict = options.strict === true
+  const { topics = [], waitTimeout, fetchWait } = harness.isStrict ? { ...STRICT_DEFAULTS, ...options } : options
   if (fetchWait !== undefined)
     harness.fetchWaitMsMax = fetchWait === "client" ? undefined : durationMs("fetchWait", fetchWait)
   if (waitTimeout !== undefined) harness.waitTimeoutMs = durationMs("waitTimeout", waitTimeout)

@@ -25,6 +25,12 @@ export interface KitOptions {
    * does. Default: 100 ms.
    */
   readonly fetchWait?: Duration | "client"
+  /**
+   * Whether to reject and to wait as a default Kafka does. For example, a session must last at least 6 s, a new group
+   * waits 3 s, and the request that auto-creates a topic fails. The default `fetchWait` is then `"client"`, and the
+   * default `waitTimeout` is 20 seconds. Default: false.
+   */
+  readonly strict?: boolean
 }
 
 export interface BrokerOptions extends EmbeddedOptions, KitOptions {

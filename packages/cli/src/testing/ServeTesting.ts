@@ -3,6 +3,7 @@ import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { isSet } from "../commands/Flags.ts"
 import type { Mode } from "../commands/Serve.ts"
 import { readInt } from "../settings/Setting.ts"
 import type { ResolvedSettings } from "../settings/Sources.ts"
@@ -53,11 +54,13 @@ async function start(config: NodeConfigValues, options: BrokerOptions): Promise<
   return { ...running, report: { ...running.report, testing: true }, failed, callAdmin, close: () => harness.close() }
 }
 
-export function testingMode({ flags }: Parsed, settings: ResolvedSettings): Mode {
+export function testingMode(parsed: Parsed, settings: ResolvedSettings): Mode {
+  const { flags } = parsed
   checkSettings(settings)
   const [from] = flags.get("from") ?? []
   if (from === "") throw usage("--from is empty. Set it to a data directory, or omit it.")
   const topics = (flags.get("topic") ?? []).map(topicOf)
-  const options: BrokerOptions = { topics, remoteControl: true, ...(from === undefined ? {} : { from }) }
+  const strict = isSet(parsed, "strict")
+  const options: BrokerOptions = { topics, strict, remoteControl: true, ...(from === undefined ? {} : { from }) }
   return { values: { ...settings.values, durability: "ephemeral" }, startNode: (config) => start(config, options) }
 }

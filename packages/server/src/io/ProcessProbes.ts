@@ -1,8 +1,12 @@
 /** Process health probes: timers that measure event-loop delay, and garbage collection events. */
 
+/** Cancels a probe. */
+export type Cancel = () => void
+
 /** Calls back once after `ms`, or later if the event loop is delayed. Does not keep the process alive. */
-export function after(ms: number, callback: () => void): void {
-  setTimeout(callback, ms).unref()
+export function after(ms: number, callback: () => void): Cancel {
+  const timer = setTimeout(callback, ms).unref()
+  return () => clearTimeout(timer)
 }
 
 /**
@@ -33,13 +37,15 @@ export type CollectionKind = "minor" | "major" | "incremental" | "weakcb"
 /** Reports each garbage collection from now on, shortly after it ends. Times use the `monotonicMicros` clock. */
 export function watchCollections(
   onCollection: (kind: CollectionKind, fromMicros: number, toMicros: number) => void
-): void {
+): Cancel {
   // Load the class from the module, because some test environments replace or omit the global `PerformanceObserver`.
   // Doing so here also avoids loading the module until it is needed.
   const { PerformanceObserver } = process.getBuiltinModule("node:perf_hooks")
-  new PerformanceObserver((list) => {
+  const observer = new PerformanceObserver((list) => {
     for (const { startTime, duration, detail } of list.getEntries() as unknown as ReadonlyArray<Collection>) {
       onCollection(KINDS.get(detail.kind) ?? "major", startTime * 1_000, (startTime + duration) * 1_000)
     }
-  }).observe({ entryTypes: ["gc"] })
+  })
+  observer.observe({ entryTypes: ["gc"] })
+  return () => observer.disconnect()
 }

@@ -9,8 +9,9 @@
  * earlier.
  */
 
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
-import { after, afterReading, type CollectionKind, watchCollections } from "../io/ProcessProbes.ts"
+import { after, afterReading, type Cancel, type CollectionKind, watchCollections } from "../io/ProcessProbes.ts"
 import { durations, type Histogram } from "./Histogram.ts"
 import { PAUSE_MICROS_MIN, type Pause, PauseRing, type PauseSource } from "./Pauses.ts"
 
@@ -28,7 +29,10 @@ export class LoopWatch implements PauseSource {
     incremental: durations(),
     weakcb: durations()
   }
-  #watchesCollections = false
+  #cancelCollections: Cancel | undefined
+  #cancelTick: Cancel | undefined
+  /** The running nodes. Undefined until one has called `retain`. */
+  #nodes: number | undefined
   #touched = false
   #quietTicks = 0
   #running = false
@@ -42,7 +46,21 @@ export class LoopWatch implements PauseSource {
   /** Keeps the timer running. It is called for each request. */
   touch(): void {
     this.#touched = true
-    if (!this.#running) this.#start()
+    if (!this.#running && this.#nodes !== 0) this.#start()
+  }
+
+  retain(): void {
+    this.#nodes = (this.#nodes ?? 0) + 1
+  }
+
+  /** The probes end with the last node. They would keep all modules alive, which Jest loads anew for each test file. */
+  release(): void {
+    assert(this.#nodes !== undefined && this.#nodes > 0, "each release follows a retain")
+    if (--this.#nodes > 0) return
+    this.#cancelTick?.()
+    this.#cancelCollections?.()
+    this.#cancelCollections = undefined
+    this.#running = false
   }
 
   /**
@@ -73,19 +91,16 @@ export class LoopWatch implements PauseSource {
   #start(): void {
     this.#running = true
     this.#quietTicks = 0
-    if (!this.#watchesCollections) {
-      this.#watchesCollections = true
-      watchCollections((kind, fromMicros, toMicros) => {
-        this.collections[kind].record(toMicros - fromMicros)
-        this.pauses.add("garbage-collection", fromMicros, toMicros)
-      })
-    }
+    this.#cancelCollections ??= watchCollections((kind, fromMicros, toMicros) => {
+      this.collections[kind].record(toMicros - fromMicros)
+      this.pauses.add("garbage-collection", fromMicros, toMicros)
+    })
     this.#next(monotonicMicros())
   }
 
   #next(nowMicros: number): void {
     this.#dueMicros = nowMicros + PERIOD_MS * 1_000
-    after(PERIOD_MS, this.#tick)
+    this.#cancelTick = after(PERIOD_MS, this.#tick)
   }
 
   readonly #read = (): void => {

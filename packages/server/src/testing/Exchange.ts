@@ -32,6 +32,7 @@ import type { Partitions } from "../replication/Partitions.ts"
 import type { ClientConnection, QueuedRequest } from "./ClientConnection.ts"
 import type { InstalledFault } from "./FaultTable.ts"
 import { waitMsOf } from "./FetchWait.ts"
+import { revisionOf } from "./FirstResponses.ts"
 import { ForwardedRequest } from "./ForwardedRequest.ts"
 import type { Harness } from "./Harness.ts"
 import type { LogEntry } from "./RequestLog.ts"
@@ -200,7 +201,9 @@ export class Exchange implements QueuedRequest {
     else {
       const remaining = this.#remaining()
       const body = remaining === this.#decoded.body ? undefined : this.#encodeBody(remaining)
-      this.#node.handle(new ForwardedRequest(this.#request, body, (frame) => this.#handled(frame)))
+      const revise = revisionOf(this.#node.harness, api, remaining)
+      const revised = (frame: Uint8Array) => (revise === undefined ? frame : this.#encode(revise(this.#decode(frame))))
+      this.#node.handle(new ForwardedRequest(this.#request, body, (frame) => this.#handled(frame && revised(frame))))
     }
     this.#releaseBytes()
     this.#connection.passed()

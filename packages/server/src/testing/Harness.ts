@@ -26,6 +26,8 @@ export class Harness {
   waitTimeoutMs = 4_000
   /** The longest wait of a Fetch. Undefined leaves the wait to the client. */
   fetchWaitMsMax: number | undefined = 100
+  /** Whether the nodes reject and wait as a default Kafka does. */
+  isStrict = false
   /** Replaces the client of a single node. */
   clusterClient: Caller | undefined = undefined
   readonly requests: RequestLog = new RequestLog()

@@ -6,6 +6,7 @@ const CENTURY_MS = 100 * 365 * 86_400_000
 
 /** The test node's defaults for Kafka's configs. */
 const TEST_CONFIGS: Readonly<Record<string, number>> = {
+  "group.initial.rebalance.delay.ms": 0,
   "group.min.session.timeout.ms": 1,
   "group.consumer.min.session.timeout.ms": 1,
   "group.consumer.min.heartbeat.interval.ms": 1,
@@ -20,9 +21,12 @@ const TEST_CONFIGS: Readonly<Record<string, number>> = {
   "log.message.timestamp.after.max.ms": CENTURY_MS
 }
 
+/** For all other configs above, a node's own default is Kafka's. */
+const STRICT_CONFIGS: Readonly<Record<string, number>> = { "group.initial.rebalance.delay.ms": 3000 }
+
 /** Adds the test defaults to the user's configs. A default is left out if the user has set its lower bound. */
-export function withTestConfigs(values: NodeConfigValues): NodeConfigValues {
-  const defaults = Object.entries(TEST_CONFIGS)
+export function withTestConfigs(values: NodeConfigValues, isStrict: boolean): NodeConfigValues {
+  const defaults = Object.entries(isStrict ? STRICT_CONFIGS : TEST_CONFIGS)
     .filter(([name]) => !values.broker.has(name.replace(/^group\.(consumer|share)\./, "$&min.")))
     .map(([name, value]) => [name, String(value)] as const)
   return { ...values, broker: new Map([...defaults, ...values.broker]) }

@@ -109,6 +109,11 @@ export class TestNode {
     return this.#running
   }
 
+  knowsTopic(name: string): boolean {
+    const services = this.adminPort.node
+    return services !== undefined && Context.get(services, MetadataStore).image().topic(name) !== undefined
+  }
+
   /** Starts the node, unless it is running. */
   start(): Promise<RunningNode> {
     return this.#starting(async () => {})
@@ -220,7 +225,7 @@ export class TestNode {
       })
     })
     return Layer.unwrap(node).pipe(
-      Layer.provideMerge(NodeConfig.layer(withTestConfigs(values))),
+      Layer.provideMerge(NodeConfig.layer(withTestConfigs(values, this.harness.isStrict))),
       Layer.provide(Layer.succeed(SkippedTime, this.harness.clock.skippedFor(values.nodeId))),
       Layer.provide([
         layerFetchWait(this.harness),

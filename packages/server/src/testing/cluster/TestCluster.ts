@@ -36,7 +36,6 @@ const clusterDefaults = (nodes: number): ReadonlyArray<readonly [string, string]
     "transaction.state.log.min.isr": majorityOf(nodes),
     "offsets.topic.num.partitions": nodes,
     "transaction.state.log.num.partitions": nodes,
-    "group.initial.rebalance.delay.ms": 0,
     "broker.heartbeat.interval.ms": 40,
     "broker.session.timeout.ms": 400,
     // A leader stays where the test saw it.
