@@ -160,6 +160,7 @@ describe("connectBroker", () => {
     await group.waitUntilReady({ members: 1, ...PATIENT })
     await broker.produce("orders", { value: "book" })
     await group.waitUntilCaughtUp(PATIENT)
+    await expect(group.waitUntilCaughtUp({ topic: "payments", timeout: 0 })).rejects.toThrow('topic "payments"')
     expect(await group.lag()).toBe(0)
     expect(await broker.requests({ api: "Fetch", idle: false })).toMatchObject([{ topics: ["orders"] }])
     expect(await group.evict()).toHaveLength(1)
@@ -174,6 +175,16 @@ describe("connectBroker", () => {
       message: expect.stringContaining("Produce orders-0"),
       stack: expect.stringContaining("calls.test.ts")
     })
+  })
+
+  it("drops no argument, and reports a chain without an action", async () => {
+    await expect(broker.group("billing").waitUntilReady(2 as never)).rejects.toThrow("must be a plain object, not 2")
+    await expect(broker.topic("orders").records({ where: () => true } as never)).rejects.toThrow("cannot be sent")
+    await expect(broker.requests({ colour: "red" } as never)).rejects.toThrow("colour")
+    broker.faults.on("Produce").times(1)
+    await expect(broker.faults.verify()).rejects.toThrow("has no action")
+    await broker.faults.clear()
+    await broker.faults.verify()
   })
 
   it("has no default address", async () => {

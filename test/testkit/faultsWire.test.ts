@@ -381,6 +381,26 @@ describe("mistakes", () => {
     faults.verify()
   })
 
+  test("verify() requires all times, unless the test shows that fewer are right", async () => {
+    const { faults, ask } = await start()
+    const struckOnce = async (times: number) => {
+      faults.clear()
+      const fault = faults.on("ApiVersions").times(times).delay(0)
+      await ask(ApiVersionsApi, 3, {})
+      return fault
+    }
+    const removed = await struckOnce(3)
+    expect(faults.verify).toThrow("struck 1 of 3 times")
+    removed.remove()
+    faults.verify()
+    const disposed = await struckOnce(99)
+    disposed[Symbol.dispose]()
+    expect(faults.verify).toThrow("struck 1 of 99 times")
+    await ask(ApiVersionsApi, 3, {})
+    faults.verify()
+    for (const times of [100, Number.POSITIVE_INFINITY]) await struckOnce(times).then(faults.verify)
+  })
+
   test("a predicate that throws fails the test and spares the client", async () => {
     const { faults, ask } = await start()
     const fault = faults

@@ -1,10 +1,12 @@
 import { spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { createInterface } from "node:readline"
+import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { Consumer, stringDeserializers } from "@platformatic/kafka"
 import { Kafka, logLevel, type PartitionAssigner, PartitionAssigners, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
 import { type Broker, clientSettings, startBroker } from "../../packages/cli/src/testing.ts"
+import { connectTo } from "./FaultWire.ts"
 
 /** Set ROUNDS to search for rare races. */
 const ROUNDS = Number(process.env.ROUNDS ?? 2)
@@ -202,11 +204,63 @@ describe("lag and waitUntilCaughtUp", () => {
     await expect(group.waitUntilReady({ timeout: 0 })).rejects.toThrow(`no member is assigned topic "${other}"`)
   })
 
-  test("a latest consumer with nothing to commit is caught up", async () => {
+  test("a latest consumer is caught up only once it has read a record, even if it commits its start", async () => {
     const topic = await oldTopic()
+    const group = broker.group(topic)
+    const consumer = kafkaOf().consumer({ ...clientSettings.kafkajs.consumer, groupId: topic })
+    onTestFinished(() => consumer.disconnect())
+    await consumer.subscribe({ topic })
+    await consumer.run({ eachMessage: async () => {} })
+    await group.waitUntilReady()
+    expect((await group.describe()).partitions).toMatchObject(Array(2).fill({ committed: null, lag: 0 }))
+    await consumer.commitOffsets([{ topic, partition: 0, offset: "1" }])
+    await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow(
+      `skipped the records in ${topic}-0, ${topic}-1`
+    )
+    await broker.produce(topic, { value: "new", partition: 0 })
+    await group.waitUntilCaughtUp()
+  })
+
+  test.for(["reset", "deleted", "forked", "seek"])("old records are not skipped by mistake: %s", async (how) => {
+    const topic = await oldTopic()
+    await using fork = how === "forked" ? await broker.fork() : undefined
+    const { brokers, group, adminClient } = fork ?? broker
+    const kafka = new Kafka({ ...clientSettings.kafkajs.client, brokers, logLevel: logLevel.NOTHING })
+    const [consumer, admin] = [kafka.consumer({ ...clientSettings.kafkajs.consumer, groupId: topic }), kafka.admin()]
+    if (how === "reset") await adminClient.resetGroup({ group: topic, to: "latest", topics: [{ topic }] })
+    if (how === "deleted") {
+      await admin.fetchTopicOffsets(topic)
+      await admin.deleteTopicRecords({ topic, partitions: [0, 1].map((partition) => ({ partition, offset: "1" })) })
+    }
+    await consumer.subscribe({ topic })
+    await consumer.run({ eachMessage: async () => {} })
+    await group(topic).waitUntilReady()
+    if (how === "seek") consumer.seek({ topic, partition: 0, offset: "0" })
+    const caughtUp = group(topic).waitUntilCaughtUp()
+    await expect(
+      caughtUp.finally(() => Promise.all([consumer.disconnect(), admin.disconnect()]))
+    ).resolves.toBeUndefined()
+  })
+
+  test("a commit beyond the end is no lag of 0, and goes with its topic", async () => {
+    const topic = await oldTopic()
+    const group = broker.group(topic)
+    await broker.adminClient.resetGroup({ group: topic, to: "latest", topics: [{ topic }] })
+    const topics = [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset: 2 }] }]
+    await (await connectTo(broker.bootstrap)).ask(OffsetCommitApi, 8, { groupId: topic, topics })
+    await expect(group.lag()).rejects.toThrow(`offset 2, which is beyond the end of ${topic}-0 (1)`)
+    await broker.adminClient.deleteTopic({ topic })
+    await broker.adminClient.createTopic({ topic })
     await kafkajs(topic, topic, ignore)
-    await broker.group(topic).waitUntilCaughtUp()
-    expect((await broker.group(topic).describe()).partitions).toMatchObject(Array(2).fill({ committed: null, lag: 0 }))
+    await group.waitUntilCaughtUp()
+  })
+
+  test("records count even if their produce() is not awaited", async () => {
+    const topic = await oldTopic()
+    await broker.adminClient.resetGroup({ group: topic, to: "latest", topics: [{ topic }] })
+    const calls = [...Array(20).fill("elsewhere"), topic].map((name) => broker.produce(name, { value: "a" }))
+    await expect(broker.group(topic).waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow("to catch up")
+    await Promise.all(calls)
   })
 
   test("markers, aborted records and deleted records are no lag", async () => {

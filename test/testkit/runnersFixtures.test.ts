@@ -3,6 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, describe, type TestContext } from "vitest"
+import { brokerFixture } from "../../packages/cli/src/testing/runners/Fixture.ts"
 import { expect, test } from "../../packages/cli/src/testing/vitest.ts"
 import { type Broker, type Snapshot, startBroker } from "../../packages/cli/src/testing.ts"
 
@@ -114,4 +115,14 @@ describe("a failed test", () => {
     expect(messages.get("unused")).toContain('(topic "ordres")')
     expect(messages.get("closed")).toMatch(/^Oops\.\n\n/)
   })
+})
+
+test("a fixture verifies the faults of its forks, also of closed ones", async () => {
+  const { kit, verify } = await brokerFixture({})
+  await using broker = kit
+  await using child = await broker.fork()
+  const grandchild = await child.fork()
+  grandchild.faults.on("Produce").disconnect()
+  await grandchild.close()
+  expect(verify).toThrow("1 fault never struck")
 })

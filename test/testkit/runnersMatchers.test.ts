@@ -1,9 +1,14 @@
 /** The matchers, under Vitest. `test/install/projects` runs them under Jest. */
-import { stripVTControlCharacters } from "node:util"
+import { inspect, stripVTControlCharacters } from "node:util"
+import { runInNewContext } from "node:vm"
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { Kafka, logLevel } from "kafkajs"
-import { describe } from "vitest"
+import { describe, vi } from "vitest"
+import { effectful } from "../../packages/cli/src/testing/runners/Effectful.ts"
 import { alignRecords } from "../../packages/cli/src/testing/runners/ExpectedRecords.ts"
-import { expect, test } from "../../packages/cli/src/testing/vitest.ts"
+import { type ExpectedRecord, expect, test } from "../../packages/cli/src/testing/vitest.ts"
+import { kindsOf } from "./ExpectedKinds.ts"
+import { connectTo, produceOf } from "./FaultWire.ts"
 
 test.override({ brokerOptions: { topics: [{ name: "orders", partitions: 2 }], waitTimeout: "1 minute" } })
 
@@ -43,7 +48,6 @@ describe("toHaveRecords", () => {
     ["a part of the JSON", { a: 1, b: 2 }, [{ value: { a: 1 } }]],
     ["other bytes", new Uint8Array([0xff]), [{ value: new Uint8Array([0xfe]) }]],
     ["the text null for a tombstone", "null", [{ value: null }]],
-    ["an undefined value", "1", [{ value: undefined }]],
     ["a missing header", "1", [{ headers: { trace: "7" } }]],
     ["one record too many", "1", []]
   ] as const)("rejects %s", async ([, value, expected], { broker }) => {
@@ -175,4 +179,78 @@ test("wrong arguments are errors, also with .not", async ({ broker }) => {
   expect(await failureOf(expect(orders).not.toContainRecord({ vaule: "a" }))).toContain('Did you mean "value"?')
   // @ts-expect-error The option is misspelled.
   expect(await failureOf(expect(orders).toHaveRecords([], { anyorder: true }))).toContain('Did you mean "anyOrder"?')
+})
+
+test.for(Object.entries(kindsOf(expect)))("expected values: %s", async ([, kind], { broker }) => {
+  await broker.produce("orders", kind.stored)
+  const orders = broker.topic("orders")
+  const judge = async (expected: unknown, plain: string, negated: string): Promise<void> => {
+    const one = expected as ExpectedRecord
+    const outcomes = await Promise.all(
+      [
+        expect(orders).toContainRecord(one, plain === "passed" ? {} : { timeout: 0 }),
+        expect(orders).toHaveRecords([one], { anyOrder: true }),
+        expect(orders).not.toContainRecord(one),
+        expect(orders).not.toHaveRecords([one])
+      ].map(failureOf)
+    )
+    expect(outcomes, inspect(one)).toEqual(
+      [plain, plain, negated, negated].map((text) => expect.stringContaining(text))
+    )
+  }
+  for (const one of kind.same ?? []) await judge(one, "passed", 'Expected topic "orders"')
+  for (const one of kind.different ?? []) await judge(one, 'Topic "orders"', "passed")
+  for (const one of kind.unclear ?? []) await judge(one, 'Topic "orders"', 'Expected topic "orders"')
+  for (const [one, reason] of kind.rejected ?? []) await judge(one, reason, reason)
+})
+
+test("unusual counts, conditions and filters are errors, also with .not", async ({ broker }) => {
+  await broker.produce("orders", { value: "a" })
+  const orders = broker.topic("orders")
+  const fault = broker.faults.on("Produce").optional().disconnect()
+  const odd = [/a/, Buffer.of(1), new Date(), Number.NaN, -1, 1n, true, null, {}, [], new Set(), expect.anything()]
+  for (const one of [...odd, "", Promise.resolve(1)] as Array<never>) {
+    await expect(expect(orders).not.toHaveRecordCount(one)).rejects.toThrow("count must be")
+    await expect(orders.waitForRecords(one)).rejects.toThrow("count must be")
+    await expect(fault.waitForHits(one)).rejects.toThrow("count must be")
+    expect(() => expect(fault).not.toHaveStruck(one)).toThrow("times must be")
+    for (const field of ["where", "partition", "timeout"]) {
+      await expect(expect(orders).not.toContainRecord({ value: "b" }, { [field]: one })).rejects.toThrow(
+        `${field} must be`
+      )
+    }
+    for (const field of ["topic", "partition", "offset", "group", "clientId", "node", "where"]) {
+      expect(() => broker.requests({ [field]: one })).toThrow(`${field} must be`)
+      expect(() => broker.faults.on("*", { [field]: one })).toThrow(`${field} must be`)
+    }
+  }
+  for (const [where, reason] of [
+    [async () => false, "not a promise"],
+    [runInNewContext("async () => false"), "not a promise"],
+    [() => {}, 'no "return"']
+  ]) {
+    await expect(expect(orders).not.toContainRecord({}, { where })).rejects.toThrow(reason)
+    await expect(expect(orders).toHaveRecordCount(0, { where })).rejects.toThrow(reason)
+  }
+  await expect(orders).not.toContainRecord({}, { where: (record) => record.headers.absent as never })
+  expect(() => broker.requests({ node: 0 })).toThrow("There is no node 0")
+})
+
+test("input that a correct test may also have gets a warning", async ({ broker }) => {
+  using warned = vi.spyOn(console, "warn").mockReturnValue()
+  await (await connectTo(broker.bootstrap)).ask(ProduceApi, 9, produceOf("orders", "a"))
+  expect(broker.requests({ topic: undefined as never })).toHaveLength(1)
+  for (const topic of ["ordres", "orders-2", "refunds"]) expect(broker.requests({ topic })).toEqual([])
+  await expect(broker.topic("orders")).not.toContainRecord({ value: "b" }, { timeout: "1 hour" })
+  expect(warned.mock.calls.flat()).toEqual(
+    ["filter.topic is undefined", '"ordres". Did you mean "orders"?', "does not wait"].map((text) =>
+      expect.stringContaining(text)
+    )
+  )
+})
+
+test("the matchers run the calls of an Effect handle", async ({ broker }) => {
+  await broker.produce("orders", { value: "a" })
+  await expect(expect(effectful(broker.topic("orders"))).not.toContainRecord({})).rejects.toThrow("no such record")
+  await expect(expect(effectful(broker.group("billing"))).toBeCaughtUp(SHORT)).rejects.toThrow("to catch up")
 })

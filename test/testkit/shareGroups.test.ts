@@ -121,6 +121,13 @@ describe("views", () => {
     expect([await group.lag(), await acquired]).toEqual([1, ["0:6-6#1"]])
   })
 
+  test("a group that was reset to the latest offset skips on purpose", async () => {
+    const { admin, group, member } = await withJobs()
+    await admin.resetGroup({ ...FROM_START, to: "latest" })
+    await (await member()).fetch()
+    await expect(group.waitUntilCaughtUp()).resolves.toBeUndefined()
+  })
+
   test("calls that do not fit the group say what to do", async () => {
     const { broker, admin, group } = await withJobs()
     await admin.resetGroup({ ...FROM_START, group: "billing", share: false })

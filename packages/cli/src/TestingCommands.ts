@@ -145,7 +145,10 @@ const wait: Command = {
       "Wait until a group has committed all records",
       "waitUntilCaughtUp",
       ["Wait until the lag is zero", "chronik-effect testing wait caught-up billing"],
-      { arguments: [GROUP], flags: [WITHIN] }
+      {
+        arguments: [GROUP],
+        flags: [{ name: "topic", value: "NAME", doc: "Wait only for this topic, which the group must read" }, WITHIN]
+      }
     ),
     command(
       "request",

@@ -35,7 +35,15 @@ export {
 } from "./testing/Cluster.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Fault, FaultBuilder, Faults, Gate } from "./testing/Faults.ts"
-export type { Deliveries, Group, GroupDescription, GroupMember, GroupPartition, ReadyOptions } from "./testing/Group.ts"
+export type {
+  CaughtUpOptions,
+  Deliveries,
+  Group,
+  GroupDescription,
+  GroupMember,
+  GroupPartition,
+  ReadyOptions
+} from "./testing/Group.ts"
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions, KitOptions, TopicOptions } from "./testing/Options.ts"
 export type {

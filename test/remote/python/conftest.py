@@ -39,4 +39,5 @@ def shared_broker():
 @pytest.fixture
 def broker(shared_broker):
     shared_broker.call("Reset")
-    return shared_broker
+    yield shared_broker
+    shared_broker.call("VerifyFaults")

@@ -142,7 +142,8 @@ export const waitUntilReady = command(
 )
 
 export const waitUntilCaughtUp = command(
-  (api, parsed) => api.waitUntilCaughtUp({ group: first(parsed), ...timeoutOf(parsed) }),
+  (api, parsed) =>
+    api.waitUntilCaughtUp({ group: first(parsed), topic: textOf(parsed, "topic"), ...timeoutOf(parsed) }),
   (_, parsed) => `Group "${first(parsed)}" has caught up.`
 )
 

@@ -1,22 +1,29 @@
 /** Turns a builder chain into a rule in the harness's fault table. */
 import { checkArgument, fields, integer } from "@chronik-effect/core/base/Arguments.ts"
 import { durationMs } from "@chronik-effect/core/testing/Duration.ts"
-import { describeMatch, type FaultAction, type FaultRule } from "@chronik-effect/core/testing/FaultRule.ts"
 import {
-  apiSelector,
-  errorName,
-  inapplicableField,
-  MATCH_CHECKS,
-  predicate
-} from "@chronik-effect/core/testing/RuleChecks.ts"
-import { disconnectAll, verifyFaults, waitForHits, waitUntilHeld } from "@chronik-effect/server/testing/FaultCalls.ts"
+  describeMatch,
+  type FaultAction,
+  type FaultRule,
+  type RequestMatch
+} from "@chronik-effect/core/testing/FaultRule.ts"
+import { apiSelector, errorName, inapplicableField, MATCH_CHECKS } from "@chronik-effect/core/testing/RuleChecks.ts"
+import { predicate } from "@chronik-effect/core/testing/Where.ts"
+import {
+  disconnectAll,
+  disposeFault,
+  verifyFaults,
+  waitForHits,
+  waitUntilHeld
+} from "@chronik-effect/server/testing/FaultCalls.ts"
 import type { InstalledFault } from "@chronik-effect/server/testing/FaultTable.ts"
 import { fillDisk } from "@chronik-effect/server/testing/FullDisk.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { kitCall } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Fault, FaultBuilder, Faults, Gate } from "./Faults.ts"
-import { checkedTimeoutMs, type RequestFilter } from "./Requests.ts"
+import { checkedTimeoutMs, checkNode, type RequestFilter } from "./Requests.ts"
+import { warnOfUndefined } from "./Warnings.ts"
 
 const FILTER = fields({ ...MATCH_CHECKS, where: predicate })
 
@@ -32,7 +39,7 @@ export function faultOf(harness: Harness, fault: InstalledFault): Fault {
       return waitForHits(harness, fault, count, checkedTimeoutMs("waitForHits()", options))
     }),
     remove: () => fault.remove(),
-    [Symbol.dispose]: () => fault.remove()
+    [Symbol.dispose]: () => disposeFault(harness, fault)
   }
 }
 
@@ -51,11 +58,15 @@ const gateOf = (harness: Harness, gate: InstalledFault): Gate => ({
   open: () => gate.remove()
 })
 
-const checkNode = (harness: Harness, caller: string, node: number | undefined): void => {
-  const ids = harness.nodes.map(({ values }) => values.nodeId ?? 1)
-  if (node === undefined || ids.includes(node)) return
-  throw new TypeError(`${caller}: There is no node ${node}. The node ids are ${ids.join(", ")}.`)
-}
+/** The rule's check rejects a missing count, which must not mean "always". */
+export const timesOf = (count: number): number | undefined =>
+  count === Number.POSITIVE_INFINITY ? undefined : (count ?? Number.NaN)
+
+export const noAction = (match: RequestMatch): Error =>
+  new Error(
+    `faults.on() for ${describeMatch(match)} has no action, so it does nothing. ` +
+      "End the chain with error(), delay(), hold(), disconnect() or evict()."
+  )
 
 /** A chain that is in progress. It is settled once it has an action, or has thrown. */
 interface Chain {
@@ -72,8 +83,7 @@ const builderOf = (chain: Chain, rule: Omit<FaultRule, "action">): FaultBuilder 
     return harness.faults.add({ ...rule, action: action() }, chain.where)
   }
   return {
-    // The rule's check rejects a missing count when the chain ends.
-    times: (count) => builderOf(chain, { ...rule, times: count ?? Number.NaN }),
+    times: (count) => builderOf(chain, { ...rule, times: timesOf(count) }),
     before: () => builderOf(chain, { ...rule, phase: "before" }),
     after: () => builderOf(chain, { ...rule, phase: "after" }),
     optional: () => builderOf(chain, { ...rule, optional: true }),
@@ -113,14 +123,12 @@ export function makeFaults(harness: Harness): Faults {
     harness.checkOpen()
     checkArgument("faults.on()", "api", api, apiSelector)
     checkArgument("faults.on()", "filter", filter, FILTER)
+    warnOfUndefined("faults.on()", filter)
     const { where, ...match } = { ...filter, api }
     checkArgument("faults.on()", "filter", match, () => inapplicableField(match))
     checkNode(harness, "faults.on()", match.node)
     const chain: Chain = { harness, where, isSettled: false }
-    const unfinished = new Error(
-      `faults.on() for ${describeMatch(match)} has no action, so it does nothing. ` +
-        "End the chain with error(), delay(), hold(), disconnect() or evict()."
-    )
+    const unfinished = noAction(match)
     Error.captureStackTrace(unfinished, on)
     // No later call is certain to come, so this is an unhandled rejection, which fails the run in every test runner.
     void Promise.resolve().then(() => chain.isSettled || Promise.reject(unfinished))

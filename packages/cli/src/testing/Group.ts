@@ -4,6 +4,7 @@ import { byCount, type Deliveries } from "@chronik-effect/core/admin/Deliveries.
 import { type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
 import { duration } from "@chronik-effect/core/testing/Duration.ts"
 import { evictMembers } from "@chronik-effect/server/testing/Eviction.ts"
+import { commitBeyondEnd } from "@chronik-effect/server/testing/GroupMistakes.ts"
 import { requireGroup, totalDeliveries, totalLag } from "@chronik-effect/server/testing/Groups.ts"
 import {
   waitForDeliveries,
@@ -20,6 +21,11 @@ export type { Deliveries }
 export interface ReadyOptions extends WaitOptions {
   /** The exact number of members. Default: one or more. */
   readonly members?: number
+}
+
+export interface CaughtUpOptions extends WaitOptions {
+  /** Waits only for this topic, which the group must read. Default: all of the group's topics. */
+  readonly topic?: string
 }
 
 export interface GroupMember {
@@ -65,11 +71,17 @@ export interface Group {
    * after that reaches even a consumer that starts at the latest offset.
    */
   readonly waitUntilReady: (options?: ReadyOptions) => Promise<void>
-  /** Waits until the group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. */
-  readonly waitUntilCaughtUp: (options?: WaitOptions) => Promise<void>
+  /**
+   * Waits until the group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. A group is not
+   * caught up if it has committed beyond the end of a partition, or has skipped the test's records and read none.
+   */
+  readonly waitUntilCaughtUp: (options?: CaughtUpOptions) => Promise<void>
   /** Waits until the group is rebalancing. Keep a member busy or hold its JoinGroup, or the rebalance may end unseen. */
   readonly waitUntilRebalancing: (options?: WaitOptions) => Promise<void>
-  /** Returns the number of records that the group has yet to process and commit. Rejects if it does not exist. */
+  /**
+   * Returns the number of records that the group has yet to process and commit. Rejects if it does not exist, or has
+   * committed beyond the end of a partition.
+   */
   readonly lag: () => Promise<number>
   /** Returns a share group's records in flight, redeliveries and dead letters. Rejects for any other group. */
   readonly deliveries: () => Promise<Deliveries>
@@ -96,8 +108,8 @@ export function groupOf(harness: Harness, id: string): Group {
       return waitUntilReady(harness, id, options.members, timeoutMsOf(options))
     }),
     waitUntilCaughtUp: kitCall(harness, (options = {}) => {
-      checkArgument("waitUntilCaughtUp()", "options", options, fields(WAIT))
-      return waitUntilCaughtUp(harness, id, timeoutMsOf(options))
+      checkArgument("waitUntilCaughtUp()", "options", options, fields({ topic: text, ...WAIT }))
+      return waitUntilCaughtUp(harness, id, options.topic, timeoutMsOf(options))
     }),
     waitUntilRebalancing: kitCall(harness, (options = {}) => {
       checkArgument("waitUntilRebalancing()", "options", options, fields(WAIT))
@@ -107,7 +119,12 @@ export function groupOf(harness: Harness, id: string): Group {
       if (member !== undefined) checkArgument("evict()", "member", member, text)
       return evictMembers(harness, id, member)
     }),
-    lag: kitCall(harness, async () => totalLag(await requireGroup(harness, id))),
+    lag: kitCall(harness, async () => {
+      const view = await requireGroup(harness, id)
+      const beyond = commitBeyondEnd(view)
+      if (beyond !== undefined) throw new Error(beyond)
+      return totalLag(view)
+    }),
     deliveries: kitCall(harness, async () => totalDeliveries(await requireGroup(harness, id))),
     waitForDeliveries: kitCall(harness, (counts, options = {}) => {
       checkArgument("waitForDeliveries()", "counts", counts, fields(byCount(() => integer(0))))

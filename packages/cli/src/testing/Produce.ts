@@ -13,7 +13,7 @@ import {
 } from "@chronik-effect/core/base/Arguments.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
-import { loadSchemas, type OutgoingRecord, produce } from "@chronik-effect/server/testing/Producing.ts"
+import { inCallOrder, loadSchemas, type OutgoingRecord, produce } from "@chronik-effect/server/testing/Producing.ts"
 import { kitCall } from "./Calls.ts"
 import type { Produce, RecordData, RecordToProduce } from "./Records.ts"
 import { choicesOf } from "./Schemas.ts"
@@ -77,18 +77,13 @@ export function outgoingRecords(...[topic, records]: Parameters<Produce>): Array
 }
 
 export function makeProduce(harness: Harness): Produce {
-  let previous: Promise<unknown> = Promise.resolve()
   return kitCall(harness, (topic, records, options) => {
     const outgoing = outgoingRecords(topic, records)
     const choices = choicesOf(options)
-    // Calls run in the order in which they were made, even if the caller does not await each one.
-    const run = async () => {
+    return inCallOrder(harness, async () => {
       if (choices === undefined) return produce(harness, topic, outgoing)
       const { encode } = await loadSchemas()
       return produce(harness, topic, await encode(harness, choices, outgoing))
-    }
-    const result = previous.then(run, run)
-    previous = result
-    return result
+    })
   })
 }

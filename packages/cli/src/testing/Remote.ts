@@ -52,7 +52,7 @@ export interface RemoteFaults {
   readonly fillDisk: () => Promise<RemoteFault>
   /** Closes the connections of all clients. Returns how many it closed. */
   readonly disconnectAll: () => Promise<number>
-  /** Rejects if a fault has never struck, unless it is optional. */
+  /** Rejects if a fault has never struck or has `times` left, unless it is optional, or if a chain has no action. */
   readonly verify: () => Promise<void>
   readonly clear: () => Promise<void>
 }

@@ -1,16 +1,19 @@
 /** Gives the testing calls the shape of the kit. The client of the calls rejects unknown and invalid options. */
 import type { FaultState, StoredRecord, TestingInput } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import { checkArgument, recordOf as objectOf } from "@chronik-effect/core/base/Arguments.ts"
 import { WaitTimeoutError } from "@chronik-effect/server/testing/Wait.ts"
 import type { AdminApi, AdminOptions } from "../admin/AdminApi.ts"
 import { overHttp } from "../admin/Http.ts"
 import { makePromised } from "../admin/Promised.ts"
 import { makeTestingClient, type TestingApi } from "../admin/TestingClient.ts"
 import { withCallerStack } from "./Calls.ts"
+import { noAction, timesOf } from "./FaultBuilder.ts"
 import { outgoingRecords } from "./Produce.ts"
 import type { Produce } from "./Records.ts"
 import type { RemoteBroker, RemoteFault, RemoteFaultBuilder, RemoteFaults, RemoteRequest } from "./Remote.ts"
 import { choicesOf, proposalOf } from "./Schemas.ts"
 import { recordOf } from "./Topic.ts"
+import { warnOfUndefined } from "./Warnings.ts"
 
 /** Gives errors the caller's stack, and a timeout the same error as in the broker's own process. */
 const call = <Args extends ReadonlyArray<unknown>, A>(run: (...args: Args) => Promise<A>) =>
@@ -23,6 +26,19 @@ const call = <Args extends ReadonlyArray<unknown>, A>(run: (...args: Args) => Pr
 
 const ignore = (): void => {}
 
+const SENDABLE = objectOf((value, name) =>
+  typeof value === "function"
+    ? `${name} cannot be sent to a broker in another process. Filter the result instead.`
+    : undefined
+)
+
+/** Checks an argument before it is spread, which would silently drop a number, a function or a promise. */
+function given<A>(argument: A, name = "options"): A {
+  checkArgument("connectBroker()", name, argument ?? {}, SENDABLE)
+  if (name === "filter") warnOfUndefined("connectBroker()", argument ?? {})
+  return argument
+}
+
 const faultOf = (api: TestingApi, { id, description }: FaultState): RemoteFault => ({
   description,
   hits: call(async () => {
@@ -30,18 +46,21 @@ const faultOf = (api: TestingApi, { id, description }: FaultState): RemoteFault 
     if (fault !== undefined) return fault.hits
     throw new Error(`The broker has forgotten the fault [${description}]. Read its hits before reset() or clear().`)
   }),
-  waitForHits: call((count, options) => api.waitForHits({ id, count, ...options }).then(ignore)),
+  waitForHits: call((count, options) => api.waitForHits({ id, count, ...given(options) }).then(ignore)),
   remove: call(() => api.removeFault({ id }).then(ignore))
 })
 
-function builderOf(api: TestingApi, rule: TestingInput<"AddFault">): RemoteFaultBuilder {
-  const add = async (action: Partial<typeof rule>) => faultOf(api, await api.addFault({ ...rule, ...action }))
+function builderOf(api: TestingApi, rule: TestingInput<"AddFault">, onAction: () => void): RemoteFaultBuilder {
+  const step = (change: Partial<typeof rule>): RemoteFaultBuilder => builderOf(api, { ...rule, ...change }, onAction)
+  const add = async (action: Partial<typeof rule>): Promise<RemoteFault> => {
+    onAction()
+    return faultOf(api, await api.addFault({ ...rule, ...action }))
+  }
   return {
-    // Without a count, the fault must be rejected, and not strike forever.
-    times: (times) => builderOf(api, { ...rule, times: times ?? Number.NaN }),
-    before: () => builderOf(api, { ...rule, after: false }),
-    after: () => builderOf(api, { ...rule, after: true }),
-    optional: () => builderOf(api, { ...rule, optional: true }),
+    times: (count) => step({ times: timesOf(count) }),
+    before: () => step({ after: false }),
+    after: () => step({ after: true }),
+    optional: () => step({ optional: true }),
     error: call((error) => add({ error })),
     delay: call((delay) => add({ delay })),
     hold: call(async () => {
@@ -53,12 +72,22 @@ function builderOf(api: TestingApi, rule: TestingInput<"AddFault">): RemoteFault
   }
 }
 
-const faultsOf = (api: TestingApi): RemoteFaults => ({
-  on: (selector, filter) => builderOf(api, { ...filter, api: selector }),
+/** `unfinished` has an error for each chain that has no action yet. */
+const faultsOf = (api: TestingApi, unfinished: Set<Error>): RemoteFaults => ({
+  on: (selector, filter) => {
+    const match = { ...given(filter, "filter"), api: selector }
+    const error = noAction(match)
+    unfinished.add(error)
+    return builderOf(api, match, () => unfinished.delete(error))
+  },
   fillDisk: call(async () => faultOf(api, await api.fillDisk())),
   disconnectAll: call(async () => (await api.disconnectAll()).connections),
-  verify: call(() => api.verifyFaults()),
-  clear: call(() => api.clearFaults())
+  verify: call(async () => {
+    const [error] = unfinished
+    if (error !== undefined) throw error
+    await api.verifyFaults()
+  }),
+  clear: call(() => api.clearFaults().then(() => unfinished.clear()))
 })
 
 const recordsOf = (records: ReadonlyArray<StoredRecord>) =>
@@ -81,6 +110,7 @@ export async function connect(options: AdminOptions): Promise<RemoteBroker> {
   const api = makeTestingClient(overHttp(options))
   const adminClient = makePromised(overHttp(options))
   const { bootstrap } = await api.testingStatus()
+  const unfinished = new Set<Error>()
   return {
     bootstrap,
     brokers: [bootstrap],
@@ -89,24 +119,26 @@ export async function connect(options: AdminOptions): Promise<RemoteBroker> {
     registerSchema: call(async (...args) => adminClient.registerSchema(proposalOf(...args))),
     topic: (topic) => ({
       name: topic,
-      records: call((which) => api.topicRecords({ ...which, topic }).then(recordsOf)),
-      waitForRecords: call((count, which) => api.waitForRecords({ ...which, topic, count }).then(recordsOf))
+      records: call((which) => api.topicRecords({ ...given(which), topic }).then(recordsOf)),
+      waitForRecords: call((count, which) => api.waitForRecords({ ...given(which), topic, count }).then(recordsOf))
     }),
     group: (group) => ({
       id: group,
-      waitUntilReady: call((how) => api.waitUntilReady({ ...how, group })),
-      waitUntilCaughtUp: call((how) => api.waitUntilCaughtUp({ ...how, group })),
-      waitForDeliveries: call((counts, how) => api.waitForDeliveries({ ...how, group, counts })),
+      waitUntilReady: call((how) => api.waitUntilReady({ ...given(how), group })),
+      waitUntilCaughtUp: call((how) => api.waitUntilCaughtUp({ ...given(how), group })),
+      waitForDeliveries: call((counts, how) => api.waitForDeliveries({ ...given(how), group, counts })),
       deliveries: call(() => api.groupDeliveries({ group })),
       lag: call(async () => (await api.groupLag({ group })).lag),
       evict: call(async (member) => [...(await api.evict({ group, member })).memberIds])
     }),
-    faults: faultsOf(api),
+    faults: faultsOf(api, unfinished),
     // The contract admits names that a newer broker may have added.
-    requests: call((filter = {}) => api.requests(filter) as Promise<Array<RemoteRequest>>),
-    waitForRequest: call((filter, how) => api.waitForRequest({ ...filter, ...how }) as Promise<RemoteRequest>),
-    clock: { advance: call((by, how) => api.advanceClock({ ...how, by }).then(ignore)) },
-    reset: call(() => api.reset()),
+    requests: call((filter = {}) => api.requests(given(filter, "filter")) as Promise<Array<RemoteRequest>>),
+    waitForRequest: call(
+      (filter, how) => api.waitForRequest({ ...given(filter, "filter"), ...given(how) }) as Promise<RemoteRequest>
+    ),
+    clock: { advance: call((by, how) => api.advanceClock({ ...given(how), by }).then(ignore)) },
+    reset: call(() => api.reset().then(() => unfinished.clear())),
     restart: call((how = {}) => api.restart(how)),
     save: call(() => api.save())
   }

@@ -134,6 +134,10 @@ function asJson(this: Readonly<Record<string, unknown>>, key: string, value: unk
 
 const clientRequestOf = (request: LoggedRequest): ClientRequest => JSON.parse(JSON.stringify(request, asJson))
 
+/** In a call, an undefined field is an absent one. The kit checks the others. */
+const queryOf = (filter: object): RequestQuery =>
+  Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))
+
 const handlersOf = (node: TestNode) => {
   const { harness } = node
   const kit = makeKit(harness)
@@ -161,9 +165,9 @@ const handlersOf = (node: TestNode) => {
     // The caller cannot choose the path, because the admin port must not write to arbitrary places on the host.
     Save: () =>
       attempt(async () => saveSnapshot(await takeSnapshot(harness), await mkdtemp(join(tmpdir(), "chronik-saved-")))),
-    Requests: (filter) => attempt(() => kit.requests(filter as RequestQuery).map(clientRequestOf)),
+    Requests: (filter) => attempt(() => kit.requests(queryOf(filter)).map(clientRequestOf)),
     WaitForRequest: ({ timeout, ...filter }) =>
-      waiting(timeout, (options) => kit.waitForRequest(filter as RequestQuery, options).then(clientRequestOf)),
+      waiting(timeout, (options) => kit.waitForRequest(queryOf(filter), options).then(clientRequestOf)),
     TopicRecords: ({ topic, ...which }) =>
       attempt(async () => (await kit.topic(topic).records(which as RecordsOptions)).map(storedRecordOf)),
     WaitForRecords: ({ topic, count, timeout, ...which }) =>
@@ -175,8 +179,10 @@ const handlersOf = (node: TestNode) => {
       waiting(timeout, (options) =>
         kit.group(group).waitUntilReady(members === undefined ? options : { members, ...options })
       ),
-    WaitUntilCaughtUp: ({ group, timeout }) =>
-      waiting(timeout, (options) => kit.group(group).waitUntilCaughtUp(options)),
+    WaitUntilCaughtUp: ({ group, topic, timeout }) =>
+      waiting(timeout, (options) =>
+        kit.group(group).waitUntilCaughtUp(topic === undefined ? options : { topic, ...options })
+      ),
     WaitForDeliveries: ({ group, counts, timeout }) =>
       waiting(timeout, (options) => kit.group(group).waitForDeliveries(counts, options)),
     GroupDeliveries: ({ group }) => attempt(() => kit.group(group).deliveries()),

@@ -3,11 +3,14 @@ import { boolean, checkArgument, fields } from "@chronik-effect/core/base/Argume
 import { duration } from "@chronik-effect/core/testing/Duration.ts"
 import type { FILTER_APIS } from "@chronik-effect/core/testing/Layouts.ts"
 import type { ApiName, ErrorName, LoggedRequest, Outcome } from "@chronik-effect/core/testing/LoggedRequest.ts"
-import { inapplicableField, LOG_FILTER_CHECKS, predicate } from "@chronik-effect/core/testing/RuleChecks.ts"
+import { inapplicableField, LOG_FILTER_CHECKS } from "@chronik-effect/core/testing/RuleChecks.ts"
+import { predicate } from "@chronik-effect/core/testing/Where.ts"
 import { findRequests, type LogQuery, waitForRequest } from "@chronik-effect/server/testing/FaultCalls.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { isTypoOf } from "@chronik-effect/server/testing/Text.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
+import { warn, warnOfUndefined } from "./Warnings.ts"
 
 /** `Value` if all of the APIs `A` have the field, or if `A` stands for any API. */
 type IfApplicable<A extends ApiName, Field extends keyof typeof FILTER_APIS, Value> = [ApiName] extends [A]
@@ -62,7 +65,29 @@ const QUERY = fields({ ...LOG_FILTER_CHECKS, where: predicate, partial: boolean 
 
 const checked = (caller: string, filter: LogQuery): LogQuery => {
   checkArgument(caller, "filter", filter, (value, name) => QUERY(value, name) ?? inapplicableField(filter))
+  warnOfUndefined(caller, filter)
   return filter
+}
+
+/** A test that expects no requests would also pass with a misspelled name. */
+function warnOfTypos({ requests }: Harness, filter: LogQuery): void {
+  for (const field of ["topic", "group", "transactionalId", "clientId"] as const) {
+    const written = filter[field]
+    if (written === undefined) continue
+    const named = requests
+      .find()
+      .flatMap((one) => (field === "clientId" ? one[field] : one.parts.map((part) => part[field])))
+    const meant = named.includes(written)
+      ? undefined
+      : [...new Set(named)].find((name) => name && isTypoOf(written, name))
+    if (meant) warn("requests()", `No request has the ${field} "${written}". Did you mean "${meant}"?`)
+  }
+}
+
+export const checkNode = (harness: Harness, caller: string, node: number | undefined): void => {
+  const ids = harness.nodes.map(({ values }) => values.nodeId ?? 1)
+  if (node === undefined || ids.includes(node)) return
+  throw new TypeError(`${caller}: There is no node ${node}. The node ids are ${ids.join(", ")}.`)
 }
 
 export const checkedTimeoutMs = (caller: string, options: WaitOptions): number | undefined => {
@@ -74,7 +99,10 @@ export function makeRequests(harness: Harness): Requests {
   const untyped = {
     requests: (filter: LogQuery = {}) => {
       harness.checkOpen()
-      return findRequests(harness, checked("requests()", filter))
+      const found = findRequests(harness, checked("requests()", filter))
+      checkNode(harness, "requests()", filter.node)
+      if (found.length === 0) warnOfTypos(harness, filter)
+      return found
     },
     waitForRequest: kitCall(harness, (filter: LogQuery, options: WaitOptions = {}) =>
       waitForRequest(harness, checked("waitForRequest()", filter), checkedTimeoutMs("waitForRequest()", options))

@@ -8,10 +8,10 @@ import {
   satisfying,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
-import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { duration } from "@chronik-effect/core/testing/Duration.ts"
-import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
+import { recordText } from "@chronik-effect/core/testing/SentBatches.ts"
+import { fitsWhere } from "@chronik-effect/core/testing/Where.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import * as Reading from "@chronik-effect/server/testing/Reading.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
@@ -24,12 +24,11 @@ const RECORDS: Checks<RecordsOptions> = {
 }
 const WAIT: Checks<WaitForRecordsOptions> = { ...RECORDS, timeout: duration }
 
-const textOf = (bytes: Uint8Array | null): string | null => (bytes === null ? null : utf8Text(bytes))
 const copyOf = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
 
 /** A decoded string has no quotes, so that a key reads the same with and without a schema. */
 const contentOf = (bytes: Uint8Array | null, { json }: DecodedData = {}): string | null =>
-  json === undefined ? textOf(bytes) : json.startsWith('"') ? JSON.parse(json) : json
+  json === undefined ? recordText(bytes) : json.startsWith('"') ? JSON.parse(json) : json
 
 export function recordOf(
   topic: string,
@@ -40,7 +39,7 @@ export function recordOf(
   const { offset, timestamp } = stored
   const value = contentOf(stored.value, decodedValue)
   const headers = [...Map.groupBy(stored.headers, ({ key }) => key)].map(([key, all]) => {
-    const values = all.map((header) => textOf(header.value))
+    const values = all.map((header) => recordText(header.value))
     return [key, values.length === 1 ? values[0]! : values] as const
   })
   const json = () => {

@@ -30,7 +30,7 @@ import type {
   RequestQuery,
   WaitOptions
 } from "../testing.ts"
-import { attempt, type Effectful, effectful, type KitError, originalOf } from "./runners/Effectful.ts"
+import { attempt, type Effectful, effectful, type KitError } from "./runners/Effectful.ts"
 import {
   type BrokerFixtureOptions,
   brokerFixture,
@@ -38,6 +38,7 @@ import {
   clusterFixture,
   type Fixture
 } from "./runners/Fixture.ts"
+import { originalOf } from "./runners/Original.ts"
 
 export { type Effectful, KitCallFailed, type KitError, WaitTimedOut } from "./runners/Effectful.ts"
 
@@ -99,10 +100,10 @@ const testBrokerOf = (broker: Broker): TestBroker =>
       )
   })
 
-/** Fails if a fault never struck, or prints the report if the scope ends with a failure. */
+/** Fails if a fault struck too seldom, or prints the report if the scope ends with a failure. */
 async function finish(fixture: Fixture<Broker | Cluster>, exit: Exit.Exit<unknown, unknown>): Promise<void> {
   try {
-    if (Exit.isSuccess(exit)) return fixture.kit.faults.verify()
+    if (Exit.isSuccess(exit)) return fixture.verify()
     const explanation = await fixture.explain("test", Cause.pretty(exit.cause))
     // The test's `Console` and loggers would swallow the text.
     if (explanation !== "") console.error(explanation.trimStart())

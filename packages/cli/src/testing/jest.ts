@@ -21,7 +21,7 @@ import {
 } from "./runners/Fixture.ts"
 import { type KitMatchers, matchers } from "./runners/Matchers.ts"
 
-export type { ExpectedRecord } from "./runners/ExpectedRecords.ts"
+export type { ExpectedRecord } from "./runners/ExpectedValues.ts"
 export type { BrokerFixtureOptions, ClusterFixtureOptions, KitMatchers }
 
 declare global {
@@ -47,7 +47,7 @@ interface JestGlobals {
 // Jest provides this module itself, even if it is not installed or `injectGlobals` is off.
 const { afterAll, beforeEach, expect }: JestGlobals = require("@jest/globals")
 
-/** Wraps a test function. The rows of `test.each` follow the first argument. */
+/** Wraps a test function. The rows of `test.each` follow the first argument. Awaiting the result runs it. */
 export interface WithFixture<A, Options> {
   <Args extends Array<unknown> = []>(run: (kit: A, ...args: Args) => unknown): (...args: Args) => Promise<void>
   <Args extends Array<unknown> = []>(
@@ -66,6 +66,15 @@ async function closeFinished(): Promise<void> {
   await Promise.all(finished.splice(0).map((kit) => kit.close()))
 }
 
+/** The places where a test or hook has wrapped a function, by stack, and the error to report if it never runs. */
+const wrappedLate = new Map<string | undefined, Error | undefined>()
+let hasTestBegun = false
+
+function checkResult(result: unknown): void {
+  const isLazy = "~effect/Effect" in Object(result) || /Generator$/.test(Object(result)[Symbol.toStringTag])
+  if (isLazy) throw new TypeError("The test returned an effect or a generator, which never ran. Use an async function.")
+}
+
 async function runWith<A extends Broker | Cluster>(
   starting: Promise<Fixture<A>>,
   name: string,
@@ -77,8 +86,8 @@ async function runWith<A extends Broker | Cluster>(
     fixture = await starting
     // Once `afterAll` has taken the fixture, Jest has reported the test and allows no more imports or output.
     if (!running.has(starting)) return
-    await run(fixture.kit)
-    fixture.kit.faults.verify()
+    checkResult(await run(fixture.kit))
+    fixture.verify()
   } catch (error) {
     if (fixture !== undefined && running.has(starting)) await explainFailure(fixture, name, error)
     throw error
@@ -98,12 +107,21 @@ function wrapper<A extends Broker | Cluster, Options>(
     // The overloads of `WithFixture` give these types, and `start` checks the options.
     const run = given.at(-1) as (kit: A, ...args: ReadonlyArray<unknown>) => unknown
     const options = given.length > 1 ? given[0] : {}
-    return async (...args: ReadonlyArray<unknown>) => {
+    const neverRan = new Error(`The callback of ${caller} never ran. Pass the result to test(), or await it.`)
+    const place = neverRan.stack?.split("\n", 3).join()
+    if (hasTestBegun && !wrappedLate.has(place)) wrappedLate.set(place, neverRan)
+    const test = async (...args: ReadonlyArray<unknown>): Promise<void> => {
+      wrappedLate.set(place, undefined)
+      if (run.length > args.length + 1 && /^[^)]*,\s*done\s*\)/.test(String(run))) {
+        throw new TypeError(`${caller}: there is no "done" callback. Use an async function.`)
+      }
       const { currentConcurrentTestName, currentTestName = "test" } = expect.getState()
       const name = currentConcurrentTestName?.() ?? currentTestName
       const starting = Promise.resolve(typeof options === "function" ? options() : options).then(start)
       await runWith(starting, name, (kit) => run(kit, ...args))
     }
+    const then: Promise<void>["then"] = (onFulfilled, onRejected) => test().then(onFulfilled, onRejected)
+    return Object.assign(test, { then })
   }
 }
 
@@ -114,7 +132,10 @@ export const withBroker: WithFixture<Broker, BrokerFixtureOptions> = wrapper("wi
 export const withCluster: WithFixture<Cluster, ClusterFixtureOptions> = wrapper("withCluster()", clusterFixture)
 
 expect.extend(matchers)
-beforeEach(closeFinished)
+beforeEach(() => {
+  hasTestBegun = true
+  return closeFinished()
+})
 afterAll(async () => {
   // Jest does not tell a test function that it has timed out.
   const unfinished = [...running]
@@ -126,4 +147,5 @@ afterAll(async () => {
     console.error(`"${name}" did not finish.${await fixture.explain(name, "")}`)
   }
   await closeFinished()
+  for (const neverRan of wrappedLate.values()) if (neverRan !== undefined) throw neverRan
 })

@@ -21,7 +21,7 @@ import {
 } from "./runners/Fixture.ts"
 import { type KitMatchers, matchers } from "./runners/Matchers.ts"
 
-export type { ExpectedRecord } from "./runners/ExpectedRecords.ts"
+export type { ExpectedRecord } from "./runners/ExpectedValues.ts"
 export type { BrokerFixtureOptions, ClusterFixtureOptions, KitMatchers }
 export { expect }
 
@@ -63,7 +63,7 @@ async function provide<A extends Broker | Cluster>(
   if (task.result?.state === "fail") return explainFailure(fixture, task.name, task.result.errors?.[errorIndex])
   if (task.result?.state !== "pass") return
   try {
-    fixture.kit.faults.verify()
+    fixture.verify()
   } catch (error) {
     await explainFailure(fixture, task.name, error)
     throw error

@@ -140,7 +140,7 @@ export const AddFault = Rpc.make("AddFault", {
     times: Schema.optional(Schema.Int),
     /** Whether the fault strikes after the broker has done the work, instead of before. */
     after: Schema.optional(Schema.Boolean),
-    /** Whether `VerifyFaults` passes even if the fault never strikes. */
+    /** Whether `VerifyFaults` passes however seldom the fault strikes. */
     optional: Schema.optional(Schema.Boolean),
     /** Responds with this Kafka error, such as `NOT_LEADER_OR_FOLLOWER`. */
     error: Schema.optional(Schema.String),
@@ -176,7 +176,7 @@ export const OpenGate = Rpc.make("OpenGate", { payload: { id: Schema.Int }, succ
 /** Removes and forgets all faults. */
 export const ClearFaults = Rpc.make("ClearFaults", { error: TestingError })
 
-/** Fails if a fault has never struck, unless it is optional. */
+/** Fails if a fault has never struck or has `times` left, unless it is optional. */
 export const VerifyFaults = Rpc.make("VerifyFaults", { error: TestingError })
 
 /** Waits until a fault has struck `count` times in total. The default is 1. */
@@ -284,9 +284,17 @@ export const WaitUntilReady = Rpc.make("WaitUntilReady", {
   error: WaitError
 })
 
-/** Waits until a group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. */
+/**
+ * Waits until a group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. A group is not
+ * caught up if it has committed beyond the end of a partition, or has skipped the test's records and read none.
+ */
 export const WaitUntilCaughtUp = Rpc.make("WaitUntilCaughtUp", {
-  payload: { group: Schema.String, ...waiting },
+  payload: {
+    group: Schema.String,
+    /** Waits only for this topic, which the group must read. Default: all of the group's topics. */
+    topic: Schema.optional(Schema.String),
+    ...waiting
+  },
   error: WaitError
 })
 

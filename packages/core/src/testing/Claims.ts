@@ -45,11 +45,17 @@ const memberKey = (group: string, memberId: string): string => `${group.length} 
 const claimKey = (clientId: string, { topic, partition }: TopicPartition): string => `${topic} ${partition} ${clientId}`
 const startKey = (group: string, topicId: string, partition: number): string => `${topicId} ${partition} ${group}`
 
+function keepLowest(offsets: Map<string, number>, key: string, offset: number): void {
+  offsets.set(key, Math.min(offsets.get(key) ?? offset, offset))
+  if (offsets.size > STARTS_MAX) offsets.delete(offsets.keys().next().value!)
+}
+
 export class Claims {
   readonly #members = new Map<string, Member>()
   /** By client id and partition, and then by group. */
   readonly #claims = new Map<string, Map<string, Claim>>()
   readonly #starts = new Map<string, number>()
+  readonly #lowestFetches = new Map<string, number>()
 
   /** Returns the ids of the groups that have a known member. */
   groups(): ReadonlySet<string> {
@@ -93,7 +99,11 @@ export class Claims {
 
   fetched(fetch: Fetch): void {
     const claims = [...(this.#claims.get(claimKey(fetch.clientId, fetch))?.values() ?? [])]
-    if (claims.some(({ connection }) => connection === fetch.connection)) return
+    const owner = claims.find(({ connection }) => connection === fetch.connection)
+    for (const { group } of owner === undefined ? claims : [owner]) {
+      keepLowest(this.#lowestFetches, startKey(group, fetch.topicId, fetch.partition), fetch.offset)
+    }
+    if (owner !== undefined) return
     const open = claims.filter(({ isConfirmed }) => !isConfirmed)
     // One of the members has reconnected, and nothing tells which.
     if (open.length === 0) for (const claim of claims) claim.connection = undefined
@@ -104,8 +114,7 @@ export class Claims {
       claim.isConfirmed = true
       if (needed === 1) claim.connection = fetch.connection
       const key = startKey(claim.group, fetch.topicId, fetch.partition)
-      this.#starts.set(key, Math.min(this.#starts.get(key) ?? fetch.offset, ...claim.firstOffsets.values()))
-      if (this.#starts.size > STARTS_MAX) this.#starts.delete(this.#starts.keys().next().value!)
+      keepLowest(this.#starts, key, Math.min(fetch.offset, ...claim.firstOffsets.values()))
     }
   }
 
@@ -131,7 +140,13 @@ export class Claims {
     return this.#starts.get(startKey(group, topicId, partition))
   }
 
+  /** Returns the lowest offset of all Fetches that may be the group's. After a seek, it can be below `start`. */
+  lowestFetch(group: string, topicId: string, partition: number): number | undefined {
+    return this.#lowestFetches.get(startKey(group, topicId, partition))
+  }
+
   clear(): void {
+    this.#lowestFetches.clear()
     this.#members.clear()
     this.#claims.clear()
     this.#starts.clear()

@@ -9,7 +9,6 @@ import {
   mismatch,
   oneOf,
   required,
-  satisfying,
   text
 } from "../base/Arguments.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -112,12 +111,3 @@ const unreachableApi = (rule: FaultRule): string | undefined => {
 /** Returns what is wrong with a fault rule, if anything. */
 export const ruleProblem = (rule: FaultRule): string | undefined =>
   fields(RULE_CHECKS)(rule, "fault") ?? inapplicableField(rule) ?? unreachableApi(rule)
-
-export const predicate: Check = satisfying("a function", (value) => typeof value === "function")
-
-/** Applies a test's `where` function, if there is one. A promise would count as true, so it is an error. */
-export function fitsWhere<A>(where: ((value: A) => unknown) | undefined, value: A): boolean {
-  const result = where === undefined || where(value)
-  if (result instanceof Promise) throw new TypeError("where must return true or false, not a promise.")
-  return Boolean(result)
-}

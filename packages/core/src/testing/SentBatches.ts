@@ -1,5 +1,4 @@
 /** Decodes the record batches of a Produce request for the request log. The bytes may be corrupt. */
-import { utf8Text } from "../base/Bytes.ts"
 import type { Decompressor } from "../record/Compression.ts"
 import * as RecordBatch from "../record/RecordBatch.ts"
 import { type ReadRecord, readAllRecords } from "../record/Records.ts"
@@ -8,15 +7,18 @@ import { fieldOf, type Part } from "./Parts.ts"
 
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024
 
-const text = (bytes: Uint8Array | null): string | null => (bytes === null ? null : utf8Text(bytes))
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
+
+/** Decodes a key, value or header. A leading byte order mark stays in the text, as it does for a consumer. */
+export const recordText = (bytes: Uint8Array | null): string | null => (bytes === null ? null : decoder.decode(bytes))
 
 const sentRecord = ({ key, value, timestamp, headers }: ReadRecord): SentRecord => ({
-  key: text(key),
-  value: text(value),
+  key: recordText(key),
+  value: recordText(value),
   keyBytes: key,
   valueBytes: value,
   timestamp,
-  headers: Object.fromEntries(headers.map((header) => [header.key, text(header.value)]))
+  headers: Object.fromEntries(headers.map((header) => [header.key, recordText(header.value)]))
 })
 
 export const sentBatches = (parts: ReadonlyArray<Part>, decompress: Decompressor): ReadonlyArray<SentBatch> => {

@@ -1,4 +1,4 @@
-/** Feeds the harness's `Claims` from the request log. */
+/** Feeds the harness's `Claims` and its read history from the request log. */
 
 import { assignmentOf } from "@chronik-effect/client/GroupAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -7,15 +7,21 @@ import { Context } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Harness } from "./Harness.ts"
+import { beginHistory, HISTORY_APIS, noteHistory } from "./ReadHistory.ts"
 import type { LogEntry } from "./RequestLog.ts"
 
 const MEMBERSHIP_APIS: ReadonlySet<string> = new Set(["JoinGroup", "SyncGroup", "LeaveGroup", "ConsumerGroupHeartbeat"])
 
 export function watchClaims(harness: Harness): void {
   harness.onReset(() => harness.claims.clear())
+  harness.onSeed(() => beginHistory(harness))
   harness.requests.subscribe((entry) => {
     if (entry.api === "Fetch" && entry.outcome === "pending") noteFetch(harness, entry)
     else if (MEMBERSHIP_APIS.has(entry.api)) noteMembership(harness, entry.view())
+    else if (HISTORY_APIS.has(entry.api)) {
+      const services = servicesOf(harness, entry.node)
+      if (services !== undefined) noteHistory(harness, Context.get(services, MetadataStore).image(), entry.view())
+    }
   })
 }
 

@@ -1,10 +1,11 @@
 /** The calls on faults and on the request log that the library and the admin API share. */
 import { describeMatch, type LogFilter } from "@chronik-effect/core/testing/FaultRule.ts"
 import type { LoggedRequest } from "@chronik-effect/core/testing/LoggedRequest.ts"
-import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
+import { fitsWhere } from "@chronik-effect/core/testing/Where.ts"
 import type { InstalledFault } from "./FaultTable.ts"
 import type { Harness } from "./Harness.ts"
-import { IDLE_LIMITS, LOG_LIMITS } from "./RequestLog.ts"
+import { IDLE_LIMITS, LOG_LIMITS, matchesEntry } from "./RequestLog.ts"
+import { counted } from "./Text.ts"
 import { waitFor } from "./Wait.ts"
 
 export interface LogQuery extends LogFilter {
@@ -12,8 +13,6 @@ export interface LogQuery extends LogFilter {
   /** Whether the result may lack requests that the log has dropped. */
   readonly partial?: boolean | undefined
 }
-
-const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`
 
 /** Returns the matching requests. Throws if the log has dropped some, because a count would then be wrong. */
 export const findRequests = ({ requests }: Harness, query: LogQuery): Array<LoggedRequest> => {
@@ -91,15 +90,35 @@ export const waitUntilHeld = (harness: Harness, gate: InstalledFault, timeoutMs?
     }
   })
 
-/** Throws if a fault has never struck. */
+/**
+ * Ends a fault at the end of its `using` block. That is usually the end of the test, so it counts as a removal on purpose
+ * only once a matching request follows.
+ */
+export function disposeFault({ requests }: Harness, fault: InstalledFault): void {
+  fault.end()
+  const { rule } = fault.definition
+  if (rule === undefined || fault.hits === 0 || fault.hits >= fault.hitsRequired) return
+  const unsubscribe = requests.subscribe((entry) => {
+    if (entry.outcome !== "pending" || !matchesEntry(rule, entry)) return
+    fault.remove()
+    unsubscribe()
+  })
+}
+
+/** Throws if a fault has struck too seldom. */
 export const verifyFaults = ({ faults }: Harness): void => {
   const unused = faults.unused()
   unused.forEach(checkPredicate)
   if (unused.length === 0) return
+  const isPartly = unused.some(({ hits }) => hits > 0)
+  const lineOf = ({ definition, hits, hitsRequired }: InstalledFault): string =>
+    `  ${definition.description}${isPartly ? `: struck ${hits} of ${counted(hitsRequired, "time")}` : ""}\n`
   throw new Error(
-    `${counted(unused.length, "fault")} never struck, so the test did not cover what it was meant to:\n` +
-      unused.map(({ definition }) => `  ${definition.description}\n`).join("") +
-      "Check the filter against requests(), wait with fault.waitForHits(), or mark the fault with optional()."
+    `${counted(unused.length, "fault")} ${isPartly ? "struck too seldom" : "never struck"}, so the test did not cover ` +
+      `what it was meant to:\n${unused.map(lineOf).join("")}` +
+      (isPartly
+        ? "Did the client give up, or swallow the error? If fewer hits are right, lower times(), or add optional()."
+        : "Check the filter against requests(), wait with fault.waitForHits(), or mark the fault with optional().")
   )
 }
 

@@ -5,6 +5,8 @@ import { ruleProblem } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { LogEntry } from "./RequestLog.ts"
 
 export const FAULTS_MAX = 1_000
+/** A larger count stands for "always", so a fault need not reach it. */
+const REQUIRED_TIMES_MAX = 99
 
 export interface FaultDefinition {
   readonly description: string
@@ -26,6 +28,8 @@ export class InstalledFault {
   hits = 0
   /** How many more requests the fault may strike. */
   remaining: number
+  /** How often the fault must strike for the test to pass. */
+  hitsRequired: number
   isRemoved = false
   /** Set if the `where` function has thrown. The fault then strikes no more. */
   failure: { readonly cause: unknown } | undefined = undefined
@@ -35,6 +39,7 @@ export class InstalledFault {
     this.id = id
     this.definition = definition
     this.remaining = definition.rule?.times ?? Number.POSITIVE_INFINITY
+    this.hitsRequired = definition.optional === true ? 0 : this.remaining > REQUIRED_TIMES_MAX ? 1 : this.remaining
     this.#changed = changed
   }
 
@@ -53,8 +58,14 @@ export class InstalledFault {
     for (const resume of [...this.waiting.values()]) resume()
   }
 
-  /** Ends the fault, and lets its waiting requests continue. */
+  /** Ends the fault on purpose, so one hit is enough. */
   remove(): void {
+    this.hitsRequired = Math.min(this.hitsRequired, 1)
+    this.end()
+  }
+
+  /** Ends the fault, and lets its waiting requests continue. */
+  end(): void {
     if (this.isRemoved) return
     this.isRemoved = true
     this.definition.onRemove?.()
@@ -63,8 +74,8 @@ export class InstalledFault {
   }
 }
 
-const isUnused = ({ hits, definition, failure }: InstalledFault): boolean =>
-  failure !== undefined || (hits === 0 && definition.optional !== true)
+const isUnused = ({ hits, hitsRequired, failure }: InstalledFault): boolean =>
+  failure !== undefined || hits < hitsRequired
 
 export class FaultTable {
   readonly #changed: () => void
@@ -99,7 +110,7 @@ export class FaultTable {
     return fault
   }
 
-  /** Returns the faults that never struck, including removed ones, and those whose `where` function has thrown. */
+  /** Returns the faults that struck too seldom, including removed ones, and those whose `where` has thrown. */
   unused(): ReadonlyArray<InstalledFault> {
     return this.#faults.filter(isUnused)
   }

@@ -6,9 +6,11 @@ import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Deliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { Claims } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
+import { commitBeyondEnd, misspelledTopic, skippedRecords } from "./GroupMistakes.ts"
 import { noSuchGroup, sharePositions, totalDeliveries, totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"
 import { withClient } from "./KitClient.ts"
+import { afterProducing } from "./Producing.ts"
 import { atMost, counted } from "./Text.ts"
 import { lookUpTopic } from "./Topics.ts"
 import { waitFor } from "./Wait.ts"
@@ -108,17 +110,27 @@ const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims:
         "assignment. Give each consumer its own client id."
 })
 
-/** Waits until a group has partitions, and no record is left after its position in any of them. */
-export const waitUntilCaughtUp = (harness: Harness, id: string, timeoutMs?: number): Promise<void> =>
-  waitWhile(
+/** Waits until a group has partitions, and has read and committed their records. `topic` selects one of its topics. */
+export function waitUntilCaughtUp(harness: Harness, id: string, topic?: string, timeoutMs?: number): Promise<void> {
+  const produced = afterProducing(harness)
+  return waitWhile(
     harness,
     id,
-    "catch up",
+    topic === undefined ? "catch up" : `catch up with topic "${topic}"`,
     timeoutMs,
     Effect.fnUntraced(function* (client) {
-      const view = yield* viewGroup(client, harness, id)
-      if (view === undefined) return yield* noSuchGroup(client, id)
-      const { group, positions } = view
+      yield* Effect.promise(() => produced)
+      const whole = yield* viewGroup(client, harness, id)
+      if (whole === undefined) return yield* noSuchGroup(client, id)
+      const { group } = whole
+      const positions = whole.positions.filter((one) => one.topic === (topic ?? one.topic))
+      if (positions.length === 0 && whole.positions.length > 0) {
+        return `The group reads only ${atMost(5, [...new Set(whole.positions.map((one) => `"${one.topic}"`))]).join(", ")}.`
+      }
+      const view = { group, positions }
+      // The wait goes on, because a consumer of a recreated topic replaces its old offset.
+      const beyond = commitBeyondEnd(view)
+      if (beyond !== undefined) return beyond
       const lag = totalLag(view)
       const hint =
         group.type !== "share" && positions.every(({ committed }) => committed === null)
@@ -134,9 +146,11 @@ export const waitUntilCaughtUp = (harness: Harness, id: string, timeoutMs?: numb
       }
       // During a rebalance, the group may be about to get a topic for which it has no offsets yet.
       if (group.state !== "Stable" && group.state !== "Empty") return `The group is ${group.state}.`
-      return positions.length === 0 ? NO_PARTITIONS : undefined
+      if (positions.length === 0) return NO_PARTITIONS
+      return (yield* skippedRecords(client, harness, view)) ?? (yield* misspelledTopic(client, harness, view))
     })
   )
+}
 
 /** Waits until a share group has exactly these counts. */
 export function waitForDeliveries(

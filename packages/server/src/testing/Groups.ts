@@ -65,7 +65,11 @@ const countRecords = Effect.fnUntraced(function* (client: KafkaClient, range: Ra
  * markers, aborted records and compacted records, and most clients never commit past those. The records of an open
  * transaction count, because its commit may already have been acknowledged.
  */
-const lagAt = Effect.fnUntraced(function* (client: KafkaClient, { topic, partition }: TopicPartition, offset: number) {
+export const lagAt = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { topic, partition }: TopicPartition,
+  offset: number
+) {
   const latest = yield* listOffset(client, topic, partition, LATEST)
   if (offset >= latest) return { end: latest, lag: 0 }
   const { start, stable, end } = yield* boundsOf(client, topic, partition)

@@ -13,6 +13,7 @@ import type { ApiName } from "@chronik-effect/core/protocol/ApiNames.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import type { FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import type { ShareFetchRequest } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import { Reader } from "@chronik-effect/core/protocol/Reader.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
@@ -31,6 +32,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { ClientConnection, type QueuedRequest } from "./ClientConnection.ts"
 import { removeShareMember } from "./Eviction.ts"
 import { type Decoded, Exchange, type NodeAccess } from "./Exchange.ts"
+import { remember } from "./ReadHistory.ts"
 import type { TestNode } from "./TestNode.ts"
 
 /** Returns whether a request comes from the kit, the admin API or another node. Those are never logged or altered. */
@@ -130,6 +132,10 @@ const make = Effect.fnUntraced(function* ({ harness }: TestNode) {
   return RequestHandler.of({
     ...handler,
     handle: (request) => {
+      // The admin API's requests count too.
+      if (request.apiKey === AlterShareGroupOffsetsApi.key) {
+        remember(harness, ["share reset", decode(request, image(), node)?.parts[0]?.group ?? ""])
+      }
       if (isInternal(request)) return handler.handle(request)
       harness.clock.received(request)
       const connection = connectionOf(request)

@@ -31,6 +31,18 @@ const TOO_LARGE: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, Err
 /** The number of records without a key or partition so far, by topic id. */
 const turns = new WeakMap<Harness, Map<string, number>>()
 
+const lastCalls = new WeakMap<Harness, Promise<unknown>>()
+
+/** Resolves when the calls of `produce()` so far have ended, whether or not the test has awaited them. */
+export const afterProducing = (harness: Harness): Promise<unknown> => lastCalls.get(harness) ?? Promise.resolve()
+
+/** Runs a call of `produce()` after those that were made before it. */
+export function inCallOrder<A>(harness: Harness, run: () => Promise<A>): Promise<A> {
+  const result = afterProducing(harness).then(run)
+  lastCalls.set(harness, Promise.allSettled([result]))
+  return result
+}
+
 /** Loads the client of the schema registry, which most tests never need. */
 export const loadSchemas = () => import("./Schemas.ts")
 

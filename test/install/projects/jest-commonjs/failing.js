@@ -1,4 +1,4 @@
-// Each of these tests fails. `checkFailures.js` runs them and reads Jest's output.
+// Each of these tests fails, or fails the file. `checkFailures.js` runs them and reads Jest's output.
 const assert = require("node:assert")
 const { withBroker } = require("chronik-effect/testing/jest")
 
@@ -20,6 +20,24 @@ test(
 test(
   "unused fault",
   withBroker(options, (broker) => void broker.faults.on("Produce").disconnect())
+)
+
+test("awaited inside", async () => {
+  await withBroker(() => assert.fail("The callback ran."))
+})
+
+test("not awaited inside", () => {
+  withBroker(() => {})
+})
+
+test(
+  "done callback",
+  withBroker((_broker, done) => setImmediate(() => done?.()))
+)
+
+test(
+  "generator",
+  withBroker(function* () {})
 )
 
 test(

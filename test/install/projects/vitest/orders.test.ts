@@ -20,6 +20,6 @@ test("bills an order", async ({ broker, onTestFinished }) => {
 
   await broker.produce("orders", { key: "alice", value: { item: "book" } })
 
-  await expect(broker.topic("invoices")).toHaveRecords([{ key: "alice", value: { item: "book" } }])
   await expect(broker.group("billing")).toBeCaughtUp()
+  await expect(broker.topic("invoices")).toHaveRecords([{ key: "alice", value: { item: "book" } }])
 })

@@ -1,5 +1,6 @@
 /** Derives an API of effects from the kit's promise API. It runs on the caller's copy of `effect`. */
 import * as Effect from "effect/Effect"
+import { ORIGINAL } from "./Original.ts"
 
 /** A wait timed out. The message has the broker's report. */
 export class WaitTimedOut extends Error {
@@ -41,11 +42,6 @@ export type Effectful<A> = {
     : EffectfulValue<A[Name]>
 }
 
-const originals = new WeakMap<object, unknown>()
-
-/** Returns the handle of the promise API behind an effectful one, and any other value as it is. */
-export const originalOf = (value: unknown): unknown => originals.get(Object(value)) ?? value
-
 function failureOf(cause: unknown): Effect.Effect<never, KitError> {
   if (!(cause instanceof Error) || cause instanceof TypeError) return Effect.die(cause)
   const Failure = cause.name === "WaitTimeoutError" ? WaitTimedOut : KitCallFailed
@@ -86,7 +82,7 @@ export function effectful<B extends object>(handle: object, replaced: Partial<B>
   for (const name of Object.keys(handle).filter((key) => !(key in replaced))) {
     Object.defineProperty(wrapper, name, { enumerable: true, get: () => memberOf(name) })
   }
-  originals.set(wrapper, handle)
+  Object.defineProperty(wrapper, ORIGINAL, { value: handle })
   // The members are known only at run time.
   return wrapper as B
 }

@@ -1,23 +1,12 @@
 /** Compares records with what a test expects of them. */
-import type { TopicRecord } from "../../testing.ts"
+import type { DecodedData, TopicRecord } from "../../testing.ts"
+import { classOf, type Equals, type ExpectedRecord, isMatcher, isStructural } from "./ExpectedValues.ts"
 
-/** The fields that a record must have. Other fields are ignored. Each may be an asymmetric matcher. */
-export interface ExpectedRecord {
-  /** Text, bytes, null, or any other value, which is compared with the parsed JSON. */
-  readonly key?: unknown
-  /** Text, bytes, null, or any other value, which is compared with the parsed JSON. */
-  readonly value?: unknown
-  /** Each header is compared like a value. The record may have other headers too. */
-  readonly headers?: Readonly<Record<string, unknown>>
-  readonly topic?: string
-  readonly partition?: number
-  readonly offset?: number
-  readonly timestamp?: number
+/** Where it is unclear whether a record matches, `isNot` decides so that the assertion fails. */
+export interface Comparer {
+  readonly equals: Equals
+  readonly isNot?: boolean | undefined
 }
-
-export type Equals = (actual: unknown, expected: unknown) => boolean
-
-const isMatcher = (value: unknown): boolean => typeof Object(value).asymmetricMatch === "function"
 
 function parsed(text: string): unknown {
   try {
@@ -29,7 +18,7 @@ function parsed(text: string): unknown {
 }
 
 /** Returns a key or value in the form in which it is expected. */
-function contentLike(expected: unknown, text: string | null, bytes: Uint8Array | null, equals: Equals): unknown {
+function contentLike(expected: unknown, text: string | null, bytes: Uint8Array | null, how: Comparer): unknown {
   if (text === null || bytes === null) return null
   if (ArrayBuffer.isView(expected)) {
     const wanted = new Uint8Array(expected.buffer, expected.byteOffset, expected.byteLength)
@@ -37,30 +26,54 @@ function contentLike(expected: unknown, text: string | null, bytes: Uint8Array |
     return Buffer.compare(wanted, bytes) === 0 ? expected : Buffer.from(bytes)
   }
   if (typeof expected === "string" || expected === null || expected === undefined) return text
+  const json = parsed(text)
+  if (!isMatcher(expected) || isStructural(expected)) return json
+  const { inverse = false, matchesJsonString = false } = Object(expected)
+  // The quotes of a JSON string are part of the text, and usually a mistake.
+  if (typeof json === "string" && !inverse && !matchesJsonString && how.isNot !== true) return text
   // A matcher passes if either form fits. A negated one passes any value of another type, so both forms must fit.
-  const isNegated = isMatcher(expected) && Object(expected).inverse === true
-  return equals(text, expected) === isNegated ? parsed(text) : text
+  return how.equals(text, expected) === inverse ? json : text
 }
 
-/** Returns the expected headers in the form in which they are expected, or all headers for a matcher. */
-function headersLike(expected: ExpectedRecord["headers"] = {}, record: TopicRecord, equals: Equals) {
-  if (isMatcher(expected)) return record.headers
-  const named = Object.entries(record.headers).filter(([name]) => Object.hasOwn(expected, name))
-  return Object.fromEntries(
-    named.map(([name, text]) => {
-      const bytes = record.headerBytes.find(({ key }) => key === name)?.value ?? null
-      return [name, typeof text === "string" ? contentLike(expected[name], text, bytes, equals) : text]
-    })
-  )
+/** Returns the values of one header in the form in which they are expected. */
+function headerLike(expected: unknown, name: string, record: TopicRecord, how: Comparer): unknown {
+  const texts = [record.headers[name] ?? null].flat()
+  const stored = record.headerBytes.filter(({ key }) => key === name)
+  const like = (one: unknown, at: number): unknown =>
+    contentLike(one, texts[at] ?? null, stored[at]?.value ?? null, how)
+  const each = texts.map((_, at) => like(expected, at))
+  const list = Array.isArray(expected) ? texts.map((_, at) => like(expected[at], at)) : texts
+  const isList = Array.isArray(expected) || (isStructural(expected) && String(expected).includes("Array"))
+  // A header that occurs once may hold a JSON array.
+  if (texts.length === 1) return isList && !Array.isArray(each[0]) ? list : each[0]
+  const isInverse = isMatcher(expected) && Object(expected).inverse === true
+  if (isList || (!isInverse && how.isNot !== true)) return list
+  const deciding = each.findIndex((one) => how.equals(one, expected) !== isInverse)
+  return deciding < 0 ? list : each[deciding]
 }
+
+/** Returns the expected headers in the form in which they are expected, and for a matcher also the others. */
+function headersLike(expected: ExpectedRecord["headers"] = {}, record: TopicRecord, how: Comparer): object {
+  const wanted = isStructural(expected) ? Object(expected.sample) : isMatcher(expected) ? {} : expected
+  const names = Object.keys(record.headers).filter((name) => Object.hasOwn(wanted, name))
+  return {
+    ...(isMatcher(expected) && record.headers),
+    ...Object.fromEntries(names.map((name) => [name, headerLike(wanted[name], name, record, how)]))
+  }
+}
+
+const schemaLike = (expected: unknown, decoded: DecodedData | undefined): unknown =>
+  decoded === undefined ? null : (decoded.error ?? (typeof expected === "number" ? decoded.schemaId : decoded.type))
 
 /** Returns the fields of a record that `expected` has, so that the two can be compared and shown in a diff. */
-export function recordLike(expected: ExpectedRecord, record: TopicRecord, equals: Equals): ExpectedRecord {
+export function recordLike(expected: ExpectedRecord, record: TopicRecord, how: Comparer): ExpectedRecord {
   const all = {
     ...record,
-    key: contentLike(expected.key, record.key, record.keyBytes, equals),
-    value: contentLike(expected.value, record.value, record.valueBytes, equals),
-    headers: headersLike(expected.headers, record, equals)
+    key: contentLike(expected.key, record.key, record.keyBytes, how),
+    value: contentLike(expected.value, record.value, record.valueBytes, how),
+    headers: headersLike(expected.headers, record, how),
+    keySchema: schemaLike(expected.keySchema, record.decodedKey),
+    valueSchema: schemaLike(expected.valueSchema, record.decodedValue)
   }
   return Object.fromEntries(Object.entries(all).filter(([name]) => Object.hasOwn(expected, name)))
 }
@@ -78,7 +91,7 @@ export function candidatesAmong(records: ReadonlyArray<TopicRecord>) {
   }
   const choices = (part: "key" | "value", wanted: unknown): ReadonlyArray<ReadonlyArray<TopicRecord>> => {
     if (typeof wanted === "string") return [having(part, (record) => record[part], wanted)]
-    if (isMatcher(wanted) || Object.prototype.toString.call(wanted) !== "[object Object]") return []
+    if (isMatcher(wanted) || classOf(wanted) !== "Object") return []
     return Object.entries(Object(wanted))
       .filter(([, field]) => typeof field === "string" || typeof field === "number")
       .map(([name, field]) => having(`${part}.${name}`, (record) => Object(parsed(record[part] ?? ""))[name], field))

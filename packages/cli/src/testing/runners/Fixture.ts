@@ -8,6 +8,8 @@ import {
   type BrokerOptions,
   type Cluster,
   type ClusterOptions,
+  type Faults,
+  type ForkOptions,
   startBroker,
   startCluster
 } from "../../testing.ts"
@@ -25,6 +27,8 @@ export interface ClusterFixtureOptions extends ClusterOptions, FixtureOptions {}
 
 export interface Fixture<A extends Broker | Cluster> {
   readonly kit: A
+  /** Verifies the faults of the kit and of its forks. */
+  readonly verify: () => void
   /** Returns the text to show below the error of a failed test. Never rejects, which would hide that error. */
   readonly explain: (testName: string, message: string) => Promise<string>
 }
@@ -53,6 +57,14 @@ async function save(kit: Broker | Cluster, directory: string, testName: string):
   }
 }
 
+/** Adds a kit's faults to `all`, and those of each fork when it starts. */
+function collectFaults<A extends Broker | Cluster>(kit: A, all: Array<Faults>): A {
+  all.push(kit.faults)
+  if (!("fork" in kit)) return kit
+  const { fork } = kit
+  return Object.assign(kit, { fork: async (options?: ForkOptions) => collectFaults(await fork(options), all) })
+}
+
 const fixtureOf =
   <Options extends object, A extends Broker | Cluster>(caller: string, start: (options: Options) => Promise<A>) =>
   async (options: Options & FixtureOptions): Promise<Fixture<A>> => {
@@ -68,8 +80,12 @@ const fixtureOf =
       saveOnFailure === undefined ? undefined : localPathArgument(saveOnFailure, `${caller}: saveOnFailure`)
     // TypeScript cannot tell that `Options` has no `saveOnFailure`.
     const kit = await start(others as Options)
+    const all: Array<Faults> = []
     return {
-      kit,
+      kit: collectFaults(kit, all),
+      verify: () => {
+        for (const faults of all) faults.verify()
+      },
       explain: async (testName, message) =>
         (await report(kit, message)) + (directory === undefined ? "" : await save(kit, directory, testName))
     }

@@ -7,20 +7,25 @@ import {
   fields,
   integer,
   listOf,
-  recordOf,
-  satisfying
+  satisfying,
+  text
 } from "@chronik-effect/core/base/Arguments.ts"
+import { duration } from "@chronik-effect/core/testing/Duration.ts"
+import { fitsWhere, predicate } from "@chronik-effect/core/testing/Where.ts"
 import { plural } from "../../render/plural.ts"
 import type {
+  CaughtUpOptions,
   Fault,
   Group,
   RecordsOptions,
   Topic,
   TopicRecord,
-  WaitForRecordsOptions,
-  WaitOptions
+  WaitForRecordsOptions
 } from "../../testing.ts"
-import { alignRecords, candidatesAmong, type Equals, type ExpectedRecord, recordLike } from "./ExpectedRecords.ts"
+import { warn } from "../Warnings.ts"
+import { alignRecords, type Comparer, candidatesAmong, recordLike } from "./ExpectedRecords.ts"
+import { comparable, type ExpectedRecord } from "./ExpectedValues.ts"
+import { originalOf } from "./Original.ts"
 
 export interface HaveRecordsOptions extends WaitForRecordsOptions {
   /** Accept the records in any order. Default: by partition, and then by offset. */
@@ -35,15 +40,13 @@ export interface KitMatchers {
   toContainRecord(expected: ExpectedRecord, options?: WaitForRecordsOptions): Promise<void>
   /** Waits until a topic has this many records, and checks that it has no more. */
   toHaveRecordCount(count: number, options?: WaitForRecordsOptions): Promise<void>
-  /** Waits until a group has committed all records. */
-  toBeCaughtUp(options?: WaitOptions): Promise<void>
+  /** Waits until a group has read and committed all records. */
+  toBeCaughtUp(options?: CaughtUpOptions): Promise<void>
   /** Checks that a fault has struck exactly this often, or at least once. It does not wait. */
   toHaveStruck(times?: number): void
 }
 
-interface MatcherContext {
-  readonly isNot?: boolean | undefined
-  readonly equals: Equals
+interface MatcherContext extends Comparer {
   readonly utils: { readonly diff: (expected: unknown, actual: unknown) => string | null | undefined }
 }
 
@@ -55,15 +58,11 @@ interface Verdict {
 const SHOWN_RECORDS_MAX = 10
 
 const anything: Check = () => undefined
-const EXPECTED: Checks<ExpectedRecord> = {
-  ...{ key: anything, value: anything, headers: recordOf(anything) },
-  ...{ topic: anything, partition: anything, offset: anything, timestamp: anything }
-}
 const WAIT: Checks<WaitForRecordsOptions> = {
   partition: anything,
   isolation: anything,
-  where: anything,
-  timeout: anything
+  where: predicate,
+  timeout: duration
 }
 
 const having = (member: string, type: string, expected: string): Check =>
@@ -72,9 +71,10 @@ const aTopic = having("waitForRecords", "function", 'a topic, such as broker.top
 const aGroup = having("waitUntilCaughtUp", "function", 'a group, such as broker.group("billing")')
 const aFault = having("hits", "number", "a fault of a broker in this process")
 
-function checkTopicCall(caller: string, topic: Topic, options: unknown, more: Record<string, Check> = {}): void {
+function checkedTopic(caller: string, topic: Topic, options: unknown, more: Record<string, Check> = {}): Topic {
   checkArgument(caller, "the value in expect()", topic, aTopic)
   checkArgument(caller, "options", options, fields({ ...WAIT, ...more }))
+  return originalOf(topic)
 }
 
 const isTimeout = (error: unknown): error is Error => Object(error).name === "WaitTimeoutError"
@@ -90,6 +90,12 @@ const selectionOf = ({ timeout: _, ...selection }: WaitForRecordsOptions): Recor
 
 /** Returns the records once there are `count`, or those that there are at the timeout, with the wait's report. */
 async function awaitRecords(context: MatcherContext, topic: Topic, count: number, options: WaitForRecordsOptions) {
+  if ((context.isNot === true || count === 0) && options.timeout !== undefined && options.timeout !== 0) {
+    warn(
+      `expect(topic("${topic.name}"))`,
+      "A matcher does not wait for records to stay away, despite its timeout. First wait until the service's group is caught up."
+    )
+  }
   if (context.isNot === true) return { records: await topic.records(selectionOf(options)), report: "" }
   try {
     return { records: await topic.waitForRecords(count, options), report: "" }
@@ -103,18 +109,20 @@ async function awaitRecords(context: MatcherContext, topic: Topic, count: number
 
 async function toHaveRecords(
   this: MatcherContext,
-  topic: Topic,
-  expected: ReadonlyArray<ExpectedRecord>,
+  received: Topic,
+  given: ReadonlyArray<ExpectedRecord>,
   options: HaveRecordsOptions = {}
 ): Promise<Verdict> {
-  checkTopicCall("toHaveRecords()", topic, options, { anyOrder: boolean })
-  checkArgument("toHaveRecords()", "expected", expected, listOf(fields(EXPECTED)))
+  const topic = checkedTopic("toHaveRecords()", received, options, { anyOrder: boolean })
+  checkArgument("toHaveRecords()", "expected", given, listOf(anything))
+  const comparison = { caller: "toHaveRecords()", topic: topic.name, equals: this.equals }
+  const expected = Array.from(given, (one, index) => comparable(comparison, `expected[${index}]`, one))
   const { anyOrder = false, ...wait } = options
   const { records, report } = await awaitRecords(this, topic, expected.length, wait)
-  const matches = (record: TopicRecord, one: ExpectedRecord) => this.equals(recordLike(one, record, this.equals), one)
+  const matches = (record: TopicRecord, one: ExpectedRecord) => this.equals(recordLike(one, record, this), one)
   const aligned = () => alignRecords(records, expected, matches, candidatesAmong(records))
   const actual = (anyOrder ? aligned() : records).map((record, index) =>
-    recordLike(expected[index] ?? expected.at(-1) ?? { key: "", value: "" }, record, this.equals)
+    recordLike(expected[index] ?? expected.at(-1) ?? { key: "", value: "" }, record, this)
   )
   const message = (): string => {
     if (this.isNot === true)
@@ -129,14 +137,18 @@ async function toHaveRecords(
 
 async function toContainRecord(
   this: MatcherContext,
-  topic: Topic,
-  expected: ExpectedRecord,
+  received: Topic,
+  given: ExpectedRecord,
   options: WaitForRecordsOptions = {}
 ): Promise<Verdict> {
-  checkTopicCall("toContainRecord()", topic, options)
-  checkArgument("toContainRecord()", "expected", expected, fields(EXPECTED))
-  const like = (record: TopicRecord) => recordLike(expected, record, this.equals)
-  const where = (record: TopicRecord) => this.equals(like(record), expected) && (options.where?.(record) ?? true)
+  const topic = checkedTopic("toContainRecord()", received, options)
+  const expected = comparable(
+    { caller: "toContainRecord()", topic: topic.name, equals: this.equals },
+    "expected",
+    given
+  )
+  const like = (record: TopicRecord) => recordLike(expected, record, this)
+  const where = (record: TopicRecord) => this.equals(like(record), expected) && fitsWhere(options.where, record)
   const { records, report } = await awaitRecords(this, topic, 1, { ...options, where })
   if (report === "") {
     const message = () => `Expected topic "${topic.name}" to have no such record, but it has:${listed(records)}`
@@ -149,11 +161,11 @@ async function toContainRecord(
 
 async function toHaveRecordCount(
   this: MatcherContext,
-  topic: Topic,
+  received: Topic,
   count: number,
   options: WaitForRecordsOptions = {}
 ): Promise<Verdict> {
-  checkTopicCall("toHaveRecordCount()", topic, options)
+  const topic = checkedTopic("toHaveRecordCount()", received, options)
   checkArgument("toHaveRecordCount()", "count", count, integer(0))
   const { records, report } = await awaitRecords(this, topic, count, options)
   const wanted = `Expected topic "${topic.name}" ${this.isNot === true ? "not " : ""}to have ${plural(count, "record")}`
@@ -163,9 +175,11 @@ async function toHaveRecordCount(
   }
 }
 
-async function toBeCaughtUp(this: MatcherContext, group: Group, options: WaitOptions = {}): Promise<Verdict> {
-  checkArgument("toBeCaughtUp()", "the value in expect()", group, aGroup)
-  checkArgument("toBeCaughtUp()", "options", options, fields({ timeout: anything }))
+async function toBeCaughtUp(this: MatcherContext, received: Group, options: CaughtUpOptions = {}): Promise<Verdict> {
+  checkArgument("toBeCaughtUp()", "the value in expect()", received, aGroup)
+  const group = originalOf(received)
+  const topic: Check = this.isNot === true ? () => "topic does not work with .not. Use describe()." : text
+  checkArgument("toBeCaughtUp()", "options", options, fields({ topic, timeout: duration }))
   const behind = () => `Expected group "${group.id}" to be behind, but its lag is 0.`
   if (this.isNot === true) return { pass: (await group.lag()) === 0, message: behind }
   try {
