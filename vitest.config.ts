@@ -9,7 +9,7 @@ import ClosingLine from "./test/support/closingLine.ts"
 /** Tests that open no socket, start no process and change no global state. They share a worker, which loads the sources once. */
 const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
-  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,replication,storage}/**/*.test.ts",
+  "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,storage}/**/*.test.ts",
   "packages/cli/test/{args,render,settings}/**/*.test.ts",
   "test/tidy/**/*.test.ts"
 ]
