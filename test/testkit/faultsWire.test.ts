@@ -401,6 +401,12 @@ describe("mistakes", () => {
     for (const times of [100, Number.POSITIVE_INFINITY]) await struckOnce(times).then(faults.verify)
   })
 
+  test("a client id cannot add a line to the report", async () => {
+    const { broker } = await start()
+    await (await connectTo(broker.bootstrap, "a\nb")).ask(ApiVersionsApi, 3, {})
+    expect(await broker.report()).toContain("a\\u{a}b: ApiVersions")
+  })
+
   test("a predicate that throws fails the test and spares the client", async () => {
     const { faults, ask } = await start()
     const fault = faults

@@ -4,6 +4,7 @@
  */
 
 import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
 import type { InstalledFault } from "./FaultTable.ts"
@@ -45,7 +46,10 @@ export async function report(harness: Harness, { group, withinMs = 2_000 }: Repo
     ...section("Faults", atMost(FAULTS_MAX, faults.map(faultLine))),
     ...(requests.length === 0 ? ["No client has sent a request."] : requests)
   ]
-  return lines.map((line) => (line.length > LINE_LENGTH_MAX ? `${line.slice(0, LINE_LENGTH_MAX)}…` : line)).join("\n")
+  return lines
+    .map(printable)
+    .map((line) => (line.length > LINE_LENGTH_MAX ? `${line.slice(0, LINE_LENGTH_MAX)}…` : line))
+    .join("\n")
 }
 
 const groupsLines = Effect.fnUntraced(function* (harness: Harness, first: string | undefined, withinMs: number) {

@@ -2,6 +2,7 @@
 
 import { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { Deferred, Effect } from "effect"
 import { watchLogs } from "./Changes.ts"
 import type { Harness } from "./Harness.ts"
@@ -104,5 +105,7 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   if (found !== undefined) return found.value
   const withinMs = timeoutMs > FIRST_CHECK_MS ? LATE_REPORT_MS : undefined
   const details = await report(harness, { group: wait.group, withinMs })
-  throw new WaitTimeoutError(`Timed out after ${timeoutMs} ms waiting for ${what}. ${saw}\n\n${details}`)
+  throw new WaitTimeoutError(
+    `Timed out after ${timeoutMs} ms waiting for ${printable(what)}. ${printable(saw)}\n\n${details}`
+  )
 }
