@@ -25,6 +25,9 @@ export function resolveNonSecretValues({ draft: { broker }, environment }: Resol
   }
 }
 
+/** The limit of DNS. These names are sent in responses, whose strings have a limit too. */
+const NAME_LENGTH_MAX = 255
+
 export function checkListeners(values: NodeConfigValues, resolution: Resolution): void {
   const { draft, origins, problems, warnings } = resolution
   const several = values.listeners !== undefined || values.broker.has("listeners")
@@ -39,6 +42,15 @@ export function checkListeners(values: NodeConfigValues, resolution: Resolution)
     applyClientCa(values, resolution)
   const review = reviewBroker(values, resolution.environment)
   if (Result.isFailure(review.listeners)) problems.push(review.listeners.failure)
+  const names = Result.getOrElse(review.listeners, () => []).flatMap(({ name, advertised }) => [
+    name,
+    advertised?.host ?? ""
+  ])
+  if ([...names, ...(values.peers ?? []).map(({ host }) => host)].some((text) => text.length > NAME_LENGTH_MAX)) {
+    problems.push(
+      `A listener's name, an advertised host or a peer's host has more than ${NAME_LENGTH_MAX} characters. Correct it.`
+    )
+  }
   for (const { name, message } of review.problems) {
     const hint = message.includes("no such broker config") ? didYouMean(name, BROKER_CONFIGS.keys()) : ""
     problems.push(`${origins.has(name) ? `In ${origins.get(name)}: ` : ""}${message}${hint}`)

@@ -69,6 +69,7 @@ function resolveEarly(properties: Map<string, KafkaProperty>, { draft, environme
 /** Keeps one of `log.dirs` and `log.dir`. As in Kafka, `log.dirs` wins. */
 function chooseDirectory(properties: Map<string, KafkaProperty>, { environment, warnings }: Resolution): void {
   const [dirs, dir] = [properties.get("log.dirs"), properties.get("log.dir")]
+  for (const one of [dirs, dir]) if (one?.value === "") warnings.push(`${one.where} is empty, and has no effect.`)
   if (!dirs?.value.trim() || !dir?.value.trim() || dirs.value === dir.value) return
   const hasData = ({ value }: KafkaProperty) =>
     Result.isSuccess(environment.readText(`${expandHome(value, environment.env)}/node.json`))

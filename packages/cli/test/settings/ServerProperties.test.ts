@@ -50,3 +50,11 @@ it("keeps a 64-bit number in TOML, and rejects a NUL in a path", () => {
   expect(broker.get("log.retention.ms")).toBe("9223372036854775807")
   expect(() => read("log.dirs=/a\\u0000")).toThrow("NUL character")
 })
+
+it("warns about an empty log.dirs", () => {
+  expect(read("log.dirs=").warnings).toEqual([expect.stringContaining("is empty, and has no effect")])
+})
+
+it("rejects an advertised host that no response could hold", () => {
+  expect(() => settledWith({ CHRONIK_ADVERTISED_ADDR: "x".repeat(32_768) })).toThrow("more than 255 characters")
+})
