@@ -6,7 +6,7 @@ import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { Deferred, Effect, Schema, type Scope, Stream, type Tracer } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
-import { afterAll, describe, expect, it } from "vitest"
+import { afterAll, describe, expect, it, vi } from "vitest"
 import { JobQueue } from "../../packages/cli/src/queue/effect.ts"
 import { connectQueue, RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
@@ -213,6 +213,15 @@ describe("send", () => {
   })
 })
 
+it("sends a job that JSON or UTF-8 changes, and warns once", async () => {
+  const t = await setUp(broker)
+  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
+  await t.queue.send(t.topic, [Number.NaN, Number.NaN, [1].values()], { key: "\ud83d" })
+  expect(warn.mock.calls.flat()).toEqual(
+    ["surrogate", "NaN as null", "Iterator"].map((text) => expect.stringContaining(text))
+  )
+})
+
 it("rejects invalid arguments", async () => {
   const t = await setUp(broker)
   await expect(t.work(undefined, { concurency: 2 } as never)).rejects.toThrow('Did you mean "concurrency"?')
@@ -220,12 +229,11 @@ it("rejects invalid arguments", async () => {
   await expect(t.work(undefined, { deadLetter: true, configureGroup: false })).rejects.toThrow("Remove one of them")
   await expect(t.queue.send(t.topic, 1, { delay: 5 } as never)).rejects.toThrow('there is no option "delay"')
   await expect(t.send(undefined)).rejects.toThrow("value must be a JSON value")
-  for (const value of [new ArrayBuffer(1), Promise.resolve(1), { nested: new Map() }, [Number.NaN], [1].values()]) {
+  for (const value of [new ArrayBuffer(1), Promise.resolve(1), { nested: new Map() }]) {
     await expect(t.send(value)).rejects.toThrow("must be a JSON value")
   }
   await expect(t.queue.send("no spaces", 1)).rejects.toThrow("249 ASCII letters")
   await expect(connectQueue({ ...broker, tls: { key: "k" } })).rejects.toThrow("must be set together")
-  await expect(t.queue.send(t.topic, 1, { key: "\ud83d" })).rejects.toThrow("unpaired surrogate")
   const long = "ä".repeat(16_384)
   const tooLong = { name: "QueueError", message: expect.stringContaining("at most 32767") }
   await expect(t.queue.send(long, 1)).rejects.toMatchObject(tooLong)

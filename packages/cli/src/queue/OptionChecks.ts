@@ -33,10 +33,6 @@ const pems: Check = (value, name) => {
   return value.length === 0 ? `${name} is empty. Omit it to trust Node's default CAs.` : listOf(pem)(value, name)
 }
 
-const utf8: Check = (value, name) =>
-  string(value, name) ??
-  ((value as string).isWellFormed() ? undefined : `${name} has an unpaired surrogate, which UTF-8 cannot represent.`)
-
 const tls: Check = (value, name) =>
   fields({ ca: pems, cert: pem, key: pem, passphrase: string, servername: text } satisfies Checks<TlsOptions>)(
     value,
@@ -58,7 +54,7 @@ export const QUEUE_OPTIONS: Check = fields({
   } satisfies Checks<SaslOptions>)
 } satisfies Checks<QueueOptions>)
 
-export const SEND_OPTIONS: Check = fields({ key: utf8, headers: recordOf(utf8) } satisfies Checks<SendOptions>)
+export const SEND_OPTIONS: Check = fields({ key: string, headers: recordOf(string) } satisfies Checks<SendOptions>)
 
 export const STOP_OPTIONS: Check = fields({ timeoutMs: integer(0, TIMER_MS_MAX) } satisfies Checks<StopOptions>)
 

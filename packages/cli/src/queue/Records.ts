@@ -8,19 +8,33 @@ import type { Job, SendOptions, WorkOptions } from "./Types.ts"
 /** The headers of the job whose handler is running. */
 export const runningHeaders = new AsyncLocalStorage<Job["headers"] | undefined>()
 
-const OPAQUE =
-  / ((Shared)?ArrayBuffer|DataView|Blob|File|Promise|(Weak)?(Map|Set)|RegExp|(Async)?Generator|Iterator|Headers|FormData|URLSearchParams)]$/
+const OPAQUE = / ((Shared)?ArrayBuffer|DataView|Blob|File|Promise|(Weak)?(Map|Set)|RegExp|(Async)?Generator)]$/
 const encoder = new TextEncoder()
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true })
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
-/** Rejects what JSON would store as `{}` or `null`, such as a `Map` or `NaN`. */
+const STORED_EMPTY = / (Iterator|Headers|FormData|URLSearchParams|Error)]$/
+const warned = new Set<string>()
+
+/** The job is still sent, because the rest of it may be all that its handler needs. */
+function warnOnce(problem: string): void {
+  if (!warned.has(problem)) process.emitWarning(`chronik-effect/queue: send(): ${problem}`)
+  warned.add(problem)
+}
+
+function utf8Of(text: string): Uint8Array {
+  if (!text.isWellFormed()) warnOnce("an unpaired surrogate in a key or header is stored as U+FFFD.")
+  return encoder.encode(text)
+}
+
+/** Rejects objects such as a `Map` or a `Promise`, which JSON would store as `{}`, and warns about other losses. */
 function withoutLoss(key: string, value: unknown): unknown {
-  const isLost =
-    typeof value === "number"
-      ? !Number.isFinite(value)
-      : typeof value === "object" && OPAQUE.test(Object.prototype.toString.call(value))
-  if (!isLost) return value
+  if (typeof value === "number" && !Number.isFinite(value)) warnOnce(`JSON stores ${value} as null.`)
+  if (typeof value !== "object" || value === null) return value
+  const tag = Object.prototype.toString.call(value)
+  const kind = STORED_EMPTY.exec(tag)?.[1]
+  if (kind !== undefined) warnOnce(`JSON drops the content of this ${kind} object. Convert it to plain data.`)
+  if (!OPAQUE.test(tag)) return value
   throw new TypeError(`send(): ${mismatch(key === "" ? "value" : `the field "${key}"`, "a JSON value", value)}`)
 }
 
@@ -36,10 +50,10 @@ export function recordOf(value: unknown, { key, headers = {} }: SendOptions): Re
   const { traceparent, tracestate } = ("traceparent" in headers ? undefined : runningHeaders.getStore()) ?? {}
   return {
     timestamp: Date.now(),
-    key: key === undefined ? null : encoder.encode(key),
+    key: key === undefined ? null : utf8Of(key),
     value: bytesOf(value),
     headers: Object.entries({ traceparent, tracestate, ...headers }).flatMap(([name, text]) =>
-      text === undefined ? [] : [{ key: name, value: encoder.encode(text) }]
+      text === undefined ? [] : [{ key: name, value: utf8Of(text) }]
     )
   }
 }

@@ -74,8 +74,8 @@ function chooseDirectory(properties: Map<string, KafkaProperty>, { environment, 
   const hasData = ({ value }: KafkaProperty) =>
     Result.isSuccess(environment.readText(`${expandHome(value, environment.env)}/node.json`))
   const names = [...properties.keys()]
-  // Earlier releases used the later of the two, and such a node must not start empty after an upgrade.
-  const keepsDir = names.indexOf(dir.name) > names.indexOf(dirs.name) && hasData(dir) && !hasData(dirs)
+  // Earlier releases used the later of the two, and such a node must keep its data after an upgrade.
+  const keepsDir = names.indexOf(dir.name) > names.indexOf(dirs.name) && hasData(dir)
   properties.delete(keepsDir ? dirs.name : dir.name)
   warnings.push(
     keepsDir
@@ -85,12 +85,13 @@ function chooseDirectory(properties: Map<string, KafkaProperty>, { environment, 
   )
 }
 
-function checkNodeIds(properties: ReadonlyMap<string, KafkaProperty>, { problems }: Resolution): void {
-  const [node, broker] = [properties.get("node.id"), properties.get("broker.id")]
-  if (!node?.value || !broker?.value || Number(node.value) === Number(broker.value)) return
-  problems.push(
-    `${broker.where} is ${broker.value}, but node.id is ${node.value}. A node has one id: remove one of them.`
-  )
+/** Kafka rejects two different ids. Here the later one wins, because existing nodes have stored it. */
+function reviewNodeIds(properties: Map<string, KafkaProperty>, { warnings }: Resolution): void {
+  // This is Kafka's default, and means unset.
+  if (properties.get("broker.id")?.value === "-1") properties.delete("broker.id")
+  const [first, last] = [...properties.values()].filter(({ name }) => name === "node.id" || name === "broker.id")
+  if (!first?.value || !last?.value || Number(first.value) === Number(last.value)) return
+  warnings.push(`${first.where} is ${first.value}, but ${last.name}=${last.value} overrides it. Remove ${first.name}.`)
 }
 
 /**
@@ -145,7 +146,7 @@ export function applyKafkaProperties(
   const properties = new Map(given.map((property) => [property.name, property]))
   attempt(resolution, () => resolveEarly(properties, resolution))
   chooseDirectory(properties, resolution)
-  checkNodeIds(properties, resolution)
+  reviewNodeIds(properties, resolution)
   attempt(resolution, () => applyListeners(properties, source, resolution))
   const ignored = new Set<string>()
   for (const { name, value, where, origin } of properties.values()) {

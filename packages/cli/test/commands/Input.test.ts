@@ -207,6 +207,13 @@ describe("every command", () => {
     }
   })
 
+  it("testing wait keeps a name in one line of its report", async () => {
+    await run("group reset --topic t --to-latest --execute", FORGED)
+    const { stderr } = await commandLine("testing", "wait", "ready", FORGED, "--within=1ms", `--admin=${broker.admin}`)
+    expect(stderr).toMatch(/Timed out.*forged.*\n\n/)
+    expect(stderr).not.toMatch(/^forged/m)
+  })
+
   it.each(["group list", "acl list"])("%s keeps a name in one row, and exact in JSON", async (line) => {
     await run("group reset --topic t --to-latest --execute", FORGED)
     await run("acl add u read --group", FORGED)

@@ -24,12 +24,17 @@ it("keeps the log.dir in which an earlier release stored the data, until that ha
     values: { dataDir: "/b" },
     warnings: [expect.stringContaining("already in log.dir")]
   })
-  expect(read(text, { "/a/node.json": "", "/b/node.json": "" }).values.dataDir).toBe("/a")
+  expect(read(text, { "/a/node.json": "", "/b/node.json": "" }).values.dataDir).toBe("/b")
+  expect(read(text, { "/a/node.json": "" }).values.dataDir).toBe("/a")
 })
 
-it("rejects two different node ids", () => {
-  expect(() => read("node.id=1\nbroker.id=2")).toThrow("is 2, but node.id is 1")
-  expect(read("node.id=2\nbroker.id=2").values.nodeId).toBe(2)
+it("warns about two different node ids", () => {
+  expect(read("node.id=1\nbroker.id=2")).toMatchObject({
+    values: { nodeId: 2 },
+    warnings: [expect.stringContaining("is 1, but broker.id=2 overrides")]
+  })
+  for (const id of [2, -1])
+    expect(read(`node.id=2\nbroker.id=${id}`)).toMatchObject({ values: { nodeId: 2 }, warnings: [] })
 })
 
 it("ignores the case of a choice", () => {
