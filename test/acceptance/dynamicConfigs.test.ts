@@ -74,11 +74,12 @@ it("message.max.bytes, log.cleanup.policy and log.retention.ms of the broker rea
 })
 
 it("max.connections applies to the next connection", async () => {
-  await using node = await openNode()
+  await using node = await openNode({}, "info")
   using peer = await Peer.connect(node.port)
   await alter(peer, "", { "max.connections": "1" })
   using rejected = await Peer.connect(node.port)
   await rejected.closed
+  await expect.poll(() => node.errors.join("\n")).toMatch(/Rejected a connection .*max\.connections/)
   await alter(peer, "", { "max.connections": "2" })
   using served = await Peer.connect(node.port)
   await alter(served, "", { "max.connections": null })

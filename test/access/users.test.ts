@@ -5,6 +5,7 @@
 import kafkajs, { type AclOperationTypes as Operation, type AclResourceTypes as Resource } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { rejectionOf } from "../support/Reasons.ts"
 
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, Kafka, logLevel, ResourcePatternTypes } = kafkajs
 
@@ -81,6 +82,6 @@ it("users can do only what their ACLs allow", async () => {
   const seen = bob.admin()
   await seen.connect()
   expect(await seen.listTopics()).toEqual([])
-  await expect(seen.createTopics({ topics: [{ topic: "mine" }] })).rejects.toThrow()
+  expect(await rejectionOf(seen.createTopics({ topics: [{ topic: "mine" }] }))).toContain("TOPIC_AUTHORIZATION_FAILED")
   await Promise.all([seen, root, writer, reader, stranger].map((client) => client.disconnect()))
 })

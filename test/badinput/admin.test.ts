@@ -8,7 +8,9 @@ import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateA
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
-import { ConnectionClosed, Peer } from "./Peer.ts"
+import { closeReasons } from "../support/CloseReasons.ts"
+import { rejectionOf } from "../support/Reasons.ts"
+import { Peer } from "./Peer.ts"
 
 let broker: EmbeddedBroker
 beforeAll(async () => {
@@ -79,7 +81,7 @@ describe("ACLs without an authorizer", () => {
   test("the code 0 in any field closes the connection", async () => {
     const closes = async (ask: (peer: Peer) => Promise<unknown>) => {
       using peer = await Peer.connect(broker.port)
-      await expect(ask(peer)).rejects.toThrow(ConnectionClosed)
+      expect(await closeReasons(() => rejectionOf(ask(peer)))).toContain("has the code 0")
     }
     for (const field of ["resourceTypeFilter", "patternTypeFilter", "operation", "permissionType"]) {
       await closes((peer) => peer.call(DescribeAclsApi, 3, { ...filter, [field]: 0 }))

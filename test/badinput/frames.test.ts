@@ -19,6 +19,7 @@ import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVer
 import fc from "fast-check"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
+import { closeReasons } from "../support/CloseReasons.ts"
 import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { ConnectionClosed, Peer } from "./Peer.ts"
 import { batchOf, createTopic, produce, produceRequest, type Topic } from "./Requests.ts"
@@ -74,10 +75,10 @@ const besideGoodWork = async (attack: () => Promise<void>): Promise<void> => {
   await expectNoLeaks(node, 1)
 }
 
-const closedBy = async (...parts: ReadonlyArray<Uint8Array>): Promise<void> => {
+const closedBy = async (...parts: ReadonlyArray<Uint8Array>): Promise<string> => {
   using peer = await Peer.connect(node.port)
   for (const part of parts) peer.send(part)
-  await peer.closed
+  return await closeReasons(() => peer.closed)
 }
 
 const int32 = (value: number) => {
@@ -96,30 +97,44 @@ const header = (key: number, version: number, clientId: number | string, rest: U
 }
 
 describe("malformed frames", () => {
-  const broken: ReadonlyArray<readonly [string, Uint8Array]> = [
-    ["a length of -1", int32(-1)],
-    ["the smallest length", int32(-(2 ** 31))],
-    ["the largest length", int32(2 ** 31 - 1)],
-    ["a byte more than socket.request.max.bytes", int32(104_857_601)],
-    ["a length of 0", int32(0)],
-    ["a frame shorter than a header", framed(Buffer.alloc(9))],
-    ["a client id beyond the frame", framed(header(3, 1, 500))],
-    ["a client id of length -2", framed(header(3, 1, -2))],
-    ["an HTTP request", Buffer.from("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")],
-    ["a TLS hello", Buffer.from("16030100f8010000f40303", "hex")],
-    ["an API that does not exist", framed(header(999, 0, "x"))],
-    ["a negative API key", framed(header(-1, 0, "x"))],
-    ["an unsupported API", framed(header(17, 1, "x"))],
-    ["a version of Metadata that does not exist", framed(header(3, 99, "x"))],
-    ["a negative version", framed(header(3, -1, "x"))],
-    ["Produce version 2", framed(header(0, 2, "x"))],
-    ["a tag section that never ends", framed(header(3, 12, "x", Buffer.from([0xff, 0xff, 0xff, 0xff, 0x0f])))],
-    ["an array of 2^31-1 elements", framed(header(3, 1, "x", int32(2 ** 31 - 1)))],
-    ["an array of -2 elements", framed(header(3, 1, "x", int32(-2)))],
-    ["a compact array of 2^32-2 elements", framed(header(3, 12, "x", Buffer.from([0, 0xff, 0xff, 0xff, 0xff, 0x0f])))],
-    ["a varint of six bytes", framed(header(3, 12, "x", Buffer.from([0, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01])))]
+  const broken: ReadonlyArray<readonly [string, Uint8Array, string]> = [
+    ["a length of -1", int32(-1), "length of -1 "],
+    ["the smallest length", int32(-(2 ** 31)), "length of -2147483648"],
+    ["the largest length", int32(2 ** 31 - 1), "length of 2147483647"],
+    ["a byte more than socket.request.max.bytes", int32(104_857_601), "socket.request.max.bytes"],
+    ["a length of 0", int32(0), "too short"],
+    ["a frame shorter than a header", framed(Buffer.alloc(9)), "too short"],
+    ["a client id beyond the frame", framed(header(3, 1, 500)), "client id has an invalid length"],
+    ["a client id of length -2", framed(header(3, 1, -2)), "client id has an invalid length"],
+    ["an HTTP request", Buffer.from("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), "uses HTTP"],
+    ["a TLS hello", Buffer.from("16030100f8010000f40303", "hex"), "uses TLS"],
+    ["an API that does not exist", framed(header(999, 0, "x")), "API key 999, requested"],
+    ["a negative API key", framed(header(-1, 0, "x")), "API key -1, requested"],
+    ["an unsupported API", framed(header(4, 1, "x")), "API key 4, requested"],
+    ["a version of Metadata that does not exist", framed(header(3, 99, "x")), "version 99 of"],
+    ["a negative version", framed(header(3, -1, "x")), "version -1 of"],
+    ["Produce version 2", framed(header(0, 2, "x")), "version 2 of Produce"],
+    [
+      "a tag section that never ends",
+      framed(header(3, 12, "x", Buffer.from([0xff, 0xff, 0xff, 0xff, 0x0f]))),
+      "tag section"
+    ],
+    ["an array of 2^31-1 elements", framed(header(3, 1, "x", int32(2 ** 31 - 1))), "has only 0 left"],
+    ["an array of -2 elements", framed(header(3, 1, "x", int32(-2))), "array length -2"],
+    [
+      "a compact array of 2^32-2 elements",
+      framed(header(3, 12, "x", Buffer.from([0, 0xff, 0xff, 0xff, 0xff, 0x0f]))),
+      "has only 0 left"
+    ],
+    [
+      "a varint of six bytes",
+      framed(header(3, 12, "x", Buffer.from([0, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]))),
+      "longer than 32 bits"
+    ]
   ]
-  test.each(broken)("%s closes the connection", (_, bytes) => besideGoodWork(() => closedBy(bytes)))
+  test.each(broken)("%s closes the connection", (_, bytes, reason) =>
+    besideGoodWork(async () => expect(await closedBy(bytes)).toContain(reason))
+  )
 
   test("requests before the malformed one are served, and requests after it are not", async () => {
     using peer = await Peer.connect(node.port)
@@ -171,7 +186,7 @@ describe("ApiVersions", () => {
     expect(offered.length).toBeGreaterThan(20)
     for (const [key, api] of apis) {
       if (offered.some((o) => o.apiKey === key)) continue
-      await closedBy(framed(header(key, api.minVersion, "x")))
+      expect(await closedBy(framed(header(key, api.minVersion, "x")))).toContain("is not supported")
     }
   })
 })

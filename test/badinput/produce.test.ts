@@ -8,6 +8,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Deferred, Exit } from "effect"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
+import { closeReasons } from "../support/CloseReasons.ts"
 import { type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import {
@@ -382,16 +383,16 @@ describe("acks=0", () => {
 
   const idempotent = { producerId: 90, producerEpoch: 0 }
   test.each([
-    ["a corrupt batch", () => flipped(70)],
-    ["an unknown partition", () => batchOf(["a"])],
-    ["a gap in the sequence", () => batchOf(["a"], { ...idempotent, baseSequence: 5 })]
-  ])("a failure closes the connection: %s", async (what, records) => {
+    ["a corrupt batch", () => flipped(70), "CORRUPT_MESSAGE"],
+    ["an unknown partition", () => batchOf(["a"]), "UNKNOWN_TOPIC_OR_PARTITION"],
+    ["a gap in the sequence", () => batchOf(["a"], { ...idempotent, baseSequence: 5 }), "OUT_OF_ORDER_SEQUENCE_NUMBER"]
+  ])("a failure closes the connection: %s", async (what, records, reason) => {
     const topic = await freshTopic()
     await produce(peer, topic, batchOf(["first"], { ...idempotent, baseSequence: 0 }))
     using other = await Peer.connect(broker.port)
     const partition = what.includes("partition") ? 3 : 0
     other.sendRequest(ProduceApi, 9, produceRequest(topic, records(), { acks: 0, partition }))
-    await other.closed
+    expect(await closeReasons(() => other.closed)).toContain(reason)
     expect(await latestOffset(peer, topic)).toBe(1)
   })
 })

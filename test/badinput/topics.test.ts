@@ -124,7 +124,10 @@ describe("CreateTopics", () => {
   test("an excessive number of partitions is rejected", async () => {
     for (const numPartitions of [2 ** 31 - 1, 100_000_000]) {
       const [topic] = await create([{ name: fresh(), numPartitions }])
-      expect(topic!.errorCode).not.toBe(ErrorCode.NONE)
+      expect(topic).toMatchObject({
+        errorCode: ErrorCode.POLICY_VIOLATION,
+        errorMessage: expect.stringContaining("large number of partitions")
+      })
     }
     expect((await peer.call(MetadataApi, 12, { topics: [] })).brokers).toHaveLength(1)
   })

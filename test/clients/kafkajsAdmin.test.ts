@@ -14,6 +14,7 @@ import {
 } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type ClientBroker, clientBroker } from "../support/ClientBroker.ts"
+import { rejectionOf } from "../support/Reasons.ts"
 
 let broker: ClientBroker
 let kafka: Kafka
@@ -74,7 +75,7 @@ describe("kafkajs admin", () => {
     expect((await admin.listGroups()).groups.map((group) => group.groupId)).toContain(groupId)
     expect((await admin.describeGroups([groupId])).groups[0]?.state).toBe("Empty")
     expect(await admin.deleteGroups([groupId])).toEqual([{ groupId, errorCode: 0 }])
-    await expect(admin.deleteGroups([groupId])).rejects.toThrow()
+    expect(await rejectionOf(admin.deleteGroups([groupId]))).toContain("GROUP_ID_NOT_FOUND")
   })
 
   it("cannot delete a group with a member", async () => {
@@ -99,7 +100,9 @@ describe("kafkajs admin", () => {
     await admin.fetchTopicOffsets(topic)
     await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "6" }] })
     expect(await admin.fetchTopicOffsets(topic)).toEqual([{ partition: 0, offset: "10", high: "10", low: "6" }])
-    await expect(admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "1000" }] })).rejects.toThrow()
+    expect(
+      await rejectionOf(admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "1000" }] }))
+    ).toContain("OFFSET_OUT_OF_RANGE")
   })
 
   it("alters and describes configs", async () => {
@@ -119,17 +122,21 @@ describe("kafkajs admin", () => {
     await admin.alterConfigs({ validateOnly: false, resources: [{ ...resource, configEntries: entries }] })
     expect(await value("retention.ms")).toMatchObject({ configValue: "60000", isDefault: false })
     const wrong = [{ name: "no.such.config", value: "1" }]
-    await expect(
-      admin.alterConfigs({ validateOnly: false, resources: [{ ...resource, configEntries: wrong }] })
-    ).rejects.toThrow()
+    expect(
+      await rejectionOf(admin.alterConfigs({ validateOnly: false, resources: [{ ...resource, configEntries: wrong }] }))
+    ).toContain("INVALID_CONFIG")
   })
 
   it("finds no reassignment to list or to cancel", async () => {
     const topic = await filled(1)
     expect(await admin.listPartitionReassignments({ topics: [{ topic, partitions: [0] }] })).toEqual({ topics: [] })
-    await expect(
-      admin.alterPartitionReassignments({ topics: [{ topic, partitionAssignment: [{ partition: 0, replicas: [7] }] }] })
-    ).rejects.toThrow()
+    expect(
+      await rejectionOf(
+        admin.alterPartitionReassignments({
+          topics: [{ topic, partitionAssignment: [{ partition: 0, replicas: [7] }] }]
+        })
+      )
+    ).toContain("INVALID_REPLICA_ASSIGNMENT")
   })
 
   it("gets an error because there is no authorizer", async () => {
@@ -145,6 +152,6 @@ describe("kafkajs admin", () => {
     await expect(admin.createAcls({ acl: [acl] })).rejects.toThrow(
       /SECURITY_DISABLED|[Ss]ecurity features are disabled|ACL/
     )
-    await expect(admin.describeAcls(acl)).rejects.toThrow()
+    expect(await rejectionOf(admin.describeAcls(acl))).toContain("SECURITY_DISABLED")
   })
 })

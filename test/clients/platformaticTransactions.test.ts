@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto"
 import { Admin, Consumer, type Message, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type ClientBroker, clientBroker } from "../support/ClientBroker.ts"
+import { rejectionOf } from "../support/Reasons.ts"
 
 const UNCOMMITTED = 0
 const COMMITTED = 1
@@ -94,7 +95,7 @@ describe("@platformatic/kafka in transactions", { timeout: 60_000 }, () => {
     }
     const fenced = await send(old, "old")
     const valid = await send(young, "young")
-    await expect(fenced.commit()).rejects.toThrow()
+    expect(await rejectionOf(fenced.commit())).toContain("PRODUCER_FENCED")
     await valid.commit()
     expect((await taken(read(topic, COMMITTED, 1))).values).toEqual(["young"])
     await Promise.all([old.close(true), young.close()])

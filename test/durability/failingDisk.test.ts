@@ -1,8 +1,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
-import { Effect, Exit, Fiber, Logger } from "effect"
+import { Effect, Fiber, Logger } from "effect"
 import { describe, expect, it } from "vitest"
+import { failureOf } from "../support/Reasons.ts"
 import { turns } from "../support/Until.ts"
 import { DurabilityModel, makeBatch, type Outcome, readAll, submitBatch } from "./DurabilityModel.ts"
 import { creation } from "./Script.ts"
@@ -65,7 +66,7 @@ describe("a failed WAL sync", () => {
           const second = Array.from({ length: 6 }, (_, i) => send(stack, promises, i % PARTITIONS))
           const outcomes = yield* Effect.all([...first, ...second], { concurrency: "unbounded" })
           expect(outcomes.map(({ errorCode }) => errorCode)).toEqual(outcomes.map(() => ErrorCode.KAFKA_STORAGE_ERROR))
-          expect(Exit.isFailure(yield* Fiber.join(command))).toBe(true)
+          expect(failureOf(yield* Fiber.join(command))).toContain('"datasync" failed')
           expect((yield* stack.proposer.failure)._tag).toBe("WalFailed")
           yield* stack.metadata.failure
 
@@ -76,7 +77,9 @@ describe("a failed WAL sync", () => {
           }
           const late = yield* submitBatch(stack.partitions.findById(TOPIC, 0)!, makeBatch(1, 100))
           expect(late.errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
-          expect(Exit.isFailure(yield* Effect.exit(stack.metadata.propose(stack.registration)))).toBe(true)
+          expect(failureOf(yield* Effect.exit(stack.metadata.propose(stack.registration)))).toContain(
+            '"datasync" failed'
+          )
           yield* readable(stack.partitions.findById(TOPIC, 0)!, promises)
           yield* stack.close
           expect(touched).toBe(0)

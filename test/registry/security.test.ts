@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { rejectionOf } from "../support/Reasons.ts"
 import { avro, basic, restAt } from "./Rest.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-registry-"))
@@ -104,7 +105,8 @@ it("serves only HTTPS on a TLS listener, and takes the principal from a client c
   const url = broker.schemaRegistryUrl!
   const register = (cert?: string) => restAt(url, { ca: pem.get("ca.pem"), cert, key: cert }).register("a", '"int"')
   expect([await register(), await register(pem.get("alice.pem"))]).toEqual([FORBIDDEN, 1])
-  expect(await register(foreign.get("alice.pem")).catch(() => FORBIDDEN)).toBe(FORBIDDEN)
+  // The port logs no reason, but the same request succeeds above with a certificate from the trusted CA.
+  expect(await rejectionOf(register(foreign.get("alice.pem")))).toMatch(/ECONNRESET|EPIPE/)
   const plain = await restAt(url.replace("https", "http")).send("GET /subjects")
   expect(plain).toEqual({ status: 400, body: expect.stringContaining("requires TLS") })
 })

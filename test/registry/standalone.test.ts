@@ -86,7 +86,7 @@ it("responds after the broker has closed its idle connections", async () => {
   await rest.register("a", '"int"')
   for (let round = 0; round < 2; round++) {
     using idle = await Peer.connect(broker.port)
-    await expect(idle.frame()).rejects.toThrow()
+    await idle.closed
   }
   expect(await rest.call("GET /config/a")).toBe(40408)
 })

@@ -61,7 +61,9 @@ it("serves them from startBroker only with remoteControl", async () => {
   const remote = await connectBroker(broker.admin)
   await remote.produce("orders", { value: "book" })
   expect(await broker.topic("orders").records()).toMatchObject([{ value: "book" }])
-  const waiting = expect(remote.group("billing").waitUntilReady({ timeout: "5 minutes" })).rejects.toThrow()
+  const waiting = expect(remote.group("billing").waitUntilReady({ timeout: "5 minutes" })).rejects.toThrow(
+    /Cannot connect to|stopping/
+  )
   await remote.faults.clear()
   await broker.close()
   await waiting

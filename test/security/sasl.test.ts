@@ -5,6 +5,8 @@ import { Admin } from "@platformatic/kafka"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { closeReasons } from "../support/CloseReasons.ts"
+import { rejectionOf } from "../support/Reasons.ts"
 
 const PASSWORD = 'a "secret" \\ word'
 const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined
@@ -60,7 +62,7 @@ describe.each(["plain", "scram-sha-256", "scram-sha-512"] as const)("%s authenti
 
   it("with @platformatic/kafka", async () => {
     expect(await platformatic(name, PASSWORD)).toEqual([])
-    await expect(platformatic(name, "wrong")).rejects.toThrow()
+    expect(await rejectionOf(platformatic(name, "wrong"))).toContain("SASL_AUTHENTICATION_FAILED")
   })
 
   it.skipIf(kcatIsMissing)("with librdkafka", async () => {
@@ -71,6 +73,6 @@ describe.each(["plain", "scram-sha-256", "scram-sha-512"] as const)("%s authenti
 
 describe("without authentication", () => {
   it("no request is served", async () => {
-    await expect(kafkajs()).rejects.toThrow()
+    expect(await closeReasons(() => rejectionOf(kafkajs()))).toContain("before authenticating")
   })
 })

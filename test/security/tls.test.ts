@@ -13,7 +13,9 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { closeReasons } from "../support/CloseReasons.ts"
 import { reportCores } from "../support/Cores.ts"
+import { rejectionOf } from "../support/Reasons.ts"
 
 // These tests run with TLS in threads on any host. `SecuredSocket.test.ts` compares that with TLS on the event loop.
 reportCores(4)
@@ -100,12 +102,14 @@ it("runs in threads on this host", () => expect(threadNames.slice(0, 2)).toEqual
 describe("a client's principal", () => {
   it("comes from its certificate and the principal mapping rules", async () => {
     expect(await kafkajs(at("SSL"), { ...trusting, ...certificateOf("alice") })).toBe(true)
-    await expect(kafkajs(at("SSL"), trusting)).rejects.toThrow("Topic creation errors")
+    expect(await rejectionOf(kafkajs(at("SSL"), trusting))).toContain("TOPIC_AUTHORIZATION_FAILED")
   })
 
   it("is its subject in Kafka's format if no rule maps it", async () => {
     expect(await kafkajs(at("SSL"), { ...trusting, ...certificateOf("carol") })).toBe(true)
-    await expect(kafkajs(at("SSL"), { ...trusting, ...certificateOf("nameless") })).rejects.toThrow("Topic creation")
+    expect(await rejectionOf(kafkajs(at("SSL"), { ...trusting, ...certificateOf("nameless") }))).toContain(
+      "TOPIC_AUTHORIZATION_FAILED"
+    )
   })
 
   it("comes from SASL on a SASL_SSL listener", async () => {
@@ -115,15 +119,19 @@ describe("a client's principal", () => {
   })
 
   it("cannot come from an untrusted or expired certificate", async () => {
-    await expect(kafkajs(at("SSL"), { ...trusting, ...certificateOf("other-alice") })).rejects.toThrow()
-    await expect(kafkajs(at("SSL"), { ...trusting, ...certificateOf("old-alice") })).rejects.toThrow()
+    expect(
+      await closeReasons(() => rejectionOf(kafkajs(at("SSL"), { ...trusting, ...certificateOf("other-alice") })))
+    ).toContain("its certificate was rejected")
+    expect(
+      await closeReasons(() => rejectionOf(kafkajs(at("SSL"), { ...trusting, ...certificateOf("old-alice") })))
+    ).toContain("CERT_HAS_EXPIRED")
   })
 })
 
 describe("the broker's certificate", () => {
   it("is rejected by clients that trust another CA, and plaintext clients fail", async () => {
     await expect(kafkajs(at("SSL"), { ca: pem["other-ca"]! })).rejects.toThrow(/certificate/)
-    await expect(kafkajs(at("SSL"), false)).rejects.toThrow()
+    expect(await closeReasons(() => rejectionOf(kafkajs(at("SSL"), false)))).toContain("does not use TLS")
   })
 
   it("is reported as untrusted by the CLI, not as a broker that is down", async () => {

@@ -3,6 +3,7 @@ import { Admin, Consumer } from "@platformatic/kafka"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { describe, expect, onTestFinished, test } from "vitest"
 import { startBroker } from "../../packages/cli/src/testing.ts"
+import { rejectionOf } from "../support/Reasons.ts"
 
 async function start(config: Record<string, string | number> = { "retention.ms": -1 }) {
   const broker = await startBroker({ topics: [{ name: "orders", config }] })
@@ -109,7 +110,7 @@ describe("transactions", () => {
     expect(await committed(broker)).toEqual([])
     await broker.clock.advance("5 minutes", { transactions: true })
     expect(await committed(broker)).toEqual(["behind"])
-    await expect(transaction.commit()).rejects.toThrow()
+    expect(await rejectionOf(transaction.commit())).toContain("with an old epoch")
   })
 
   test("one advance aborts a transaction and then compacts the records that it held back", async () => {

@@ -9,6 +9,7 @@ import {
   startBroker,
   startCluster
 } from "../../packages/cli/src/testing.ts"
+import { rejectionOf } from "../support/Reasons.ts"
 
 async function start(options: BrokerOptions = {}) {
   const broker = await startBroker({ topics: ["orders"], ...options })
@@ -46,7 +47,7 @@ describe.each(["kafkajs", "platformatic"] as const)("a %s producer", (client) =>
     await send("a")
     expect(fault.hits).toBe(2)
     broker.faults.on("Produce").error("MESSAGE_TOO_LARGE")
-    await expect(send("b")).rejects.toThrow()
+    expect(await rejectionOf(send("b"))).toContain("MESSAGE_TOO_LARGE")
     expect(await valuesIn(broker)).toEqual(["a"])
   })
 

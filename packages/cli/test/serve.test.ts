@@ -84,7 +84,10 @@ describe("chronik-effect", () => {
     expect(described).toMatchObject({ name: "orders", configs: { "retention.ms": "5000" } })
     expect(described.partitions).toHaveLength(2)
     expect((await run(["topic", "delete", "orders", ...at])).code).toBe(0)
-    expect((await run(["topic", "describe", "orders", ...at])).code).toBe(1)
+    expect(await run(["topic", "describe", "orders", ...at])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("UNKNOWN_TOPIC_OR_PARTITION")
+    })
     expect((await run(["topic", "delete", "orders", "--if-exists", ...at])).code).toBe(0)
   })
 

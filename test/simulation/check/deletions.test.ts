@@ -24,5 +24,5 @@ it("allows it after an unclean election", () => {
 it("does not mistake a node that applies an old election late for a later leader", () => {
   const late: Observation = { ...commits(0), node: 2, epoch: 0 } as Observation
   tell(commits(0), held, late)
-  expect(() => tell(commits(0), held, { ...late, epoch: 2 } as Observation)).toThrow()
+  expect(() => tell(commits(0), held, { ...late, epoch: 2 } as Observation)).toThrow("records up to 5 were deleted")
 })

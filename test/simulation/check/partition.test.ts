@@ -108,10 +108,11 @@ describe("high watermark", () => {
   it("attributes a move in the event of leaving the epoch to the leader", () => {
     const cluster = committed()
     for (const node of [1, 2]) cluster.append(node, 0, 3, batchOf(["d"]), node === 1)
+    for (const node of [1, 2]) cluster.append(node, 0, 4, batchOf(["e"]), node === 1)
     cluster.sync(1, 2)
     cluster.highWatermark(1, 0, 4, "follower")
     cluster.leaves(1, 0)
-    for (const node of [1, 2]) expect(() => cluster.highWatermark(node, 0, 5, "follower")).toThrow()
+    for (const node of [1, 2]) expect(() => cluster.highWatermark(node, 0, 5, "follower")).toThrow("§")
   })
 
   it("requires Q beyond the leader's epoch start, and a majority up to it (rule 6)", () => {

@@ -21,13 +21,13 @@ describe("records", () => {
   })
 
   it.each([
-    ["lost", (history: RecordHistory) => history.read("t/0", 0, 2, read("a"))],
-    ["lost at the end", (history: RecordHistory) => history.ends("t/0", 0, 1)],
-    ["deleted without a request", (history: RecordHistory) => history.begins("t/0", 1)],
-    ["doubled", (history: RecordHistory) => history.read("t/0", 2, 3, [{ id: "a", offset: 2 }])],
-    ["moved", (history: RecordHistory) => history.read("t/1", 0, 1, read("a"))],
-    ["reordered", (history: RecordHistory) => history.read("t/0", 0, 1, read("c"))]
-  ])("must not be %s", (_, happens) => expect(() => happens(begun())).toThrow())
+    ["lost", (history: RecordHistory) => history.read("t/0", 0, 2, read("a")), "without b"],
+    ["lost at the end", (history: RecordHistory) => history.ends("t/0", 0, 1), "ends at 1"],
+    ["deleted without a request", (history: RecordHistory) => history.begins("t/0", 1), "starts at 1"],
+    ["doubled", (history: RecordHistory) => history.read("t/0", 2, 3, [{ id: "a", offset: 2 }]), "and at 0 before"],
+    ["moved", (history: RecordHistory) => history.read("t/1", 0, 1, read("a")), "never sent there"],
+    ["reordered", (history: RecordHistory) => history.read("t/0", 0, 1, read("c")), "where a was before"]
+  ])("must not be %s", (_, happens, reason) => expect(() => happens(begun())).toThrow(reason))
 
   it("of an idempotent producer have no gap", () => {
     const history = begun()

@@ -89,5 +89,8 @@ it("consume --isolation-level read_uncommitted includes aborted and open transac
   expect((await consume("payments")).stdout).toBe("commit\n")
   expect((await consume(...uncommitted)).stdout).toBe("commit\nabort\nopen\n")
   expect((await consume(...uncommitted, "--from", "-1")).stdout).toBe("open\n")
-  expect((await consume("payments", "--isolation-level", "serializable")).code).toBe(2)
+  expect(await consume("payments", "--isolation-level", "serializable")).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("--isolation-level must be one of")
+  })
 }, 60_000)

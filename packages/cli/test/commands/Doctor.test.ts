@@ -36,7 +36,10 @@ describe("topic alter", () => {
     const topic = JSON.parse(stdout)
     expect(topic.partitions).toHaveLength(5)
     expect(topic.configs).toEqual({ "retention.ms": "604800000", "segment.bytes": "1048576" })
-    expect((await commandLine("topic", "alter", "orders", "-p", "2", ...at)).code).toBe(1)
+    expect(await commandLine("topic", "alter", "orders", "-p", "2", ...at)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("would not be an increase")
+    })
     expect((await commandLine("topic", "alter", "orders", ...at)).stderr).toContain("Specify a change")
   })
 })

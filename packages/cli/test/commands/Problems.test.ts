@@ -132,6 +132,7 @@ describe("a topic with one partition being reassigned", () => {
     if (apiKey !== AlterPartitionReassignmentsApi.key) return undefined
     const partitions = (value as AlterPartitionReassignmentsRequest).topics[0]!.partitions.map((one) => ({
       partitionIndex: one.partitionIndex,
+      errorMessage: null,
       errorCode: one.replicas === null && one.partitionIndex > 0 ? ErrorCode.NO_REASSIGNMENT_IN_PROGRESS : 0
     }))
     return { responses: [{ name: "t", partitions }] }
@@ -141,7 +142,10 @@ describe("a topic with one partition being reassigned", () => {
     await using cluster = await startCluster(moving)
     const cancel = ["cluster", "reassign", "t", "--cancel"]
     expect(await cluster.run(...cancel)).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Cancelled: t-0\. /) })
-    expect(await cluster.run(...cancel, "--partition", "1")).toMatchObject({ code: 1 })
+    expect(await cluster.run(...cancel, "--partition", "1")).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining("NO_REASSIGNMENT_IN_PROGRESS")
+    })
   })
 
   it("is not reported as cancelled once the reassignment has ended", async () => {

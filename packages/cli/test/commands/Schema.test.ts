@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { rejectionOf } from "../../../../test/support/Reasons.ts"
 import { discoveredAuthorization } from "../../src/commands/RegistrySettings.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine } from "./CommandLine.ts"
@@ -61,7 +62,10 @@ describe("schema", () => {
     expect((await cli("schema", "delete", "a/b", "--permanent")).stderr).toContain("Nothing was deleted")
     expect((await cli("schema", "get", "--id", String(id))).code).toBe(0)
     expect((await cli("schema", "delete", "a/b", "--permanent", "--execute")).stdout).toContain("versions 1, 2")
-    expect((await cli("schema", "get", "--id", String(id))).code).toBe(1)
+    expect(await cli("schema", "get", "--id", String(id))).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("not found")
+    })
   })
 
   it.each([
@@ -109,14 +113,17 @@ describe("records", () => {
   it("are not written if a line of the file does not match", async () => {
     const printed = await cli("produce", "none", "--schema", "orders-value", "-f", file("bad", `${LINE}\n{"id":"x"}`))
     expect(printed).toMatchObject({ code: 2, stderr: expect.stringMatching(/line 2 of .*version 1 of subject.*id/) })
-    await expect(broker.topic("none").records()).rejects.toThrow()
+    expect(await rejectionOf(broker.topic("none").records())).toContain("does not exist")
   })
 
   it("use a JSON Schema whose type is stated", async () => {
     await cli("schema", "register", "word", file("word", { type: "string", maxLength: 4 }), "--type", "json")
     await cli("produce", "word", "--schema", "word", "-f", file("words", "book"))
     expect((await cli("consume", "word")).stdout).toBe('"book"\n')
-    expect((await cli("produce", "word", "--schema", "word", "-f", file("words", "books"))).code).toBe(2)
+    expect(await cli("produce", "word", "--schema", "word", "-f", file("words", "books"))).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("is not valid JSON")
+    })
   })
 
   it("use Protobuf imports and a named message", async () => {
@@ -152,7 +159,10 @@ describe("credentials", () => {
     expect((await list("--schema-registry-user", "alice", "--schema-registry-password-file", password)).code).toBe(0)
     expect((await list("--command-config", file("auth", "basic.auth.user.info=alice:wonder:land"))).code).toBe(0)
     const foreign = file("foreign", "basic.auth.user.info=alice:wonder:land\nschema.registry.url=https://a.invalid")
-    expect((await list("--command-config", foreign)).code).toBe(1)
+    expect(await list("--command-config", foreign)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("requires valid credentials")
+    })
   })
 
   it.each([

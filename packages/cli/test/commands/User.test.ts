@@ -3,6 +3,8 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { closeReasons } from "../../../../test/support/CloseReasons.ts"
+import { rejectionOf } from "../../../../test/support/Reasons.ts"
 import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
@@ -68,7 +70,10 @@ describe("user", () => {
       ["bob", "SCRAM-SHA-256, SCRAM-SHA-512"]
     ])
     expect((await commandLine("user", "remove", "bob", ...as("admin", "admin"))).stdout).toBe("User bob removed.\n")
-    expect((await commandLine("topic", "list", ...as("bob", "bob"))).code).toBe(1)
+    expect(await commandLine("topic", "list", ...as("bob", "bob"))).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("wrong credentials")
+    })
   })
 
   it("changes a password while the broker runs, and closes connections that used the old password", async () => {
@@ -79,12 +84,18 @@ describe("user", () => {
     const gone = new Promise((resolve) => admin.on("admin.disconnect", resolve))
     expect(await admin.listTopics()).toEqual(["t"])
     const file = passwordFile("second", "second secret")
-    const changed = await commandLine("user", "passwd", "admin", "--data-dir", dataDir, "--new-password-file", file)
-    expect(changed).toMatchObject({ code: 0, stdout: "User admin can now authenticate.\n" })
-    await expect(admin.listTopics()).rejects.toThrow()
+    const reasons = await closeReasons(async () => {
+      const changed = await commandLine("user", "passwd", "admin", "--data-dir", dataDir, "--new-password-file", file)
+      expect(changed).toMatchObject({ code: 0, stdout: "User admin can now authenticate.\n" })
+      await rejectionOf(admin.listTopics())
+    })
+    expect(reasons).toContain("User:admin was removed or has a new password")
     await admin.disconnect()
     await gone
-    expect((await commandLine("topic", "list", ...as("admin", "admin"))).code).toBe(1)
+    expect(await commandLine("topic", "list", ...as("admin", "admin"))).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("wrong credentials")
+    })
     expect((await commandLine("topic", "list", ...as("admin", "second"))).code).toBe(0)
   })
 })

@@ -1,5 +1,6 @@
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 import { ConfigSource, defaultBrokerConfig, makeBrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { BROKER_CONFIGS } from "../../src/config/BrokerConfigDefinitions.ts"
 import { invalidReason, LONG_MAX } from "../../src/config/ConfigDefinition.ts"
@@ -115,7 +116,9 @@ describe("topic configs", () => {
     const reason = problem(["max.message.bytes", String(MAX_MESSAGE_BYTES_LIMIT + 1)])
     expect(reason).toContain(`at most ${MAX_MESSAGE_BYTES_LIMIT} bytes`)
     expect(reason).toContain("Choose a smaller value")
-    expect(Result.isFailure(makeBrokerConfig("standalone", [["message.max.bytes", "20000000"]]))).toBe(true)
+    expect(failureOf(makeBrokerConfig("standalone", [["message.max.bytes", "20000000"]]))).toContain(
+      "a batch can be at most"
+    )
   })
 
   it("accepts what Kafka accepts", () => {

@@ -1,5 +1,6 @@
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 import { jaasText, jaasUsers, parseJaas } from "../../src/config/Jaas.ts"
 import { reviewSettings } from "../../src/config/SettingReview.ts"
 
@@ -39,8 +40,13 @@ describe("JAAS", () => {
     ).toEqual({ "a b": password })
   })
 
-  it.each(['user_a="1', 'user_a="1" /* user_b="2"', "user_a=;", 'user_a="1" stray'])("rejects %s", (options) => {
-    expect(Result.isFailure(parseJaas(`${PLAIN} ${options}`))).toBe(true)
+  it.each([
+    ['user_a="1', "is not closed"],
+    ['user_a="1" /* user_b="2"', "is not closed"],
+    ["user_a=;", "option 1 of entry 1"],
+    ['user_a="1" stray', "option 2 of entry 1"]
+  ])("rejects %s", (options, reason) => {
+    expect(failureOf(parseJaas(`${PLAIN} ${options}`))).toContain(reason)
   })
 
   it("in a file gives each listener its section, unless the listener has a key of its own", () => {

@@ -20,7 +20,7 @@ describe("LeaderEpochs", () => {
     const epochs = of(1, 5)
     expect(epochs.assign(1, 9)).toBe(false)
     expect(epochs.assign(0, 9)).toBe(false)
-    expect(() => epochs.assign(2, 4)).toThrow()
+    expect(() => epochs.assign(2, 4)).toThrow("must not start before the previous epoch")
     expect(epochs.assign(2, 5)).toBe(true)
     expect([epochs.epochAt(4), epochs.epochAt(5), epochs.epochAt(99)]).toEqual([-1, 2, 2])
   })

@@ -281,6 +281,6 @@ describe("ProducerState", () => {
     expect(copy.encode()).toEqual(state.encode())
     expect(copy.check(batch(1, 7, 1, 2 ** 40), 0, 20).duplicate).toEqual({ baseOffset: 107, endOffset: 108 })
     expect(copy.truncateTo(0)).toBe(false)
-    expect(() => copy.decode(state.encode().subarray(0, 30))).toThrow()
+    expect(() => copy.decode(state.encode().subarray(0, 30))).toThrow("as many batches as its count says")
   })
 })

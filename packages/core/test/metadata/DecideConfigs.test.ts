@@ -1,5 +1,6 @@
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 import { BrokerConfig, makeBrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { displayText, isTooLong, VALUE_BYTES_MAX } from "../../src/config/ConfigDefinition.ts"
 import { decideAlterConfigs, decideReplaceConfigs, KEYS_PER_RESOURCE_MAX } from "../../src/metadata/DecideConfigs.ts"
@@ -70,7 +71,9 @@ describe("a broker's configs", () => {
       resourceName: "1",
       values: [{ name: "log.cleaner.max.compaction.lag.ms", value: "9" }]
     }
-    expect(Result.isFailure(decideReplaceConfigs(request, changed, withDefault))).toBe(true)
+    expect(failureOf(decideReplaceConfigs(request, changed, withDefault))).toContain(
+      "(9) must be greater than or equal to"
+    )
     expect(Result.isSuccess(decideReplaceConfigs(request, image, broker))).toBe(true)
   })
 

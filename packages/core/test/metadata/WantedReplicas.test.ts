@@ -47,7 +47,7 @@ const noted = (image: MetadataImage, count: number) =>
 describe("a topic's desired replication factor", () => {
   it("lets only a topic that may wait start with as many replicas as there are nodes", () => {
     expect(made({ allowFewerReplicas: true }).topic("t")!.partitions[0]!.replicas).toEqual([1, 2])
-    expect(() => made({})).toThrow()
+    expect(() => made({})).toThrow("only 2 broker(s) are registered")
     expect(made({ allowFewerReplicas: true, replicationFactor: 1 }).topic("t")!.partitions[0]!.replicas).toEqual([1])
   })
 

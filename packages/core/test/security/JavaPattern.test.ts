@@ -1,5 +1,6 @@
 import { Result } from "effect"
 import { expect, it } from "vitest"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 import { subjectMapping } from "../../src/security/SubjectMapping.ts"
 
 it.each([
@@ -17,6 +18,6 @@ it.each([
 it.each(["[a-z&&[^b]]+", "[a[b]]", "a*+", "a)|(b", String.raw`\h`])(
   "rejects %s instead of giving it another meaning",
   (pattern) => {
-    expect(Result.isFailure(subjectMapping(`RULE:${pattern}/x/`))).toBe(true)
+    expect(failureOf(subjectMapping(`RULE:${pattern}/x/`))).toContain("is invalid or uses unsupported syntax")
   }
 )

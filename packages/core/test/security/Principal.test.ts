@@ -1,6 +1,7 @@
 import { anonymous, parsePrincipal, principalText, samePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Result } from "effect"
 import { expect, it } from "vitest"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 
 it("a principal is read as it is written, colons in its name included", () => {
   for (const text of ["User:alice", "User:CN=a,O=b:c", "Group:x", "User:*"]) {
@@ -11,7 +12,8 @@ it("a principal is read as it is written, colons in its name included", () => {
 })
 
 it("an incomplete principal is rejected with a message", () => {
-  for (const text of ["", "alice", ":alice", "User:"]) expect(Result.isFailure(parsePrincipal(text))).toBe(true)
+  for (const text of ["", "alice", ":alice", "User:"])
+    expect(failureOf(parsePrincipal(text))).toContain("needs a type and a name")
 })
 
 it("token authentication does not change the principal", () => {

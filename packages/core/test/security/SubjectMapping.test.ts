@@ -1,5 +1,6 @@
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 import { subjectMapping } from "../../src/security/SubjectMapping.ts"
 
 const SUBJECT = "CN=Alice Smith,OU=Web,O=Shop,C=DE"
@@ -18,7 +19,11 @@ describe("the name of a client with a certificate", () => {
     ["RULE:^CN=nobody$/x/", undefined]
   ])("%s", (rules, name) => expect(named(rules)).toEqual(Result.succeed(name)))
 
-  it.each(["RULE:x", "DEFAULT,nonsense", "RULE:(/x/"])("rejects %s", (rules) => {
-    expect(Result.isFailure(subjectMapping(rules))).toBe(true)
+  it.each([
+    ["RULE:x", 'invalid rule at "RULE:x"'],
+    ["DEFAULT,nonsense", 'invalid rule at "nonsense"'],
+    ["RULE:(/x/", "a pattern that is invalid"]
+  ])("rejects %s", (rules, reason) => {
+    expect(failureOf(subjectMapping(rules))).toContain(reason)
   })
 })

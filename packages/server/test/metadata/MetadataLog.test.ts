@@ -8,8 +8,9 @@ import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { START_BLOCKS } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { describe, expect, it } from "@effect/vitest"
-import { Effect, Exit, Fiber, References } from "effect"
+import { Effect, Fiber, References } from "effect"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 import { CLUSTER, creation, type MetadataNode, registration, startNode, topicId } from "./MetadataHarness.ts"
 import { fillSegment, framesOf, recycle } from "./MetadataWal.ts"
 
@@ -306,7 +307,7 @@ describe("snapshots", () => {
       yield* node.store.propose(creation("b", 2))
       disk.reject = (operation, path) => (operation === "datasync" && path.includes("metadata") ? "EIO" : undefined)
       const rejected = yield* Effect.exit(settleAll(node))
-      expect(Exit.isFailure(rejected)).toBe(true)
+      expect(failureOf(rejected)).toContain(".snapshot.tmp: EIO")
       expect(snapshotNames(disk.service).filter((name) => name.endsWith(".snapshot"))).toEqual([
         "00000000000000000003.snapshot"
       ])

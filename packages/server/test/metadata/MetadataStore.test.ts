@@ -7,6 +7,7 @@ import { describe, expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { startCountingCalls } from "../../../../test/support/CallCount.ts"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 import { turns } from "../../../../test/support/Until.ts"
 import { creation, layerManual, ManualLog, registration, startNode, topicId } from "./MetadataHarness.ts"
 
@@ -242,7 +243,7 @@ describe("the owner fiber", () => {
         expect(yield* Fiber.join(stopped)).toContain("contains command 99")
         expect(store.image().offset).toBe(1)
         expect(store.image().topic("before")).toBeDefined()
-        expect(Exit.isFailure(yield* Effect.exit(store.propose(creation("x", 3))))).toBe(true)
+        expect(failureOf(yield* Effect.exit(store.propose(creation("x", 3))))).toContain("contains command 99")
       })
     )
   )

@@ -14,6 +14,8 @@ import { CreateDelegationTokenApi } from "@chronik-effect/core/protocol/messages
 import { Effect, Exit, type Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { expect, it } from "vitest"
+import { closeReasons } from "../../../../test/support/CloseReasons.ts"
+import { failureOf } from "../../../../test/support/Reasons.ts"
 import { startEmbedded } from "../../../cli/src/embedded.ts"
 import { KafkaListener } from "../../src/network/KafkaListener.ts"
 import { KafkaPort } from "../../src/network/KafkaPort.ts"
@@ -45,7 +47,8 @@ it("re-authenticates on the same connection, as the same user only", async () =>
       yield* metadata(connection)
       yield* authenticate(connection, ALICE)
       yield* metadata(connection)
-      yield* authenticate(connection, { ...ALICE, mechanism: "PLAIN" }).pipe(Effect.flip)
+      const { message } = yield* Effect.flip(authenticate(connection, { ...ALICE, mechanism: "PLAIN" }))
+      expect(message).toContain("with the mechanism that it used before")
     })
   )
   expect(again).toEqual(Exit.void)
@@ -63,11 +66,11 @@ it("reports the session lifetime, and closes the connection after it", async () 
       const authBytes = new TextEncoder().encode("\0alice\0secret")
       const { sessionLifetimeMs } = yield* connection.request(SaslAuthenticateApi, { authBytes })
       // Sends requests until one is rejected.
-      const end = yield* Effect.flip(Effect.forever(metadata(connection)))
-      return { sessionLifetimeMs, end: end.kind }
+      const untilClosed = () => Effect.runPromiseExit(Effect.forever(metadata(connection)))
+      return { sessionLifetimeMs, end: yield* Effect.promise(() => closeReasons(untilClosed)) }
     })
   )
-  expect(lifetimes).toMatchObject({ value: { end: "closed" } })
+  expect(lifetimes).toMatchObject({ value: { end: expect.stringContaining("the SASL session has expired") } })
   expect(Exit.isSuccess(lifetimes) && lifetimes.value.sessionLifetimeMs).toBeGreaterThan(200)
 })
 
@@ -141,7 +144,9 @@ it("authenticates a delegation token as its owner, but not for token requests", 
     { ...token, user: "x" },
     { ...token, token: false }
   ]) {
-    expect(Exit.isFailure(await connected(broker.port, (connection) => authenticate(connection, wrong)))).toBe(true)
+    expect(failureOf(await connected(broker.port, (connection) => authenticate(connection, wrong)))).toContain(
+      "wrong credentials"
+    )
   }
 })
 
@@ -166,27 +171,27 @@ it("closes unauthenticated connections: the oldest if there are too many, and ea
     const { port } = yield* KafkaListener
     yield* Effect.promise(async () => {
       const silent: Array<Socket> = []
-      for (let i = 0; i < 3; i++) {
-        const socket = connectSocket(port, "127.0.0.1")
-        silent.push(socket)
-        await once(socket, "connect")
-      }
+      for (let i = 0; i < 3; i++) silent.push(connectSocket(port, "127.0.0.1"))
       const ends = silent.map((socket, i) => once(socket.resume(), "close").then(() => i))
       expect(await Promise.race(ends)).toBe(0)
       await Promise.all(ends)
     })
   })
-  await program.pipe(
-    Effect.provide(KafkaListener.layerOnPort({ unauthenticatedMax: 2, authenticationTimeoutMs: 300, stuckMs: 400 })),
-    Effect.provideService(RequestHandler, handler),
-    Effect.provide(KafkaPort.layerOf([setting], {})),
-    Effect.runPromise
-  )
+  const run = () =>
+    program.pipe(
+      Effect.provide(KafkaListener.layerOnPort({ unauthenticatedMax: 2, authenticationTimeoutMs: 300, stuckMs: 400 })),
+      Effect.provideService(RequestHandler, handler),
+      Effect.provide(KafkaPort.layerOf([setting], {})),
+      Effect.runPromise
+    )
+  expect(await closeReasons(run)).toMatch(/^there are too many unauthenticated .*(\n.* not authenticate in time){2}$/)
 })
 
 it("accepts no large frame from an unauthenticated client", async () => {
   await using broker = await startEmbedded({ users: USERS })
   const socket = connectSocket(broker.port, "127.0.0.1")
   socket.write(Buffer.from([0, 8, 0, 1, 0, 18]))
-  await once(socket, "close")
+  expect(await closeReasons(() => once(socket, "close"))).toBe(
+    "a request has a length of 524289 bytes, which is not between 0 and sasl.server.max.receive.size=524288"
+  )
 })

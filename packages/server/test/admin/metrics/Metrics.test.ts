@@ -12,6 +12,7 @@ import { Context, Effect, Layer, Scope } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import parse from "parse-prometheus-text-format"
 import { afterAll, beforeAll, expect, it } from "vitest"
+import { rejectionOf } from "../../../../../test/support/Reasons.ts"
 
 const promtool = spawnSync("promtool", ["--version"]).error === undefined
 if (!promtool) process.stdout.write("promtool is not installed (Debian package prometheus): one test is skipped\n")
@@ -49,7 +50,7 @@ const traffic = async () => {
   await consumer.disconnect()
   const admin = kafka.admin()
   await admin.connect()
-  await expect(admin.deleteTopics({ topics: ["missing"] })).rejects.toThrow()
+  expect(await rejectionOf(admin.deleteTopics({ topics: ["missing"] }))).toContain("does not host this topic")
   return admin
 }
 

@@ -5,6 +5,7 @@ import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { startCountingCalls } from "../../../../../test/support/CallCount.ts"
+import { failureOf } from "../../../../../test/support/Reasons.ts"
 import {
   append,
   appendWaiting,
@@ -286,7 +287,7 @@ describe("recovery of partition logs", () => {
         const read = (offset: number) => Effect.exit(readAll(again, offset, 200, 20_000))
         expect(Exit.isSuccess(yield* read(files[2]!.baseOffset))).toBe(true)
         for (const offset of [0, files[1]!.baseOffset]) {
-          expect(Exit.isFailure(yield* read(offset)), `offset ${offset}`).toBe(true)
+          expect(failureOf(yield* read(offset)), `offset ${offset}`).toContain(".log: ENOENT")
         }
         yield* world.close
       })

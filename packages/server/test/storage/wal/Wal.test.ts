@@ -1,9 +1,10 @@
 import { DiskError } from "@chronik-effect/server/io/Disk.ts"
 import { make as makeMemory } from "@chronik-effect/server/io/DiskMemory.ts"
 import { expect, it } from "@effect/vitest"
-import { Effect, Exit, Fiber } from "effect"
+import { Effect, Fiber } from "effect"
 import { describe } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import { failureOf } from "../../../../../test/support/Reasons.ts"
 import {
   finishAll,
   manual,
@@ -22,8 +23,8 @@ const expectFailed = Effect.fnUntraced(function* (node: WalNode, reason: string)
   yield* until("the failure is told", () => node.events.length > 0)
   expect(node.events).toEqual([expect.stringContaining(reason)])
   expect(write(node, 99, 50)).toBe(false)
-  expect(Exit.isFailure(yield* Effect.exit(node.wal.awaitDurable))).toBe(true)
-  expect(Exit.isFailure(yield* Effect.exit(node.wal.awaitSpace))).toBe(true)
+  expect(failureOf(yield* Effect.exit(node.wal.awaitDurable))).toContain(reason)
+  expect(failureOf(yield* Effect.exit(node.wal.awaitSpace))).toContain(reason)
   yield* turns(10)
   expect(node.events.length).toBe(1)
   yield* node.close
@@ -161,7 +162,7 @@ describe("failure", () => {
         const first = disk.pendingSyncs[0]
         for (const index of order) disk.finishSync(index, disk.pendingSyncs[index] === first ? "EIO" : undefined)
         expect(node.notified).toEqual([])
-        expect(Exit.isFailure(yield* Fiber.join(waiter))).toBe(true)
+        expect(failureOf(yield* Fiber.join(waiter))).toContain('"datasync" failed')
         yield* expectFailed(node, 'operation "datasync" failed')
         expect(node.notified).toEqual([])
       }
