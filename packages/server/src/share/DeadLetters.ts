@@ -4,6 +4,7 @@
  */
 
 import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ShareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
 import { type TopicSettings, topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -13,6 +14,7 @@ import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { type Content, DeadLetterBatch } from "@chronik-effect/core/share/DeadLetterBatch.ts"
+import { recordsIn } from "@chronik-effect/core/share/DeliveryState.ts"
 import type { DeadLetterWork } from "@chronik-effect/core/share/ShareWork.ts"
 import { Clock, Effect, Result } from "effect"
 import { createTopic } from "../metadata/TopicCreation.ts"
@@ -57,6 +59,7 @@ export const writeDeadLetters: (
   // A former leader's log may lack the originals.
   if (!led.log.isCurrent) return 0
   const { count } = letters.builder
+  assert(count > 0 && count <= recordsIn(ranges), "a batch must have at least one of the waiting dead letters")
   const codec = Math.max(0, (RecordBatch.CODEC_NAMES as ReadonlyArray<string>).indexOf(target.compressionType))
   const time = target.timestampType === "LogAppendTime" ? { logAppendTime: now } : {}
   const batch = letters.builder.finish({ codec: codec as RecordBatch.Codec, compress, ...time })
@@ -153,6 +156,7 @@ class Originals {
   /** Returns a record of the loaded batch, or the reason why it is missing. */
   at(offset: number): Content | string {
     const records = this.#records
+    assert(offset < this.#endOffset, "an original must be loaded before it is copied")
     this.#offset = offset
     if (typeof records === "string") return records
     while (records.index < 0 || records.offset < offset) if (!records.next()) return GONE

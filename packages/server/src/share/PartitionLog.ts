@@ -2,6 +2,7 @@
  * Gives a share group's state machine access to a partition's log. The state machine cannot wait, so data that needs the
  * disk is read in the background and kept for a few seconds.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -96,6 +97,7 @@ export class PartitionLog implements ShareLog {
 
   #readCold(plan: ColdRead, cleanings: number): "pending" {
     const { offset } = plan
+    assert(this.#cold === undefined, "a log must have at most one cold read or cache")
     this.#cold = "pending"
     this.source.store.readCold({ ...plan, maxBytes: Math.max(plan.maxBytes, COLD_READ_BYTES) }).pipe(
       Effect.map((read) => {

@@ -5,6 +5,7 @@
  * **After a defect**, the actor fails its requests and stops. The members open new sessions, which start a new actor
  * from the committed state.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { printable, shortened } from "@chronik-effect/core/base/Printable.ts"
 import { type ShareGroupSettings, shareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -152,10 +153,14 @@ export class ShareActor {
     this.#services.memory.setHeld(this, this.leader.heldBytes)
     this.#alarm.set(this.leader.nextDeadline)
     for (const [reply, result] of this.#outbox.splice(0)) {
-      this.#waiting.delete(reply)
+      const wasWaiting = this.#waiting.delete(reply)
+      assert(wasWaiting, "a share request must get exactly one response")
       Deferred.doneUnsafe(reply, Exit.succeed(result))
     }
-    if (this.leader.isUnused && this.#actor.depth === 0) this.stop()
+    if (!this.leader.isUnused || this.#actor.depth > 0) return
+    assert(this.#waiting.size === 0, "an unused share group must have responded to every request")
+    assert(this.leader.heldBytes === 0, "an unused share group must hold no records")
+    this.stop()
   }
 
   #perform(work: ShareWork<PartitionLog>): Effect.Effect<WorkResult<PartitionLog>> {

@@ -1,4 +1,5 @@
 /** The memory that the share groups of a node have in common. */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 
 /** A holder of records that were read ahead from disk. */
 interface Cache {
@@ -22,6 +23,7 @@ export class ShareMemory {
     this.#heldBytes += bytes - (this.#held.get(group) ?? 0)
     if (bytes > 0) this.#held.set(group, bytes)
     else this.#held.delete(group)
+    assert(this.#heldBytes >= bytes && bytes >= 0, "the held bytes of a group must be a part of the total")
   }
 
   /** Returns how many bytes the other groups leave to this one. */
@@ -36,5 +38,6 @@ export class ShareMemory {
     if (bytes === 0) return
     for (const oldest of this.#caches.keys()) if (this.#cachedBytes > this.#bytesMax) oldest.dropCache()
     this.#caches.set(cache, bytes)
+    assert(this.#cachedBytes <= Math.max(this.#bytesMax, bytes), "only the newest cache may exceed the limit")
   }
 }

@@ -1,4 +1,5 @@
 /** Claims and writes delivery state at a group's coordinator. */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { type ShareGroupSettings, shareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -44,6 +45,7 @@ export const writeStates: (
     else if (services.now() < deadline) yield* Effect.sleep(RETRY_MS)
     else return states.map((_, at) => errorCodes[at] ?? (reply.errorCode || ErrorCode.UNKNOWN_SERVER_ERROR))
   }
+  assert(errorCodes.length === states.length, "a write must have one result per state")
   return errorCodes
 })
 
@@ -59,6 +61,7 @@ export const claimStates: (
   const latest = all.map(({ log }) => log.endOffset(settings.readsCommitted))
   const reply = yield* services.callCoordinator({ _tag: "ClaimShareState", groupId, owner, partitions })
   if (reply.errorCode !== ErrorCode.NONE) return all.map(() => reply.errorCode)
+  assert(reply.partitions.length === all.length, "a claim must have one result per partition")
   const claimAt = Effect.fnUntraced(function* ({ topicId, partition, log }: LedPartition<PartitionLog>, at: number) {
     const { errorCode, state: bytes } = reply.partitions[at]!
     if (errorCode !== ErrorCode.NONE) return errorCode
@@ -71,6 +74,7 @@ export const claimStates: (
       { ...stored, nextOffset, leaderEpoch: log.leaderEpoch },
       log.endOfEpoch(stored.leaderEpoch)
     )
+    assert(state.nextOffset <= log.endOffset(false), "a claimed state must not reach beyond the high watermark")
     if (state.nextOffset === stored.nextOffset) return { owner, sequence: 0, state }
     const first = { topicId, partition, owner, sequence: 1, state: encodeDeliveryState(state) }
     const [written] = yield* writeStates(services, groupId, [first])
