@@ -6,6 +6,7 @@ import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import { Context, Effect } from "effect"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
+import { IN_TIME } from "../support/Time.ts"
 import { type Fixture, prepare, SCHEMA, SECRET, timeoutMs } from "./matrix/Fixture.ts"
 import { aclOf, type Grant } from "./matrix/Grants.ts"
 import { errorsIn, type SecuredNode, startSecuredNode, textOf } from "./matrix/SecuredNode.ts"
@@ -30,7 +31,7 @@ const deny = change("CreateAcls", Permission.DENY)
 
 /** The registry has a waiting fetch of its own. */
 const isFromTest = ({ clientId }: { readonly clientId: string | null }) => clientId === "badinput"
-const untilWaiting = () => expect.poll(() => node.listener.waiting().some(isFromTest), { interval: 5 }).toBe(true)
+const untilWaiting = () => vi.waitFor(() => expect(node.listener.waiting().some(isFromTest)).toBe(true), IN_TIME)
 const partitionOf = (topic: string) => node.partitions.serving(topic, 0) as Partition
 
 const expectDenied = async (response: Promise<unknown>, resource: string) => {
@@ -190,7 +191,10 @@ it("a registry write that waits behind another is withdrawn", async () => {
   await held.promise
   const checks = vi.spyOn(Context.get(node.services, AccessControl).authorizer!, "explain")
   const response = node.registryAs("guest").send(`DELETE /subjects/${f.subject}`)
-  await expect.poll(() => checks.mock.calls.some(([{ principal }]) => principal.name === "guest")).toBe(true)
+  await vi.waitFor(
+    () => expect(checks.mock.calls.some(([{ principal }]) => principal.name === "guest")).toBe(true),
+    IN_TIME
+  )
   await revoke(f, "DELETE subject")
   released.resolve()
   expect(await response).toEqual({ status: 403, body: expect.stringContaining("revoked during this request") })

@@ -112,7 +112,7 @@ describe("high watermark", () => {
     cluster.sync(1, 2)
     cluster.highWatermark(1, 0, 4, "follower")
     cluster.leaves(1, 0)
-    for (const node of [1, 2]) expect(() => cluster.highWatermark(node, 0, 5, "follower")).toThrow("§")
+    for (const node of [1, 2]) expect(() => cluster.highWatermark(node, 0, 5, "follower")).toThrow("committed up to 4")
   })
 
   it("requires Q beyond the leader's epoch start, and a majority up to it (rule 6)", () => {

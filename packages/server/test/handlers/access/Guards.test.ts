@@ -1,69 +1,16 @@
-/** Guard behavior beyond a plain allow or deny. `test/access` checks that each API has a guard. */
-import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { DescribeTopicPartitionsApi } from "@chronik-effect/core/protocol/messages/75_DescribeTopicPartitions.ts"
-import { type Acl, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
-import { Access } from "@chronik-effect/server/handlers/access/Access.ts"
-import type { Verdict } from "@chronik-effect/server/handlers/access/Guard.ts"
-import { GUARDS } from "@chronik-effect/server/handlers/access/Guards.ts"
+import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { describe, expect, it } from "vitest"
-import { callerOf } from "../Caller.ts"
+import { check, image, may } from "./GuardCheck.ts"
 
-const { TOPIC, GROUP } = ResourceType
+const { GROUP } = ResourceType
 const ZERO = "AAAAAAAAAAAAAAAAAAAAAA"
 const { TOPIC_AUTHORIZATION_FAILED: REJECTED, UNKNOWN_TOPIC_OR_PARTITION: UNKNOWN, INVALID_REQUEST } = ErrorCode
-
-const image = ["a", "b", "c"].reduce(
-  (before, name) =>
-    replay(
-      before,
-      {
-        _tag: "CreateTopic",
-        name,
-        topicId: `${name.repeat(21)}A`,
-        internal: false,
-        partitions: [{ replicas: [1], isr: [1], leader: 1 }],
-        configs: []
-      },
-      before.offset
-    ).image,
-  emptyImage("c")
-)
-
-const may = (operation: number, resourceName: string, resourceType: number = TOPIC): Acl => ({
-  resourceType,
-  patternType: 3,
-  resourceName,
-  principal: "User:*",
-  host: "*",
-  operation,
-  permission: 3
-})
-
-/** Returns the request that reaches the handler, and the final response. */
-const check = <Req extends object, Res extends object>(
-  api: Api<Req, Res>,
-  version: number,
-  request: object,
-  acls: ReadonlyArray<Acl>,
-  handled: Partially<Res> = {} as Partially<Res>
-): { readonly request: object | undefined; readonly response: Partially<Res> } => {
-  const authorizer = new Authorizer({ superUsers: new Set(), allowUnlisted: false }, acls)
-  const access = new Access(authorizer, callerOf(version), image, defaultBrokerConfig())
-  const verdict = GUARDS.get(api.key)!.check(request as never, access) as Verdict<Req, Res>
-  if (verdict === undefined) return { request, response: handled }
-  if ("response" in verdict) return { request: undefined, response: verdict.response }
-  return { request: verdict.request, response: verdict.finish(handled) }
-}
 
 const asked = (...names: ReadonlyArray<string>) => names.map((name) => ({ name, topicId: ZERO }))
 

@@ -1,0 +1,124 @@
+/** Guards and the registry's permissions on a metadata store that changes while a request waits. */
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { Operation, Permission } from "@chronik-effect/core/security/Acl.ts"
+import type { Permissions } from "@chronik-effect/schemas/registry/Call.ts"
+import { AccessControl, layer } from "@chronik-effect/server/access/AccessControl.ts"
+import { Audit } from "@chronik-effect/server/access/Audit.ts"
+import { GUARDS, guarded } from "@chronik-effect/server/handlers/access/Guards.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { withPermissions } from "@chronik-effect/server/registry/Access.ts"
+import { attempt } from "@chronik-effect/server/registry/Tasks.ts"
+import { Effect, Layer } from "effect"
+import { expect, it } from "vitest"
+import { creation, layerManual, ManualLog, topicId } from "../../metadata/MetadataHarness.ts"
+import { callerOf } from "../Caller.ts"
+import { may } from "./GuardCheck.ts"
+
+const acls = [may(Operation.READ, "a"), may(Operation.READ, "/subjects/a")]
+const REMOVAL: Command = { _tag: "DeleteAcls", acls }
+const DENIAL: Command = { _tag: "CreateAcls", acls: acls.map((acl) => ({ ...acl, permission: Permission.DENY })) }
+const UNRELATED: Command = { _tag: "CreateAcls", acls: [may(Operation.READ, "other")] }
+const DENIED = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
+
+/** Runs a request, whose `wait` commits the command. Returns its result and the audit log. */
+const during = <A>(
+  command: Command,
+  request: (wait: Effect.Effect<unknown>) => Effect.Effect<A, never, MetadataStore>
+) =>
+  Effect.gen(function* () {
+    const store = yield* MetadataStore
+    yield* store.propose({ _tag: "CreateAcls", acls })
+    const lines: Array<string> = []
+    const access = {
+      ...(yield* AccessControl),
+      audit: new Audit(
+        (line) => lines.push(line),
+        () => 0
+      )
+    }
+    const wait = yield* Effect.cached(Effect.orDie(store.propose(command)))
+    return { result: yield* Effect.provideService(request(wait), AccessControl, access), lines }
+  }).pipe(
+    Effect.provide(
+      Layer.provideMerge(
+        layer,
+        layerManual(new ManualLog(), { broker: new Map([["authorizer.class.name", "standard"]]) })
+      )
+    ),
+    Effect.runPromise
+  )
+
+const named = (name: string) => ({ name, topicId: ZERO_UUID })
+
+/** Sends a Metadata request to a handler that returns the topics that it gets, and counts its calls. */
+const metadata =
+  (...topics: ReadonlyArray<object>) =>
+  (wait: Effect.Effect<unknown>) => {
+    let calls = 0
+    const handle = (request: object) => Effect.as(wait, { ...request, calls: ++calls })
+    return Effect.flatMap(guarded({ api: MetadataApi, handle }), (handler) =>
+      handler.handle({ topics } as never, callerOf(12))
+    )
+  }
+
+const registry = (use: (permissions: Permissions) => unknown) =>
+  Effect.fnUntraced(function* (wait: Effect.Effect<unknown>) {
+    const serve = (permissions: Permissions) =>
+      attempt(() => use(permissions)).pipe(Effect.andThen(wait), Effect.as("data"))
+    const served = withPermissions(yield* AccessControl, yield* MetadataStore, callerOf(0), serve)
+    return yield* Effect.catch(served, ({ message }) => Effect.succeed(message))
+  })
+
+it("exactly the requests that return data are authorized again", () => {
+  const returnsData = /Describe|List|Fetch|Find|Heartbeat|Metadata|LeaderEpoch|JoinGroup|SyncGroup/
+  for (const guard of GUARDS.values()) expect(guard.returnsData, guard.api.name).toBe(returnsData.test(guard.api.name))
+})
+
+it("a topic id that becomes known during the wait is authorized", async () => {
+  const { result, lines } = await during(creation("hidden", 1), metadata({ name: null, topicId: topicId(1) }))
+  expect(result).toMatchObject({ topics: [{ name: null, ...DENIED }] })
+  expect(lines).toEqual([expect.stringContaining("denied DESCRIBE on TOPIC hidden")])
+})
+
+it("a request that is denied in part is repeated only if it loses more", async () => {
+  const request = metadata(named("a"), named("b"))
+  expect((await during(UNRELATED, request)).result).toEqual({
+    calls: 1,
+    topics: [named("a"), expect.objectContaining(DENIED)]
+  })
+  expect((await during(REMOVAL, request)).result).toMatchObject({ calls: 2, topics: [DENIED, DENIED] })
+})
+
+it("one request logs at most ten denials", async () => {
+  expect((await during(UNRELATED, metadata(...[..."bcdefghijklm"].map(named)))).lines).toHaveLength(10)
+})
+
+it.each([
+  ["removed", REMOVAL],
+  ["overridden", DENIAL]
+])("a registry read fails if its ACL is %s", async (_, command) => {
+  for (const check of ["allows", "demand"] as const) {
+    const { result, lines } = await during(
+      command,
+      registry((permissions) => permissions[check]("read", "a"))
+    )
+    expect(result).toMatch(/"read" on the subject "a".* read --subject SUBJECT.* revoked during this request/)
+    expect(lines).toEqual([expect.stringContaining("denied READ on TOPIC /subjects/a (SchemaRegistry)")])
+  }
+})
+
+it("a registry list with hidden subjects survives an unrelated change", async () => {
+  const list = registry(({ allows }) => ["a", "b"].filter((subject) => allows("read", subject)))
+  expect(await during(UNRELATED, list)).toEqual({ result: "data", lines: [] })
+})
+
+it("the registry says how to grant a cluster permission", async () => {
+  const { result } = await during(
+    UNRELATED,
+    registry(({ demand }) => demand("alter-configs", null))
+  )
+  expect(result).toMatch(/^User:ANONYMOUS lacks .* on the cluster.*acl add USER alter-configs --cluster/)
+})
