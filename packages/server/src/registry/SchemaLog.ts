@@ -12,7 +12,7 @@ import { type Fetched, fetchOnce, recordsOf, visitBatches } from "@chronik-effec
 import { md5 } from "@chronik-effect/client/io/Secret.ts"
 import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
+import { assert, costlyAssertions, rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -226,6 +226,7 @@ export class SchemaLog {
       const replayed = this.#replayed
       replayed.offset ??= yield* offsetAt(queries, SCHEMAS_TOPIC, START)
       if (this.#placement !== placement) return
+      if (costlyAssertions) assert(replayed.topicId === topicId, "a state must come from one topic")
       yield* Effect.addFinalizer(() =>
         Effect.sync(() => {
           if (this.#queries === queries) this.#queries = undefined
@@ -238,6 +239,7 @@ export class SchemaLog {
         const fetched: Fetched = yield* Effect.raceFirst(fetchFrom(replayed.offset, FETCH_WAIT_MS), queries.closed)
         const next = visitBatches(fetched, replayed.offset, (bytes, pos) => this.#replay(replayed, bytes, pos))
         if (typeof next !== "number") return yield* next
+        if (costlyAssertions) assert(next >= replayed.offset, "no record may be replayed twice")
         replayed.offset = next
         for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
         if (next < fetched.highWatermark) yield* nextPoll
@@ -251,10 +253,11 @@ export class SchemaLog {
   }
 
   #replay(replayed: Replayed, bytes: Uint8Array, pos: number): ClientError | undefined {
+    assert(replayed.offset !== undefined, "the log start offset must be known before the replay")
     const reader = recordsOf(bytes, pos)
     if (!("next" in reader)) return reader
     while (reader.next()) {
-      if (reader.offset < replayed.offset!) continue
+      if (reader.offset < replayed.offset) continue
       try {
         const key = text.decode(reader.key() ?? undefined)
         const record = decodeLazily(key, reader.value())

@@ -7,6 +7,7 @@
  *
  * **Defects.** The actor has no state of its own. The write in progress fails, and the actor restarts.
  */
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RegistryRpcs.ts"
@@ -24,6 +25,8 @@ import type { RunTask } from "./Tasks.ts"
 
 /** Commits a write, and returns the response's body. */
 export type Write = (run: Step<Outcome>) => Effect.Effect<string, RegistryError | WriteFailed>
+
+export type ReplayedLog = Pick<SchemaLog, "placement" | "replayed" | "reached" | "moved" | "indexed">
 
 interface Message {
   readonly run: Step<Outcome>
@@ -52,7 +55,7 @@ const batchOf = (records: ReadonlyArray<EncodedRecord>, timestamp: number): Uint
     }))
   )
 
-export const makeWriter = Effect.fnUntraced(function* (log: SchemaLog, runTask: RunTask) {
+export const makeWriter = Effect.fnUntraced(function* (log: ReplayedLog, runTask: RunTask) {
   const partitions = yield* Partitions
   let waitsFor: string | undefined
   const commit = Effect.fnUntraced(function* (run: Step<Outcome>) {
@@ -85,6 +88,7 @@ export const makeWriter = Effect.fnUntraced(function* (log: SchemaLog, runTask: 
       isAppended = () => pending.baseOffset >= 0
     })
     yield* Effect.mapError(append, ({ errorCode }) => writeFailed(errorName(errorCode), !isAppended()))
+    assert(isAppended(), "a write must be in the log before it is confirmed")
     return body
   })
   let current: Message | undefined
@@ -96,6 +100,7 @@ export const makeWriter = Effect.fnUntraced(function* (log: SchemaLog, runTask: 
     wake: "afterCallback",
     restart: withBackoff,
     receive: (message) => {
+      if (costlyAssertions) assert(!current || Deferred.isDoneUnsafe(current.reply), "writes must not overlap")
       current = message
       return undefined
     },

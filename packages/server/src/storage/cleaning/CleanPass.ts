@@ -8,6 +8,7 @@
  * safe, because a dropped record always has a newer record with the same key in a later file, below the high watermark.
  * Files are replaced in offset order, so that a tombstone is removed only after all the records that it hides.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { type CleanedBatch, type CleanRules, cleanBatch, gatherKeys } from "@chronik-effect/core/log/CleanBatch.ts"
 import { type CleanPlan, groupFiles } from "@chronik-effect/core/log/CleanPlan.ts"
 import { CleanTransactions } from "@chronik-effect/core/log/CleanTransactions.ts"
@@ -112,6 +113,7 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
         "Increase that setting"
     })
   }
+  assert(endOffset >= plan.dirtyFrom, "the collected keys must start at the dirty range")
   const rules = rulesOf(pass, keys, endOffset, transactions)
   for (const group of groupsOf(pass, files, endOffset)) {
     if (isStale(pass) || !(yield* cleanGroup(pass, group, rules))) return true
@@ -272,6 +274,7 @@ const rewriteGroup = Effect.fnUntraced(function* (
   yield* checkCleanedFile(file, pass.work)
   // Abort if a replica was added meanwhile. It may have copied records whose tombstones are missing from the new file.
   if (store.listener.heldByAll() < Math.min(rules.heldByAll, file.endOffset)) return false
+  assert(file.baseOffset === group[0]!.baseOffset && file.entry.isClosed, "a cleaned file must replace its group")
   if (!store.offer({ _tag: "ReplaceFiles", file: file.entry }, pass.generation, file)) return false
   file.markWritten(0, Math.min(...group.map(({ writeMark }) => writeMark)))
   file.saveIndexes()

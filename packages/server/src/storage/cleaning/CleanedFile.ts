@@ -100,6 +100,7 @@ export class CleanedFile {
     const position = this.#written
     const write = diskCallback((done) => this.#handle.writeLater(bytes, start, length, position, done))
     this.#written += length
+    assert(this.#written <= this.#builder.size, "only the bytes of added batches may be written")
     if (this.#written - this.#synced < SYNC_BYTES) return write
     this.#synced = this.#written
     return Effect.andThen(
@@ -118,6 +119,7 @@ export class CleanedFile {
   }
 
   #bufferBatch(bytes: Uint8Array, pos: number, size: number): void {
+    assert(this.#bufferedBytes + size <= BUFFER_BYTES, "the write buffer must have space for the batch")
     this.#builder.add(bytes, pos, size)
     this.#buffer.bytes.set(bytes.subarray(pos, pos + size), this.#bufferedBytes)
     this.#bufferedBytes += size

@@ -3,6 +3,7 @@
  * compaction would do it, with fillers (empty batches) in place of the lost offsets, so all other records keep their
  * offsets. The damaged file is set aside, not deleted.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
@@ -48,6 +49,7 @@ const walk = (
       let [baseOffset, isCorrected, bytes] = [file.baseOffset, false, 0]
       const fillTo = (endOffset: number) => {
         if (endOffset === baseOffset) return Effect.void
+        assert(baseOffset < endOffset, "intact batches must be in offset order, and end within their file")
         lost.push({ baseOffset, endOffset })
         return visit(fillerBatch(baseOffset, endOffset, store.epochs.epochAt(baseOffset))) ?? Effect.void
       }

@@ -10,6 +10,7 @@
  * Two mistakes do not delete anything at once: a jump of the wall clock (`core/log/ClockJumps`), and a config change,
  * which the operator has a moment to undo.
  */
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { durationInWords, UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
@@ -114,6 +115,7 @@ export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?:
   if (!hasLimits(store)) return false
   const start = plannedStart(store, nowMillis, jumps)
   if (start <= store.logStartOffset) return false
+  if (costlyAssertions) assert(start <= listener.highWatermark(), "retention must delete only committed records")
   listener.startAt(start)
   return true
 }

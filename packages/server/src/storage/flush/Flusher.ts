@@ -13,6 +13,7 @@
  * One fiber flushes the segments in order, each as late as possible (`FlushPolicy`). It yields regularly while copying,
  * and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the log unchanged.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
@@ -252,6 +253,7 @@ const flushSegment = Effect.fnUntraced(function* (parts: Parts, segment: SealedS
   yield* journal.proven
   yield* journal.checkpoint(wal.segments().find(({ sequence }) => sequence > segment.sequence)!.startAddress)
   for (const flush of parts.dependents.values()) yield* flush(segment)
+  assert(portionsOf(parts, segment).length === 0, "a released segment must hold no listed batch")
   stats.segments++
   wal.release(segment.sequence)
 })

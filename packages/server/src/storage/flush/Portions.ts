@@ -2,6 +2,7 @@
  * A portion is a run of one log's oldest batches in the WAL. This module moves it out of its WAL segment: to the log's
  * files, or to the head of the WAL. `Flusher` decides which logs are moved, where and when.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
@@ -89,6 +90,7 @@ const flushOnce = Effect.fnUntraced(function* (
   input: Uint8Array,
   output: Uint8Array
 ): Effect.fn.Return<{ readonly bytes: number; readonly isDone: boolean } | undefined, DiskError | StorageError> {
+  assert(store.isFlushing, "only one writer may append to a log's files")
   const rolls = yield* store.rolls.updateFully()
   const { index, segments } = store
   const { generation, unflushedOffset } = store.manifest
@@ -121,6 +123,7 @@ const flushOnce = Effect.fnUntraced(function* (
     copied(total - before)
   }
   const commit = (): boolean => {
+    assert(next === count, "a flush must write all its batches before it lists them")
     const written: Array<{ readonly saveIndexes: () => boolean }> = []
     const isListed = writer.commit((file, part) => {
       written.push(part.file)
@@ -168,6 +171,7 @@ export const relocateSome = (
         batch = buffer.bytes.subarray(0, batch.length)
       }
       if (!journal.relocate(logId, batch)) return "noSpace"
+      assert(index.address(i) >= endAddress, "a relocated batch must leave its segment")
       bytes += batch.length
       moved(batch.length)
     }

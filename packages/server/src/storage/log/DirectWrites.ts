@@ -69,6 +69,7 @@ type Recorder = (
  */
 export const writeDirect = (log: LogView, logRolls: LogRolls, batch: Uint8Array, record: Recorder): number => {
   const { segments, context } = log
+  assert(RecordBatch.baseOffset(batch, 0) === log.manifest.state.endOffset, "a direct write must continue the log")
   if (!context.journal.drain()) return -1
   const preceding = precedingBatches(log, batch.length)
   if (preceding === undefined) return NOT_DIRECT
@@ -107,6 +108,7 @@ export const writeDirect = (log: LogView, logRolls: LogRolls, batch: Uint8Array,
     assert(address === NOT_DIRECT, "a direct write must not fail after its first edit")
     discardWritten(log, writer.discard())
   }
+  assert(address === NOT_DIRECT || index.size === 0, "a direct write must take all earlier batches with it")
   return address
 }
 

@@ -9,6 +9,7 @@
  * epoch, because the CRC covers neither the base offset nor the leader epoch. Without `verifiesRecent`, the check is
  * skipped for the ring, and for recent bytes of a file that were already verified.
  */
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
@@ -282,6 +283,8 @@ class FileScan {
     }
     if (start < 0) return
     this.#verify(bytes, start, pos, this.#position - pos)
+    assert(pos <= length, "a slice must hold only bytes that were read")
+    assert(read.nextOffset <= this.#endOffset, "a read must not pass its end offset")
     read.slices.push(bytes.subarray(start, pos))
     read.leases.push(buffer)
     read.pinnedBytes += buffer.bytes.length
@@ -415,6 +418,7 @@ const readRun = (log: LogView, read: Draft, first: number, endOffset: number, ma
   }
   read.hasRecords = true
   read.nextOffset = index.endOffsetOf(last)
+  assert(read.nextOffset <= endOffset, "a read must not pass its end offset")
   return last
 }
 
@@ -448,6 +452,7 @@ export const walBatch = (log: WalLog, i: number, buffer: Uint8Array): Uint8Array
   const { wal } = log.context
   const { index } = log.manifest
   const length = index.length(i)
+  if (costlyAssertions) assert(i >= 0 && i < index.size, "only a listed batch may be read from the WAL")
   const view = wal.view(index.address(i), length)
   if (view !== undefined) return view
   const into = length <= buffer.length ? buffer : new Uint8Array(length)

@@ -9,7 +9,7 @@
  * **Bytes** The slices of a `Read` are views of the commit ring (the in-memory buffer of the newest WAL records) or of
  * pooled buffers. They stay unchanged until the read's leases (its holds on that memory) are released.
  */
-import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { Edit, SnapshotEntry } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
@@ -276,6 +276,7 @@ export class PartitionStore implements LogView {
     const rest = batch?.position ? { ...file!.entryUpTo(batch.position, cut), isClosed: true } : undefined
     if (rest !== undefined) this.context.claims.addTail(file!.logPath)
     this.#record({ _tag: "Truncate", offset: cut, epoch, file: rest })
+    assert(this.logEndOffset <= at, "a truncation must leave nothing at or above its offset")
     if (rest !== undefined) this.context.garbage.trim(file!.logPath, rest.size)
     this.#notePartial(rewindProducers(this, this.logEndOffset))
     if (this.manifest.awaitsSnapshot) this.saveProducers()
@@ -327,7 +328,9 @@ export class PartitionStore implements LogView {
    * that the edit lists, and must be synced.
    */
   offer(edit: Edit, generation: number, added?: SegmentFile): boolean {
+    assert(edit._tag !== "ExtendFile" || this.#isFlushing, "a flush must keep direct writes away from the files")
     if (generation !== this.manifest.generation || !this.manifest.accepts(edit)) return false
+    if (costlyAssertions) assert(!added || this.context.claims.has(added.logPath), "a listed file needs a claim")
     this.#record(edit, added)
     return true
   }
@@ -482,6 +485,7 @@ export class PartitionStore implements LogView {
   /** Clears the failure after every file of a damaged log has been read without error. */
   repaired(): void {
     if (this.deleted) return
+    assert(this.#failure?.kind === "damaged" && !this.hasPartialProducers, "only damage to batches can be repaired")
     this.#failure = undefined
     saveFailure(this, undefined)
     this.#listener?.failureChanged()

@@ -6,6 +6,7 @@
  * When the scope closes, after all appenders have stopped, the layer writes a checkpoint, so that the next startup has
  * nothing to replay.
  */
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { KeptDirectory } from "@chronik-effect/core/log/Edit.ts"
 import { PRODUCER_BYTES, ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
@@ -109,6 +110,7 @@ class Stores {
 
   /** Deletes the log of a deleted topic. It becomes unreadable at once, and its files are removed in the background. */
   delete(store: PartitionStore): void {
+    if (costlyAssertions) assert(!store.deleted, "a log must be deleted only once")
     this.#open.delete(store.logId)
     this.#logDeletion(store.logId, store.segments.name, TOPIC_DELETED)
     store.delete({ _tag: "Delete" })
@@ -127,6 +129,7 @@ class Stores {
    * The node remembers the replica's promised leader epoch, because the partition may be assigned here again.
    */
   drop(store: PartitionStore, at: number): void {
+    if (costlyAssertions) assert(!store.deleted, "a second drop would hit the log's next incarnation")
     const { logId, segments, failure } = store
     this.#open.delete(logId)
     this.#logDeletion(logId, segments.name, REPLICA_REMOVED)

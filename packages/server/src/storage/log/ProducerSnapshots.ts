@@ -8,6 +8,7 @@
  * **Format** The length of the transactions i32, the transactions (`TransactionTable.encode`), and the producers
  * (`ProducerStateCodec`).
  */
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { concatBytes, readInt32, writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import type { SnapshotEntry } from "@chronik-effect/core/log/Edit.ts"
 import type { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
@@ -112,6 +113,7 @@ export const loadSnapshot = (log: LogView, { bytes: inline, stored }: SnapshotEn
     const reason = "the producer snapshot has an invalid checksum"
     throw new StorageError({ path: snapshotPath(log, stored.id), reason, isDamage: true })
   }
+  if (costlyAssertions) assert(log.producers.size === 0, "a snapshot must be loaded into an empty state")
   const producersAt = 4 + readInt32(bytes, 0)
   if (producersAt > 4) log.producers.transactions.decode(bytes.subarray(4, producersAt))
   log.producers.add(bytes.subarray(producersAt))

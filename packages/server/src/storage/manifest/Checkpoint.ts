@@ -5,6 +5,7 @@
  * **Format** Little-endian: magic u32 "CKPM", a u32 CRC-32 of the rest, the address f64, a flag u32 (1 if the WAL was
  * synced), and the manifest (`core/log/Manifest`). The file is written under a temporary name, synced and renamed.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import { Data, Effect } from "effect"
 import { attemptDisk, Disk, type DiskError, readWhole } from "../../io/Disk.ts"
@@ -44,6 +45,7 @@ export class CheckpointLost extends Data.TaggedError("CheckpointLost")<{
 }
 
 export const encodeCheckpoint = ({ address, wasSynced, manifest }: Checkpoint, disk: Disk["Service"]): Uint8Array => {
+  assert(Number.isSafeInteger(address) && address >= 0, "a checkpoint needs a WAL address")
   const bytes = manifest.encode(HEADER_BYTES)
   const view = new DataView(bytes.buffer)
   view.setUint32(0, CHECKPOINT_MAGIC, true)

@@ -10,6 +10,7 @@
  * therefore records the claims, and `RecentWrites` has them until they are durable. A power loss in between can turn a
  * new file into a stray, which is harmless.
  */
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { Effect, Queue } from "effect"
 import { DiskError } from "../../io/Disk.ts"
 import { RECENT_WRITES_FILE } from "../directory/Entries.ts"
@@ -176,6 +177,7 @@ export class Claims {
   }
 
   #nameOf(path: string): string {
+    if (costlyAssertions) assert(path.startsWith(this.#parts.directory), "a claim must be in the topics folder")
     return stemOf(path.slice(this.#parts.directory.length + 1).replace("\\", "/"))
   }
 

@@ -6,6 +6,7 @@
  * Files also wait for `file.delete.delay.ms`, which is only for people and tools that inspect them. The delay is
  * skipped when disk space is low. The list of garbage is not stored, because the next startup finds it again.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { Effect, Queue } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/Disk.ts"
@@ -107,6 +108,7 @@ export class Garbage {
   })
 
   #add(removal: Removal, delayMs: number): void {
+    assert(parentOf(removal.path).startsWith(this.#parts.directory), "garbage must be inside the topics folder")
     this.#waiting.add(this.#parts.monotonicMillis() + delayMs, removal)
     Queue.offerUnsafe(this.#wakeUps, undefined)
   }

@@ -5,7 +5,7 @@
  * An edit is never rejected. If the WAL has no space, the edit waits in a backlog, and batches and marks are rejected
  * until the backlog is empty. The WAL keeps its last bytes for edits, so that a full disk can record a deletion.
  */
-import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { type Edit, encodeEdit } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
 import type { Manifest } from "@chronik-effect/core/log/Manifest.ts"
@@ -22,6 +22,8 @@ import { encodeCheckpoint } from "./Checkpoint.ts"
 const FULL_DISK_RETRY_MS = 50
 /** The delay that lets one block prove many direct writes. */
 const PROOF_DELAY_MS = 50
+
+const isDirect = (edit: Edit): boolean => edit._tag === "ExtendFile" && edit.direct !== undefined
 
 export interface JournalParts {
   readonly wal: Wal["Service"]
@@ -105,6 +107,7 @@ export class Journal {
   }
 
   record(logId: number, edit: Edit): void {
+    assert(!isDirect(edit), "a direct write must be recorded together with its syncs")
     // Apply first, so that an edit that fails an assertion never reaches the WAL.
     this.#manifest.apply(logId, edit)
     if (edit._tag !== "Noop" && edit._tag !== "Claim" && edit._tag !== "Release") this.#changes++
@@ -131,8 +134,13 @@ export class Journal {
     const wal = this.#wal
     const log = this.#manifest.log(logId)
     assert(log.continuesAt(baseOffset), "a batch must continue the log before it is written")
+    if (costlyAssertions) {
+      assert(RecordBatch.sizeInBytes(batch, 0) === batch.length, "a WAL record must hold exactly one batch")
+      assert(RecordBatch.verifyCrc(batch, 0), "a batch needs a valid checksum, because its block's may exclude it")
+    }
     const address = this.drain() ? wal.reserve(WalRecordKind.Batch, logId, batch.length, writeSequence) : -1
     if (address < 0) return -1
+    assert(this.#backlog.length === 0, "a batch must not overtake an earlier edit")
     const ring = wal.chunkAt(address)
     const at = wal.positionAt(address)
     // One contiguous copy from receive memory that is still in the CPU cache.
@@ -164,6 +172,7 @@ export class Journal {
     bytes: number,
     also: ReadonlyArray<ExtraSync>
   ): number {
+    assert(isDirect(edit), "recovery must be able to verify a direct write")
     assert(this.#backlog.length === 0, "a direct write must not overtake an earlier edit")
     this.#manifest.apply(logId, edit)
     this.#changes++
@@ -198,6 +207,7 @@ export class Journal {
     this.record(0, { _tag: "Noop" })
     const last = this.#lastAddress
     yield* this.durable
+    assert(last < this.#wal.durableAddress(), "a proof must be durable before anything is deleted")
     this.#provenChanges = Math.max(this.#provenChanges, changes)
     this.#onDurable(last)
   })
@@ -212,6 +222,7 @@ export class Journal {
       // Encode before waiting for the WAL, so that the checkpoint lists no batch that is not durable.
       const bytes = encodeCheckpoint(checkpoint, disk)
       yield* wal.awaitDurable
+      assert(checkpoint.address <= wal.durableAddress(), "a checkpoint must not be ahead of the durable WAL")
       yield* Effect.withSpan(writeWholeLater(disk, dataDirectory, CHECKPOINT_FILE, bytes), "checkpoint")
       this.#checkpointAddress = checkpoint.address
       this.#backlog = this.#backlog.filter((edit) => edit.sequence > sequence)
@@ -221,6 +232,7 @@ export class Journal {
 
   #copyIn(address: number, bytes: Uint8Array): number {
     if (address < 0) return address
+    assert(address > this.#lastAddress, "changes must reach the WAL in the order in which they were made")
     this.#wal.chunkAt(address).set(bytes, this.#wal.positionAt(address))
     this.#lastAddress = address
     return address

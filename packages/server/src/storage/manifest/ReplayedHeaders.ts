@@ -2,6 +2,7 @@
  * The headers of the batches that the replay has visited, by WAL address. Producer recovery needs them again, one log
  * at a time, and would otherwise make a system call for each batch.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 
 export class ReplayedHeaders {
@@ -10,6 +11,7 @@ export class ReplayedHeaders {
 
   /** Addresses must be added in ascending order. */
   add(address: number, batch: Uint8Array, at: number): void {
+    assert(address > (this.#addresses.at(-1) ?? -1), "batches must be replayed in address order")
     const position = this.#addresses.length * HEADER_BYTES
     if (position === this.#bytes.length) {
       const larger = new Uint8Array(2 * (position + HEADER_BYTES))

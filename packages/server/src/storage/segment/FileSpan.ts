@@ -8,6 +8,7 @@
  *
  * **Ownership** Nothing keeps the file from changing, so a span is valid only within the callback that found it.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Lease } from "../../io/Slabs.ts"
 import type { SegmentFile } from "./SegmentFile.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
@@ -18,6 +19,7 @@ export class FileSpan {
   readonly #position: number
 
   constructor(file: SegmentFile, position: number, length: number) {
+    assert(position >= 0 && position + length <= file.size, "a span must cover only listed bytes")
     this.#file = file
     this.#position = position
     this.length = length

@@ -1,5 +1,5 @@
 /** Describes the batches that are being added to one segment file: the entry that the file will have, and its index. */
-import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { IndexPoint, SegmentFile } from "./SegmentFile.ts"
@@ -21,6 +21,8 @@ export class SegmentBuilder {
 
   /** Throws `StorageError` or `DiskError`. */
   constructor(file: SegmentFile, indexIntervalBytes: number) {
+    assert(!file.isRemoved, "a removed file must not be written to")
+    assert(!file.entry.isClosed || file.size === 0, "a closed file must not be appended to")
     this.file = file
     this.before = file.entry
     this.#entry = copyOf(file.entry)
@@ -38,6 +40,7 @@ export class SegmentBuilder {
   add(bytes: Uint8Array, pos: number, size: number): void {
     const entry = this.#entry
     assert(RecordBatch.baseOffset(bytes, pos) === entry.endOffset, "the batches of a file must have no gaps")
+    if (costlyAssertions) assert(RecordBatch.sizeInBytes(bytes, pos) === size, "a file must hold whole batches")
     const timestamp = RecordBatch.maxTimestamp(bytes, pos)
     const lastOffset = RecordBatch.lastOffset(bytes, pos)
     // Skip the empty batches that compaction leaves, because they have no timestamp.

@@ -7,6 +7,7 @@
  *
  * Batch offsets have no gaps, which exposes a flipped bit in the header fields that the CRC does not cover.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { OffsetIndex } from "@chronik-effect/core/log/OffsetIndex.ts"
 import { TimeIndex } from "@chronik-effect/core/log/TimeIndex.ts"
@@ -122,6 +123,8 @@ export class SegmentFile {
 
   /** Adopts the file's new entry, and drops whatever is cached beyond it. */
   follow(entry: FileEntry): void {
+    assert(entry.baseOffset === this.baseOffset && entry.id === this.#entry.id, "a file must keep its name")
+    assert(!this.#entry.isClosed || this.size === 0 || entry.size <= this.size, "a closed file must not grow")
     if (entry.size < this.size) {
       this.#verifiedFrom = this.#verifiedTo = 0
       this.#cursorOffset = -1

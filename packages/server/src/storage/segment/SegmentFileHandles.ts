@@ -4,6 +4,7 @@
  * Any later call of `get` may close a handle that is not pinned, so a handle must not be kept across a suspension
  * without `pin`. If a descriptor were closed during a thread pool operation, that operation could hit another file.
  */
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { Effect } from "effect"
 import { attemptDisk, type Disk, type DiskError, type DiskFile } from "../../io/Disk.ts"
 
@@ -49,6 +50,7 @@ export class SegmentFileHandles {
   unpin(path: string, file: DiskFile): void {
     const entry = this.#open.get(path)
     if (entry !== undefined && entry.file === file) {
+      if (costlyAssertions) assert(entry.pins > 0, "each pin must be released once")
       entry.pins--
       return
     }
@@ -116,6 +118,7 @@ export class SegmentFileHandles {
   }
 
   #drop(path: string, entry: Entry): void {
+    assert(entry.pins === 0, "a descriptor must stay open while the thread pool may use it")
     this.#open.delete(path)
     entry.file.close()
   }

@@ -1,5 +1,5 @@
 /** The open segment files of one log, as its manifest lists them, and their directory. */
-import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { isSameFile, unchangedCount } from "@chronik-effect/core/log/LogManifest.ts"
 import { Effect } from "effect"
@@ -71,6 +71,7 @@ export class Segments {
       while (next < old.length && old[next]!.baseOffset < entry.baseOffset) removed.push(old[next++]!)
       const file = isSameFile(old[next]?.entry, entry) ? old[next++] : added
       assert(file !== undefined && isSameFile(file.entry, entry), "a listed file must have been created first")
+      if (costlyAssertions) assert(!file.isRemoved, "a removed file must not be listed again")
       if (file.entry !== entry) file.follow(entry)
       return file
     })
@@ -86,6 +87,7 @@ export class Segments {
     const id = baseOffset < this.#unnamedFrom ? this.context.nextFileId() : 0
     const times = { firstTimestamp: -1, maxTimestamp: -1, maxTimestampOffset: baseOffset }
     const entry = { baseOffset, id, endOffset: baseOffset, size: 0, ...times, isClosed }
+    if (costlyAssertions) assert(!this.#entries.some((one) => isSameFile(one, entry)), "a name must not be reused")
     const file = new SegmentFile(this.context, this.directory, entry)
     this.makeDirectory()
     // Someone may have copied a file here since the startup.

@@ -4,6 +4,7 @@
  * The bytes are written beyond each file's listed size, so they are garbage until an edit lists them (`commit`). Small
  * batches are gathered into one large write. The caller decides where segments roll.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
@@ -58,6 +59,7 @@ export class SegmentsWriter {
     const [part, length] = [this.#parts.at(-1), this.#gathered]
     if (part === undefined || length === 0) return Effect.void
     this.#gathered = 0
+    assert(part.size - length >= part.before.size, "listed bytes must not be overwritten")
     return this.#segments.context.handles.inPool(part.file.logPath, (file, done) =>
       file.writeLater(this.#gather, 0, length, part.size - length, done)
     )
@@ -66,6 +68,7 @@ export class SegmentsWriter {
   /** Syncs the files and their names. A failed sync is never retried: the bytes are written again instead. */
   sync(): Effect.Effect<void, DiskError> {
     return Effect.gen({ self: this }, function* (this: SegmentsWriter) {
+      assert(this.#gathered === 0, "all bytes must be written before they are synced")
       const { handles } = this.#segments.context
       for (const { file } of this.#parts) yield* handles.inPool(file.logPath, (handle, done) => handle.datasync(done))
       if (this.#parts.some(({ before }) => before.size === 0)) yield* this.#segments.syncNames()
@@ -77,6 +80,7 @@ export class SegmentsWriter {
    * `StorageError` before the first offer.
    */
   commit(offer: (entry: FileEntry, part: SegmentBuilder) => boolean): boolean {
+    assert(this.#gathered === 0, "all bytes must be written before they are listed")
     // Only the first file may have to load its indexes, because all others are new.
     for (let part = this.#parts[0]; part !== undefined; part = this.#parts[0]) {
       const { file, before } = part
@@ -110,6 +114,7 @@ export class SegmentsWriter {
     const [part, length] = [this.#parts.at(-1), this.#gathered]
     if (part === undefined || length === 0) return
     this.#gathered = 0
+    assert(part.size - length >= part.before.size, "listed bytes must not be overwritten")
     this.#segments.context.handles.get(part.file.logPath).write(this.#gather, 0, length, part.size - length)
   }
 }

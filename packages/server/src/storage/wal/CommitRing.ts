@@ -40,6 +40,7 @@ export class CommitRing {
   #entered = 0
 
   constructor(chunkBytes: number, memory: ChunkMemory = freshChunks, chunksKept: number = MEMORY.ringChunks) {
+    assert(Number.isInteger(Math.log2(chunkBytes)), "the size of a chunk must be a power of two")
     this.#chunksKept = chunksKept
     this.#memory = memory
     this.chunkBytes = chunkBytes
@@ -74,6 +75,7 @@ export class CommitRing {
     assert(base % this.chunkBytes === 0, "the ring must be entered at the start of a chunk")
     const slot = (base / this.chunkBytes) & (RING_CHUNKS - 1)
     const old = this.#chunks[slot] ?? this.#takeOldest(durableAddress)
+    assert(old === undefined || old.base < base, "the ring must replace only an older chunk")
     if (old !== undefined && old.leases > 0) {
       old.detached = true
       this.#detached++
@@ -107,6 +109,7 @@ export class CommitRing {
       release: () => {
         if (!isHeld) return
         isHeld = false
+        assert(chunk.leases > 0, "a chunk must count each of its leases")
         if (--chunk.leases === 0 && chunk.detached) this.#detached--
       }
     }
@@ -125,7 +128,7 @@ export class CommitRing {
 
   #chunkOf(address: number): Chunk {
     const chunk = this.#chunks[(address / this.chunkBytes) & (RING_CHUNKS - 1)]
-    if (chunk === undefined) throw new Error("no WAL record was ever reserved in this chunk of the ring")
+    assert(chunk !== undefined, "a chunk of the ring must be entered before it is used")
     return chunk
   }
 }

@@ -310,6 +310,8 @@ export class WalAppender {
   }
 
   #startBlock(start: number): void {
+    assert(this.#open === undefined, "a block must be sealed before the next one starts")
+    assert(start >= this.#end && start % BLOCK_ALIGNMENT === 0, "a block must be aligned, and follow all records")
     const { chunkBytes } = this.#ring
     const base = start - (start % chunkBytes)
     // The constructor has already entered the very first chunk.
@@ -355,6 +357,7 @@ export class WalAppender {
   #seal(): void {
     const block = this.#open
     if (block === undefined) return
+    assert(this.#end <= this.#chunkBase + this.#ring.chunkBytes, "a block must lie within one chunk")
     block.end = this.#end
     this.#open = undefined
     this.#clearLimits()
@@ -373,17 +376,22 @@ export class WalAppender {
   /** Takes the next block to write, sealing the current block if necessary. There must be one. */
   take(): WalBlock {
     if (this.#sealed.length === 0) this.#seal()
+    assert(this.#sealed.length > 0, "there must be a block to take")
     return this.#sealed.shift()!
   }
 
   /** Called when the oldest block in flight is durable, before its writers are notified. */
   committed(block: WalBlock): void {
+    assert(this.#durableAddress <= block.start, "the durable address must not move back")
+    assert(block.end <= this.#end, "only reserved records can be durable")
     this.#durableAddress = block.end
   }
 
   recycle(block: WalBlock): void {
+    assert(block.end <= this.#durableAddress, "a block must be durable before it is reused")
     this.#maintainer.blockDone(block.end)
     this.#directBytes -= block.directBytes
+    assert(this.#directBytes >= 0, "each direct write must be counted once")
     this.#pool.push(block)
   }
 

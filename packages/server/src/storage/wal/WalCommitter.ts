@@ -10,6 +10,7 @@
  * **Failure** The first failed write or sync fails the WAL. No later group commit completes, even if its own sync
  * succeeded, because the kernel reports an error only once and then marks the pages clean (rule 34).
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { blockCrc, emptyHeader, encodeHeader, type Geometry, VERSION } from "@chronik-effect/core/wal/Block.ts"
 import type { Salt } from "@chronik-effect/core/wal/Scanner.ts"
 import { Deferred, Effect, Exit } from "effect"
@@ -140,6 +141,8 @@ export class WalCommitter {
   }
 
   #launch(block: WalBlock): void {
+    assert(this.#idleCommits.length > 0, "at most two blocks may be in flight")
+    assert((this.#inFlight[0]?.block ?? block).segment === block.segment, "blocks in flight must share a segment")
     const commit = this.#idleCommits.pop()!
     commit.block = block
     commit.state = "syncing"
@@ -173,11 +176,17 @@ export class WalCommitter {
   }
 
   #write(block: WalBlock): void {
+    const { startAddress, filled, sealed } = block.segment
+    assert(this.#failure === undefined, "a failed WAL must not be written to")
+    assert(!sealed, "a sealed segment must not be written to")
+    assert(startAddress <= block.start && block.end <= startAddress + filled, "a block must lie in preallocated space")
+    assert(this.#ring.holds(block.start, block.end - block.start), "the ring must keep a block until it is written")
     const bytes = this.#ring.chunkAt(block.start)
     const view = this.#ring.dataViewAt(block.start)
     const place = this.#ring.positionAt(block.start)
     const length = block.end - block.start
     const header = this.#header
+    assert(block.sequence === header.durableSequence + this.#inFlight.length + 1, "blocks must be written in order")
     header.flags = block.flags
     header.sequence = block.sequence
     header.address = block.start
@@ -233,6 +242,7 @@ export class WalCommitter {
   }
 
   #onCommitted(commit: GroupCommit, block: WalBlock): void {
+    assert(block.sequence === this.#header.durableSequence + 1, "blocks must be committed in order")
     // Read these now. Code that is notified below may reserve a record, which reuses this block object.
     const { start, end, segment, count } = block
     this.#header.durableSequence = block.sequence
@@ -292,6 +302,7 @@ export class WalCommitter {
     const address = this.#appender.end
     if (address <= this.#appender.durableAddress) return Effect.void
     const deferred = Deferred.makeUnsafe<void, WalFailed>()
+    assert((this.#durableWaiters.at(-1)?.address ?? 0) <= address, "waiters must be in address order")
     this.#durableWaiters.push({ address, deferred })
     return Deferred.await(deferred)
   })

@@ -104,6 +104,9 @@ export class WalSegments {
   advance(endAddress: number): void {
     const next = this.#spares.shift()
     assert(next !== undefined, "the WAL can advance only into a segment that is ready")
+    assert(next.sequence === this.head.sequence + 1, "a new head must have the next sequence number")
+    assert(endAddress <= next.startAddress, "a segment must end before the next one starts")
+    assert(!next.sealed && !next.released && next.frames === 0, "a new head must be unused")
     this.#live.at(-1)!.endAddress = endAddress
     this.#live.push(next)
   }
@@ -153,6 +156,7 @@ export class WalSegments {
     }
     yield* diskCallback((done) => segment.file.allocateLater(segment.filled, length, done))
     segment.filled += length
+    assert(segment.filled <= segmentBytes, "a file must not be filled beyond the size of a segment")
   })
 
   /**
@@ -169,6 +173,7 @@ export class WalSegments {
     const segment = files.find((one) => erasable.includes(one) && one.staleBytes > usedBytes(one))
     if (segment === undefined) return false
     const from = Math.max(usedBytes(segment), segment.staleBytes - SLICE_BYTES)
+    assert(segment === head || !this.#live.includes(segment), "the blocks of a live segment must not be erased")
     const length = segment.staleBytes - from
     // Do this synchronously, because the next block may be written there.
     const isWritten = yield* attemptDisk(() => {
@@ -188,6 +193,7 @@ export class WalSegments {
   readonly recycle = Effect.fnUntraced(function* (this: WalSegments, mayKeepFree: () => boolean) {
     if (this.#unsynced !== undefined) return yield* this.#syncNames(this.#unsynced.spare)
     const segment = this.#live[0]!
+    assert(segment.released && segment !== this.head, "only a released segment may be recycled")
     segment.staleBytes = Math.max(segment.staleBytes, segment.endAddress - segment.startAddress)
     const spare = yield* this.#unlessDeleted(segment, this.#retire(segment, mayKeepFree))
     this.#live.shift()
@@ -223,6 +229,7 @@ export class WalSegments {
 
   /** Removes the oldest free file. There must be one. */
   removeFree(): Effect.Effect<void, DiskError> {
+    assert(this.#free.length > 0, "there must be a free file to remove")
     return this.#remove(this.#free.shift()!)
   }
 
@@ -231,6 +238,7 @@ export class WalSegments {
   }
 
   #reuse(segment: Segment): Effect.Effect<Segment, DiskError> {
+    assert(this.#unsynced === undefined, "each rename must be synced before the next one")
     return attemptDisk(() => renameAsLive(this.#folder, segment, this.#nextSequence))
   }
 

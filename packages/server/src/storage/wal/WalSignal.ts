@@ -5,6 +5,7 @@
  * `notify` resumes the waiting fiber synchronously in the caller (a disk callback). `notifyLater` resumes it at the end
  * of the event-loop tick, through the fiber's scheduler, so that the fiber sees everything from that tick together.
  */
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { Effect, Scheduler } from "effect"
 
 export class Signal {
@@ -23,6 +24,7 @@ export class Signal {
         resume(Effect.void)
         return
       }
+      if (costlyAssertions) assert(this.#resume === undefined, "only one fiber may wait for a signal")
       this.#resume = resume
       return Effect.sync(() => {
         if (this.#resume === resume) this.#resume = undefined
