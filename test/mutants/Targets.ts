@@ -25,7 +25,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   },
   scrub: {
     sources: ["packages/server/src/storage/{cleaning/Scrub,segment/FileCheck}.ts"],
-    tests: ["packages/server/test/storage/cleaning/Scrub*.test.ts"]
+    tests: ["packages/server/test/storage/{cleaning/Scrub*,segment/FileCheck}.test.ts"]
   },
   guards: {
     sources: ["packages/server/src/handlers/access/*.ts", "packages/server/src/registry/Access.ts"],

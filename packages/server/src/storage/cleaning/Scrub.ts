@@ -4,7 +4,7 @@
  *
  * It reads like a consumer of old data, with all the checks of `LogReader`, and a read that finds damage fails
  * the replica. A damaged log that passes the scrub becomes healthy again, since retention may have deleted the damaged
- * file. Records that are only in the WAL are not read.
+ * file. Records that are only in the WAL are read only for a damaged log, because its damage may be there.
  */
 import { Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
@@ -76,7 +76,21 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: Partition
     yield* pace(scrubber, read.bytes)
     offset = Math.max(read.nextOffset, store.logStartOffset)
   }
+  if (store.failure !== undefined) yield* verifyRest(scrubber, store, passEnd)
   return undefined
+})
+
+/** Reads the batches from `fromOffset` on, which were in the WAL when the pass reached the log. */
+const verifyRest = Effect.fnUntraced(function* (scrubber: Scrubber, store: PartitionStore, fromOffset: number) {
+  const endOffset = store.logEndOffset
+  for (let offset = Math.max(fromOffset, store.logStartOffset); offset < Math.min(endOffset, store.logEndOffset); ) {
+    const warm = yield* attempt(() => store.read(offset, store.logEndOffset, BUFFER_BYTES, true, true))
+    const read = warm.cold === undefined ? warm : yield* store.readCold(warm.cold)
+    for (const lease of read.leases) lease.release()
+    scrubber.stats.passBytes += read.bytes
+    yield* pace(scrubber, read.bytes)
+    offset = Math.max(read.nextOffset, store.logStartOffset)
+  }
 })
 
 /**
