@@ -18,6 +18,8 @@ interface PartitionRef {
   readonly partition: number
 }
 
+type LocalReplica = PartitionRef & Pick<Partition, "logId" | "store" | "replicas">
+
 const keyOf = ({ topic, partition }: PartitionRef): ProblemKey => ({ kind: "replica-failed", topic, partition })
 
 const REPLACED =
@@ -50,7 +52,7 @@ export class FailedReplicas {
   readonly #keptLogs: KeptLogs
   readonly #health: ProblemList
   /** Failed replicas, and partitions whose old files are kept, by log id. */
-  readonly #failed = new Map<number, Partition>()
+  readonly #failed = new Map<number, LocalReplica>()
   readonly #kept = new Map<number, PartitionRef>()
 
   constructor(node: number, keptLogs: KeptLogs, health: ProblemList) {
@@ -60,7 +62,7 @@ export class FailedReplicas {
   }
 
   /** Called when the failure state of the partition's store has changed. */
-  onFailureChanged(partition: Partition): void {
+  onFailureChanged(partition: LocalReplica): void {
     const { failure } = partition.store
     if (failure === undefined) this.#forget(partition)
     else {
@@ -98,7 +100,7 @@ export class FailedReplicas {
     this.#health.report({ ...keyOf(partitionRef), message })
   }
 
-  #forget(partition: Partition): void {
+  #forget(partition: LocalReplica): void {
     this.#failed.delete(partition.logId)
     if (!this.#keptLogs.all.has(partition.logId)) this.#health.clear(keyOf(partition))
   }

@@ -57,3 +57,18 @@ it("is evidence of the WAL's end only if it was written with fsync", () => {
   write(setUp(false).bytes)
   expect(run(expectedWalEnd("/data"))).toBe(0)
 })
+
+it("tells damage from a checkpoint that another version may be able to read", () => {
+  const { bytes, write, run } = setUp()
+  const damage = "The checkpoint /data/partitions.checkpoint has an invalid checksum."
+  write(bytes.with(8, 1))
+  expect(run(Effect.flip(readCheckpoint("/data")))).toMatchObject({
+    damage,
+    message: expect.stringContaining(`${damage} Do not replace it with an older copy.`)
+  })
+  write(bytes.with(0, 1))
+  expect(run(Effect.flip(readCheckpoint("/data")))).toMatchObject({
+    damage: undefined,
+    message: expect.stringContaining("was written by another version")
+  })
+})

@@ -1,0 +1,240 @@
+/** The schema writer on a real partition. The tests decide when the registry's state catches up with that partition. */
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
+import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
+import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
+import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import { makeWriter, type ReplayedLog, WRITES_MAX, type Write } from "@chronik-effect/server/registry/SchemaWriter.ts"
+import { makeRunTask } from "@chronik-effect/server/registry/Tasks.ts"
+import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
+import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { expect, it } from "@effect/vitest"
+import { Effect, Exit, Fiber, Latch, Logger, Scope } from "effect"
+import { TestClock } from "effect/testing"
+import { avro, MemoryRegistry } from "../../../schemas/test/registry/MemoryRegistry.ts"
+import { Serving } from "../handlers/ClusterHarness.ts"
+import { batchOf, Responses, startNode } from "../replication/PartitionHarness.ts"
+import { SETTINGS } from "../storage/log/PartitionStoreWorld.ts"
+import { SimulatedDisk, turns, until } from "../storage/SimulatedNode.ts"
+
+class ManualReader implements ReplayedLog {
+  readonly registry = new MemoryRegistry()
+  readonly indexed = Effect.void
+  readonly #changed = Latch.makeUnsafe()
+  placement = { topicId: "schemas", leader: 1, leaderEpoch: 0 }
+  replayed = { topicId: "schemas", state: this.registry.state, offset: 0, lastBatch: undefined, isLoaded: true }
+
+  reached(offset: number): Effect.Effect<void> {
+    return this.#until(() => this.replayed.offset >= offset)
+  }
+  moved(placement: unknown): Effect.Effect<void> {
+    return this.#until(() => this.placement !== placement)
+  }
+  catchUp(partition: Partition): Effect.Effect<unknown> {
+    const { slices, nextOffset } = partition.read(this.replayed.offset, partition.highWatermark, 1e6, true)
+    for (const { key, value } of slices.flatMap((batch) => readAllRecords(batch, 0, decompress, 1e6)!))
+      this.registry.append({ key: Buffer.from(key!).toString(), value: value && Buffer.from(value).toString() })
+    this.replayed.offset = nextOffset
+    return this.#changed.release
+  }
+  elect(): Effect.Effect<unknown> {
+    this.placement = { ...this.placement, leaderEpoch: 1 }
+    return this.#changed.release
+  }
+  #until(holds: () => boolean): Effect.Effect<void> {
+    return Effect.whileLoop({ while: () => !holds(), body: () => this.#changed.await, step: () => {} })
+  }
+}
+
+type Run = Parameters<Write>[0]
+
+const request = (method: string, url: string, body?: object): Run =>
+  planOf({ method, url, body: JSON.stringify(body) }, UNRESTRICTED).run
+const register = (name: string): Run => request("POST", `/subjects/${name}/versions`, { schema: avro(name) })
+const failed = (reason: string, isUnchanged = true) => ({
+  _tag: "WriteFailed",
+  isUnchanged,
+  reason: expect.stringContaining(reason)
+})
+
+const setUp = Effect.gen(function* () {
+  const disk = new SimulatedDisk(1)
+  const node = yield* startNode(disk)
+  const [partition, reader, fibers] = [node.partition(1), new ManualReader(), new FiberRegistry()]
+  const serving = () => (partition.closedWith === ErrorCode.NONE ? partition : partition.closedWith)
+  const scope = yield* Scope.fork(yield* Effect.scope)
+  const write = yield* makeWriter(reader, yield* makeRunTask).pipe(
+    Effect.updateService(Partitions, (none) => ({ ...none, serving })),
+    Effect.provide(new Serving().layer),
+    Effect.provideService(Fibers, fibers),
+    Scope.provide(scope)
+  )
+  const resumeSyncs = Effect.sync(() => {
+    disk.manualSyncs = false
+    while (disk.pendingSyncs.length > 0) disk.finishSync()
+  })
+  yield* Effect.addFinalizer(() => resumeSyncs)
+  /** Returns the parsed response or the error. */
+  const send = (run: Run) => Effect.match(write(run), { onSuccess: JSON.parse, onFailure: (error) => error })
+  const begin = (run: Run) => Effect.forkChild(send(run), { startImmediately: true })
+  const fiber = () => fibers.list({ limit: 1, search: "schema writer" }).fibers[0]!
+  const waitsFor = (text: string) => until(text, () => fiber().waitsFor === text)
+  const stop = Scope.close(scope, Exit.void)
+  return { disk, node, partition, reader, send, begin, fiber, waitsFor, resumeSyncs, stop }
+}).pipe(Effect.provide(Logger.layer([])))
+
+const BEHIND = "_schemas has not been read up to offset 1"
+
+it.effect("a write is confirmed once it is committed, and the next one waits until the state has it", () =>
+  Effect.gen(function* () {
+    const { disk, partition, reader, begin, fiber, waitsFor, resumeSyncs } = yield* setUp
+    expect(fiber()).toMatchObject({ part: "registry", activity: "idle" })
+    disk.manualSyncs = true
+    const [first, second] = [yield* begin(register("a")), yield* begin(register("b"))]
+    yield* waitsFor("a schema is being checked")
+    yield* waitsFor("the write to _schemas is not committed")
+    expect(first.pollUnsafe()).toBeUndefined()
+    yield* resumeSyncs
+    yield* waitsFor(BEHIND)
+    yield* reader.catchUp(partition)
+    expect(yield* Fiber.joinAll([first, second])).toMatchObject([{ id: 1 }, { id: 2 }])
+    yield* waitsFor("messages")
+  })
+)
+
+it.effect("no id is given twice if the append of a caller that has left still waits for the WAL", () =>
+  Effect.gen(function* () {
+    const { disk, node, partition, reader, send, begin, resumeSyncs } = yield* setUp
+    disk.manualSyncs = true
+    const { store } = node.partition(2)
+    while (store.mark(0));
+    const first = yield* begin(register("a"))
+    yield* until("the first append waits", () => partition.actor.depth === 1)
+    yield* Fiber.interrupt(first)
+    const second = yield* begin(register("b"))
+    yield* until("the second append waits", () => partition.actor.depth === 2)
+    yield* resumeSyncs
+    expect(yield* Fiber.join(second)).toEqual(failed("OFFSET_OUT_OF_RANGE"))
+    yield* until("the first append is committed", () => partition.highWatermark === 1)
+    yield* reader.catchUp(partition)
+    expect(yield* send(register("b"))).toMatchObject({ id: 2 })
+  })
+)
+
+it.effect("only a change is appended, and a permanent deletion is a tombstone", () =>
+  Effect.gen(function* () {
+    const { partition, reader, send } = yield* setUp
+    for (const [run, response, endOffset] of [
+      [register("a"), { id: 1 }, 1],
+      [register("a"), { id: 1 }, 1],
+      [request("DELETE", "/subjects/b"), { code: 40401 }, 1]
+    ] as const) {
+      expect([yield* send(run), partition.logEndOffset]).toMatchObject([response, endOffset])
+      yield* reader.catchUp(partition)
+    }
+    for (const query of ["", "?permanent=true"]) {
+      yield* send(request("DELETE", `/subjects/a${query}`))
+      yield* reader.catchUp(partition)
+    }
+    expect(reader.registry.log).toContainEqual({ key: reader.registry.log[0]!.key, value: null })
+  })
+)
+
+it.effect.each(["the leader changes", "the state starts over", "another client appends"])(
+  "a decision is discarded, even a rejection, if %s meanwhile",
+  (event) =>
+    Effect.gen(function* () {
+      for (const run of [register("a"), request("DELETE", "/subjects/a")]) {
+        const { partition, reader, send } = yield* setUp
+        const response = yield* send((state) => {
+          if (event === "the leader changes") reader.placement = { ...reader.placement }
+          else if (event === "the state starts over") reader.replayed = { ...reader.replayed }
+          else new Responses().send(partition, "mirror", batchOf(1))
+          return run(state)
+        })
+        expect(response).toEqual(failed("another client is writing to the topic, or its leader has changed"))
+      }
+    })
+)
+
+it.effect("a write stops waiting for the state when the leader changes", () =>
+  Effect.gen(function* () {
+    const { reader, send, begin, waitsFor } = yield* setUp
+    yield* send(register("a"))
+    const waiting = yield* begin(register("b"))
+    yield* waitsFor(BEHIND)
+    yield* reader.elect()
+    expect(yield* Fiber.join(waiting)).toEqual(failed("its leader has changed"))
+  })
+)
+
+it.effect("a failure says whether the write may have reached the log", () =>
+  Effect.gen(function* () {
+    const { disk, partition, send, begin } = yield* setUp
+    const settings = { ...SETTINGS, minInsyncReplicas: 2 }
+    partition.actor.signal({ _tag: "Configure", config: { replicas: 2, settings } })
+    expect(yield* send(register("a"))).toEqual(failed("NOT_ENOUGH_REPLICAS"))
+    partition.actor.signal({ _tag: "Configure", config: { replicas: 1 } })
+    disk.manualSyncs = true
+    const appended = yield* begin(register("a"))
+    yield* until("the write is appended", () => partition.logEndOffset === 1)
+    partition.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect(yield* Fiber.join(appended)).toEqual(failed("NOT_LEADER_OR_FOLLOWER", false))
+    expect(yield* send(register("b"))).toEqual(failed("NOT_LEADER_OR_FOLLOWER"))
+  })
+)
+
+it.effect("a change may have exactly max.message.bytes", () =>
+  Effect.gen(function* () {
+    const { partition, send } = yield* setUp
+    const limitTo = (maxMessageBytes: number) =>
+      partition.actor.signal({ _tag: "Configure", config: { settings: { ...SETTINGS, maxMessageBytes } } })
+    limitTo(100)
+    const { code, message } = yield* send(register("a"))
+    expect([code, message]).toEqual([Code.SCHEMA_TOO_LARGE, expect.stringContaining("Raise max.message.bytes")])
+    limitTo(Number(/has (\d+) bytes/.exec(message)![1]))
+    expect(yield* send(register("a"))).toMatchObject({ id: 1 })
+  })
+)
+
+it.effect("a write whose caller has left before its turn is not decided", () =>
+  Effect.gen(function* () {
+    const { disk, partition, reader, send, begin, waitsFor } = yield* setUp
+    yield* send(register("a"))
+    yield* begin(register("a"))
+    yield* waitsFor(BEHIND)
+    yield* Fiber.interrupt(yield* begin(request("DELETE", "/subjects/a")))
+    disk.manualSyncs = true
+    yield* reader.catchUp(partition)
+    yield* waitsFor("messages")
+    expect(partition.logEndOffset).toBe(1)
+  })
+)
+
+it.effect("writes are rejected if too many wait, or the node stops", () =>
+  Effect.gen(function* () {
+    const { send, begin, waitsFor, stop } = yield* setUp
+    const run = register("a")
+    yield* send(run)
+    yield* begin(run)
+    yield* waitsFor(BEHIND)
+    const waiting = yield* Effect.replicateEffect(begin(run), WRITES_MAX)
+    expect(yield* send(run)).toMatchObject({ code: Code.UNAVAILABLE, message: expect.stringContaining("512 writes") })
+    yield* stop
+    expect(yield* Fiber.join(waiting.at(-1)!)).toEqual(failed("the node is stopping"))
+  })
+)
+
+it.effect("a defect fails only the write in progress", () =>
+  Effect.gen(function* () {
+    const { send } = yield* setUp
+    const response = yield* send(() => {
+      throw new Error("planted")
+    })
+    expect(response).toMatchObject({ code: Code.STORE_FAILED, message: expect.stringContaining("Internal error") })
+    yield* Effect.andThen(turns(3), TestClock.adjust("1 second"))
+    expect(yield* send(register("a"))).toMatchObject({ id: 1 })
+  })
+)
