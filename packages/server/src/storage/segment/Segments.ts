@@ -87,7 +87,8 @@ export class Segments {
     const id = baseOffset < this.#unnamedFrom ? this.context.nextFileId() : 0
     const times = { firstTimestamp: -1, maxTimestamp: -1, maxTimestampOffset: baseOffset }
     const entry = { baseOffset, id, endOffset: baseOffset, size: 0, ...times, isClosed }
-    if (costlyAssertions) assert(!this.#entries.some((one) => isSameFile(one, entry)), "a name must not be reused")
+    if (costlyAssertions && baseOffset < this.endOffset)
+      assert(!isSameFile(this.find(baseOffset).entry, entry), "the name of a listed file must not be used again")
     const file = new SegmentFile(this.context, this.directory, entry)
     this.makeDirectory()
     // Someone may have copied a file here since the startup.
