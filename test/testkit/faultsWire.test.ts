@@ -13,7 +13,7 @@ import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/mess
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { IDLE_LIMITS } from "@chronik-effect/server/testing/RequestLog.ts"
-import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest"
+import { describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest"
 import { type BrokerOptions, startBroker } from "../../packages/cli/src/testing.ts"
 import { connectTo, produceOf } from "./FaultWire.ts"
 
@@ -398,7 +398,9 @@ describe("mistakes", () => {
     expect(faults.verify).toThrow("struck 1 of 99 times")
     await ask(ApiVersionsApi, 3, {})
     faults.verify()
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
     for (const times of [100, Number.POSITIVE_INFINITY]) await struckOnce(times).then(faults.verify)
+    expect(warned.mock.calls).toEqual([[expect.stringContaining("100 times] struck only 1")]])
   })
 
   test("a client id cannot add a line to the report", async () => {

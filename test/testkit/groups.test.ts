@@ -4,7 +4,7 @@ import { createInterface } from "node:readline"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { Consumer, stringDeserializers } from "@platformatic/kafka"
 import { Kafka, logLevel, type PartitionAssigner, PartitionAssigners, Partitioners } from "kafkajs"
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest"
 import { type Broker, clientSettings, startBroker } from "../../packages/cli/src/testing.ts"
 import { connectTo } from "./FaultWire.ts"
 
@@ -218,7 +218,22 @@ describe("lag and waitUntilCaughtUp", () => {
       `skipped the records in ${topic}-0, ${topic}-1`
     )
     await broker.produce(topic, { value: "new", partition: 0 })
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
     await group.waitUntilCaughtUp()
+    expect(warned).toHaveBeenCalledWith(expect.stringContaining("written before it joined"))
+  })
+
+  test("a record that is skipped while the group joins counts, even after a later one", async () => {
+    const topic = await oldTopic()
+    using gate = broker.faults.on("SyncGroup", { group: topic }).hold()
+    await kafkajs(topic, topic, ignore)
+    await gate.waitUntilHeld()
+    await broker.produce(topic, { value: "skipped", partition: 0 })
+    gate.open()
+    await broker.group(topic).waitUntilReady()
+    await broker.produce(topic, { value: "read", partition: 0 })
+    await broker.waitForRequest({ api: "OffsetCommit", topic, offset: 3 })
+    await expect(broker.group(topic).waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow("while it was joining")
   })
 
   test.for(["reset", "deleted", "forked", "seek"])("old records are not skipped by mistake: %s", async (how) => {
@@ -235,7 +250,7 @@ describe("lag and waitUntilCaughtUp", () => {
     await consumer.subscribe({ topic })
     await consumer.run({ eachMessage: async () => {} })
     await group(topic).waitUntilReady()
-    if (how === "seek") consumer.seek({ topic, partition: 0, offset: "0" })
+    if (how === "seek") for (const partition of [0, 1]) consumer.seek({ topic, partition, offset: "0" })
     const caughtUp = group(topic).waitUntilCaughtUp()
     await expect(
       caughtUp.finally(() => Promise.all([consumer.disconnect(), admin.disconnect()]))

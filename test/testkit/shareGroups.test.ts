@@ -119,6 +119,10 @@ describe("views", () => {
     await group.waitUntilReady({ members: 1 })
     await broker.produce("jobs", { value: "g" })
     expect([await group.lag(), await acquired]).toEqual([1, ["0:6-6#1"]])
+    await worker.acknowledge({ 6: ACCEPT })
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
+    await group.waitUntilCaughtUp()
+    expect(warned).toHaveBeenCalledWith(expect.stringContaining("jobs-0 that were written before it joined"))
   })
 
   test("a group that was reset to the latest offset skips on purpose", async () => {

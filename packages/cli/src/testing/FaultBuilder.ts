@@ -23,7 +23,7 @@ import { kitCall } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Fault, FaultBuilder, Faults, Gate } from "./Faults.ts"
 import { checkedTimeoutMs, checkNode, type RequestFilter } from "./Requests.ts"
-import { warnOfUndefined } from "./Warnings.ts"
+import { warn, warnOfUndefined } from "./Warnings.ts"
 
 const FILTER = fields({ ...MATCH_CHECKS, where: predicate })
 
@@ -118,6 +118,15 @@ const builderOf = (chain: Chain, rule: Omit<FaultRule, "action">): FaultBuilder 
   }
 }
 
+function verify(harness: Harness): void {
+  verifyFaults(harness)
+  for (const { definition, hits, isArmed } of harness.faults.all) {
+    const { rule, optional, description } = definition
+    if (!isArmed || optional === true || rule?.times === undefined) continue
+    warn("verify()", `The fault [${description}] struck only ${hits} of its times. For "always", leave times() out.`)
+  }
+}
+
 export function makeFaults(harness: Harness): Faults {
   const on = (api: FaultRule["api"], filter: RequestFilter = {}): FaultBuilder => {
     harness.checkOpen()
@@ -150,7 +159,7 @@ export function makeFaults(harness: Harness): Faults {
       return disconnectAll(harness, options.node)
     },
     unused: () => harness.faults.unused().map((fault) => faultOf(harness, fault)),
-    verify: () => verifyFaults(harness),
+    verify: () => verify(harness),
     clear: () => harness.faults.clear()
   }
 }

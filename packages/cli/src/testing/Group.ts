@@ -15,6 +15,7 @@ import {
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
+import { warn } from "./Warnings.ts"
 
 export type { Deliveries }
 
@@ -73,7 +74,7 @@ export interface Group {
   readonly waitUntilReady: (options?: ReadyOptions) => Promise<void>
   /**
    * Waits until the group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. A group is not
-   * caught up if it has committed beyond the end of a partition, or has skipped the test's records and read none.
+   * caught up if it has committed beyond the end of a partition, or has skipped the test's records.
    */
   readonly waitUntilCaughtUp: (options?: CaughtUpOptions) => Promise<void>
   /** Waits until the group is rebalancing. Keep a member busy or hold its JoinGroup, or the rebalance may end unseen. */
@@ -107,9 +108,10 @@ export function groupOf(harness: Harness, id: string): Group {
       checkArgument("waitUntilReady()", "options", options, fields(READY))
       return waitUntilReady(harness, id, options.members, timeoutMsOf(options))
     }),
-    waitUntilCaughtUp: kitCall(harness, (options = {}) => {
+    waitUntilCaughtUp: kitCall(harness, async (options = {}) => {
       checkArgument("waitUntilCaughtUp()", "options", options, fields({ topic: text, ...WAIT }))
-      return waitUntilCaughtUp(harness, id, options.topic, timeoutMsOf(options))
+      const warning = await waitUntilCaughtUp(harness, id, options.topic, timeoutMsOf(options))
+      if (warning !== undefined) warn("waitUntilCaughtUp()", warning)
     }),
     waitUntilRebalancing: kitCall(harness, (options = {}) => {
       checkArgument("waitUntilRebalancing()", "options", options, fields(WAIT))

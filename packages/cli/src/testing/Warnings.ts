@@ -1,11 +1,12 @@
 /** Warns about input that is probably a mistake, but that a correct test may also have. */
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 
 const WARNINGS_MAX = 100
 const printed = new Set<string>()
 
 /** Prints each message once. Runners show `console.warn` with the test that called it. */
 export function warn(caller: string, message: string): void {
-  const line = `chronik-effect: ${caller}: ${message}`
+  const line = `chronik-effect: ${caller}: ${printable(message)}`
   if (printed.has(line)) return
   if (printed.size >= WARNINGS_MAX) printed.clear()
   printed.add(line)

@@ -286,7 +286,7 @@ export const WaitUntilReady = Rpc.make("WaitUntilReady", {
 
 /**
  * Waits until a group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. A group is not
- * caught up if it has committed beyond the end of a partition, or has skipped the test's records and read none.
+ * caught up if it has committed beyond the end of a partition, or has skipped the test's records.
  */
 export const WaitUntilCaughtUp = Rpc.make("WaitUntilCaughtUp", {
   payload: {

@@ -7,7 +7,7 @@ import { Context } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Harness } from "./Harness.ts"
-import { beginHistory, HISTORY_APIS, noteHistory } from "./ReadHistory.ts"
+import { beginHistory, HISTORY_APIS, noteHistory, noteJoin } from "./ReadHistory.ts"
 import type { LogEntry } from "./RequestLog.ts"
 
 const MEMBERSHIP_APIS: ReadonlySet<string> = new Set(["JoinGroup", "SyncGroup", "LeaveGroup", "ConsumerGroupHeartbeat"])
@@ -16,6 +16,7 @@ export function watchClaims(harness: Harness): void {
   harness.onReset(() => harness.claims.clear())
   harness.onSeed(() => beginHistory(harness))
   harness.requests.subscribe((entry) => {
+    if (entry.outcome === "pending" && isNewMember(entry)) noteJoin(harness, entry.parts[0]?.group ?? "")
     if (entry.api === "Fetch" && entry.outcome === "pending") noteFetch(harness, entry)
     else if (MEMBERSHIP_APIS.has(entry.api)) noteMembership(harness, entry.view())
     else if (HISTORY_APIS.has(entry.api)) {
@@ -24,6 +25,9 @@ export function watchClaims(harness: Harness): void {
     }
   })
 }
+
+const isNewMember = ({ api, request }: LogEntry): boolean =>
+  api === "JoinGroup" ? request.memberId === "" : api.endsWith("GroupHeartbeat") && request.memberEpoch === 0
 
 const servicesOf = ({ nodes }: Harness, nodeId: number) =>
   nodes.find(({ values }) => values.nodeId === nodeId)?.adminPort.node

@@ -3,19 +3,12 @@ import { listTopics } from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Effect } from "effect"
-import { type GroupView, lagAt } from "./Groups.ts"
+import { countRecords, type GroupView, lagAt, type Position } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"
 import { partitionsOf } from "./Ranges.ts"
 import { recall } from "./ReadHistory.ts"
 import { atMost, isTypoOf } from "./Text.ts"
 import { lookUpTopic } from "./Topics.ts"
-
-/** Returns sentences that explain the mistake, or undefined if the group has not made it. */
-type Mistake = (
-  client: KafkaClient,
-  harness: Harness,
-  view: GroupView
-) => Effect.Effect<string | undefined, ClientError>
 
 export function commitBeyondEnd({ group, positions }: GroupView): string | undefined {
   const beyond = positions.find(({ committed, end }) => committed !== null && committed > end)
@@ -27,42 +20,70 @@ export function commitBeyondEnd({ group, positions }: GroupView): string | undef
   )
 }
 
+export interface Skip {
+  readonly message: string
+  /** Otherwise the test may have meant the group to ignore old records. */
+  readonly isMistake: boolean
+}
+
+/** Returns the lowest offset that a group has read in a partition, or the end, or undefined if that is unknown. */
+function lowestRead(harness: Harness, id: string, topicId: string, position: Position): number | undefined {
+  const { topic, partition, end, deliveries } = position
+  if (deliveries === undefined) return harness.claims.lowestFetch(id, topicId, partition)
+  if (recall(harness, ["share fetched", id, topic]) === undefined) return undefined
+  // If a fault drops every response, a record uses up its attempts unseen.
+  if (recall(harness, ["share reset", id]) !== undefined || deliveries.redelivered > 0) return 0
+  return recall(harness, ["share acquired", id, topicId, partition]) ?? end
+}
+
 /**
- * The group has read nothing, and began after records that were written since the harness started. A group that has read
- * a later record, or was given its offsets, is taken to skip on purpose.
+ * Finds records that were written since the harness started, and that the group began after. That is a mistake if the
+ * group has read nothing, or if they were written while it was joining.
  */
-export const skippedRecords: Mistake = Effect.fnUntraced(function* (client, harness, { group, positions }) {
+export const skippedRecords = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  harness: Harness,
+  { group, positions }: GroupView
+): Effect.fn.Return<Skip | undefined, ClientError> {
   const { groupId: id } = group
-  const isShare = group.type === "share"
-  if (isShare && recall(harness, ["share reset", id]) !== undefined) return undefined
   const skipped: Array<string> = []
+  let hasRead = false
+  let hasRaced = false
   for (const [topic, places] of Map.groupBy(positions, (one) => one.topic)) {
     const { topicId = "" } = (yield* lookUpTopic(client, topic)) ?? {}
-    if (recall(harness, ["share acquired", id, topicId]) !== undefined) return undefined
-    for (const { partition, end } of places) {
-      const hasShareFetched = isShare && recall(harness, ["share fetched", id]) !== undefined
-      const lowest = hasShareFetched ? end : harness.claims.lowestFetch(id, topicId, partition)
-      if (lowest === undefined) continue
-      if (lowest < end) return undefined
+    for (const place of places) {
+      const { partition } = place
+      const end = lowestRead(harness, id, topicId, place)
+      if (end === undefined) continue
+      hasRead ||= end < place.end
       const from = Math.max(
         recall(harness, ["initial end", topicId, partition]) ?? 0,
         recall(harness, ["resumed at", id, topicId, partition]) ?? 0
       )
-      if (from < end && (yield* lagAt(client, { topic, partition }, from)).lag > 0)
-        skipped.push(`${topic}-${partition}`)
+      const range = { topic, partition, from, end, committedOnly: true }
+      if ((yield* countRecords(client, range)) === 0) continue
+      skipped.push(`${topic}-${partition}`)
+      const joined = Math.max(from, recall(harness, ["joined at", id, topicId, partition]) ?? 0)
+      hasRaced ||= (yield* countRecords(client, { ...range, from: joined })) > 0
     }
   }
   if (skipped.length === 0) return undefined
-  const earliest = isShare ? "share.auto.offset.reset=earliest" : "fromBeginning, or auto.offset.reset=earliest"
-  return (
-    `The group has read nothing: it started at the latest offset, and skipped the records in ` +
-    `${atMost(5, skipped).join(", ")}. Call waitUntilReady() before you produce, or start at the earliest offset ` +
-    `(${earliest}). If it is meant to skip them, use waitUntilReady() instead of this wait.`
-  )
+  const earliest =
+    group.type === "share" ? "share.auto.offset.reset=earliest" : "fromBeginning, or auto.offset.reset=earliest"
+  const message =
+    `Group "${id}" skipped the records in ${atMost(5, skipped).join(", ")} that were written ` +
+    `${hasRaced ? "while it was joining" : "before it joined"}. To read them, call waitUntilReady() before you ` +
+    `produce, or start at the earliest offset (${earliest}). To skip them on purpose, first set the group's offsets ` +
+    "with adminClient.resetGroup()."
+  return { message, isMistake: hasRaced || !hasRead }
 })
 
 /** The group reads an empty, auto-created topic, and no client reads the records in a topic of almost that name. */
-export const misspelledTopic: Mistake = Effect.fnUntraced(function* (client, harness, { positions }) {
+export const misspelledTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  harness: Harness,
+  { positions }: GroupView
+): Effect.fn.Return<string | undefined, ClientError> {
   const byTopic = Map.groupBy(positions, ({ topic }) => topic)
   for (const [own, places] of byTopic) {
     if (places.some(({ end }) => end > 0) || recall(harness, ["auto-created", own]) === undefined) continue

@@ -110,10 +110,19 @@ const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims:
         "assignment. Give each consumer its own client id."
 })
 
-/** Waits until a group has partitions, and has read and committed their records. `topic` selects one of its topics. */
-export function waitUntilCaughtUp(harness: Harness, id: string, topic?: string, timeoutMs?: number): Promise<void> {
+/**
+ * Waits until a group has partitions, and has read and committed their records. `topic` selects one of its topics.
+ * Returns a warning if the group has skipped older records.
+ */
+export async function waitUntilCaughtUp(
+  harness: Harness,
+  id: string,
+  topic?: string,
+  timeoutMs?: number
+): Promise<string | undefined> {
   const produced = afterProducing(harness)
-  return waitWhile(
+  let warning: string | undefined
+  await waitWhile(
     harness,
     id,
     topic === undefined ? "catch up" : `catch up with topic "${topic}"`,
@@ -147,9 +156,12 @@ export function waitUntilCaughtUp(harness: Harness, id: string, topic?: string, 
       // During a rebalance, the group may be about to get a topic for which it has no offsets yet.
       if (group.state !== "Stable" && group.state !== "Empty") return `The group is ${group.state}.`
       if (positions.length === 0) return NO_PARTITIONS
-      return (yield* skippedRecords(client, harness, view)) ?? (yield* misspelledTopic(client, harness, view))
+      const skip = yield* skippedRecords(client, harness, view)
+      warning = skip?.message
+      return skip?.isMistake ? skip.message : yield* misspelledTopic(client, harness, view)
     })
   )
+  return warning
 }
 
 /** Waits until a share group has exactly these counts. */

@@ -44,7 +44,7 @@ export const noSuchGroup = (client: KafkaClient, id: string): Effect.Effect<stri
   })
 
 /** Counts the records in a range. Only a batch that the range cuts is decompressed. */
-const countRecords = Effect.fnUntraced(function* (client: KafkaClient, range: Range) {
+export const countRecords = Effect.fnUntraced(function* (client: KafkaClient, range: Range) {
   let count = 0
   const isInside = (offset: number) => offset >= range.from && offset < range.end
   yield* visitRange(client, range, (bytes, pos) => {

@@ -5,6 +5,7 @@
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { LoggedRequest } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { Context } from "effect"
+import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Harness } from "./Harness.ts"
 
@@ -13,8 +14,12 @@ type Fact =
   | readonly ["initial end", topicId: string, partition: number]
   /** The committed offset that a group found before its first Fetch. */
   | readonly ["resumed at", group: string, topicId: string, partition: number]
-  | readonly ["share fetched" | "share reset", group: string]
-  | readonly ["share acquired", group: string, topicId: string]
+  /** The end of a partition when a member last joined, before the group's first Fetch of it. */
+  | readonly ["joined at", group: string, topicId: string, partition: number]
+  /** The lowest offset that a share group has acquired. */
+  | readonly ["share acquired", group: string, topicId: string, partition: number]
+  | readonly ["share fetched", group: string, topic: string]
+  | readonly ["share reset", group: string]
   | readonly ["auto-created", topic: string]
 
 /** The oldest facts are forgotten first. */
@@ -31,13 +36,24 @@ export function remember(harness: Harness, fact: Fact, offset = 0): void {
   if (facts.size > FACTS_MAX) facts.delete(facts.keys().next().value!)
 }
 
+const replicasOf = ({ nodes }: Harness): ReadonlyArray<Partition> =>
+  nodes.flatMap(({ adminPort: { node } }) => (node === undefined ? [] : [...Context.get(node, Partitions).all()]))
+
 /** Begins a new history. The nodes must be running, and clients still waiting. */
 export function beginHistory(harness: Harness): void {
   histories.delete(harness)
-  for (const services of harness.nodes.flatMap(({ adminPort }) => adminPort.node ?? [])) {
-    for (const { topicId, partition, logEndOffset } of Context.get(services, Partitions).all()) {
-      remember(harness, ["initial end", topicId, partition], logEndOffset)
-    }
+  for (const { topicId, partition, logEndOffset } of replicasOf(harness)) {
+    remember(harness, ["initial end", topicId, partition], logEndOffset)
+  }
+}
+
+/** Records that a new member has asked to join a group. */
+export function noteJoin(harness: Harness, group: string): void {
+  for (const { topic, topicId, partition, logEndOffset } of replicasOf(harness)) {
+    const fetched =
+      harness.claims.lowestFetch(group, topicId, partition) ?? recall(harness, ["share fetched", group, topic])
+    const fact: Fact = ["joined at", group, topicId, partition]
+    if (fetched === undefined && logEndOffset > (recall(harness, fact) ?? 0)) remember(harness, fact, logEndOffset)
   }
 }
 
@@ -49,10 +65,13 @@ export function noteHistory(harness: Harness, image: MetadataImage, logged: Logg
     for (const topic of logged.topics) if (image.topic(topic) === undefined) remember(harness, ["auto-created", topic])
   }
   if (logged.api === "ShareFetch") {
-    remember(harness, ["share fetched", group])
+    for (const topic of logged.topics) remember(harness, ["share fetched", group, topic])
     for (const { topicId, partitions } of logged.response?.responses ?? []) {
-      if (partitions.some((one) => one.acquiredRecords.length > 0))
-        remember(harness, ["share acquired", group, topicId])
+      for (const { partitionIndex, acquiredRecords } of partitions) {
+        const fact: Fact = ["share acquired", group, topicId, partitionIndex]
+        const first = acquiredRecords[0]?.firstOffset
+        if (first !== undefined) remember(harness, fact, Math.min(first, recall(harness, fact) ?? first))
+      }
     }
   }
   if (logged.api !== "OffsetFetch" || logged.response === undefined) return
