@@ -105,6 +105,13 @@ export function* cleanBatch(bytes: Uint8Array, pos: number, rules: CleanRules): 
   const cleaned = isAborted(bytes, pos, transactions)
     ? cleanEmptyBatch(bytes, pos, rules)
     : yield* cleanRecords(bytes, pos, rules)
+  if (cleaned._tag === "Rewritten") {
+    assert(
+      RecordBatch.baseOffset(cleaned.bytes, 0) === RecordBatch.baseOffset(bytes, pos) &&
+        RecordBatch.endOffset(cleaned.bytes, 0) === RecordBatch.endOffset(bytes, pos),
+      "a compacted batch must keep its offsets"
+    )
+  }
   const retained = cleaned._tag === "Rewritten" ? cleaned.bytes : bytes
   if (cleaned._tag !== "Gone" && RecordBatch.isTransactional(retained, retained === bytes ? pos : 0)) {
     transactions.retainBatch(RecordBatch.producerId(bytes, pos))

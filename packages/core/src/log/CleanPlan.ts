@@ -88,6 +88,7 @@ export const planCleaning = (
   const dirtyRatio = dirtyBytes === 0 ? 0 : dirtyBytes / (cleanBytes + dirtyBytes)
   const reason = reasonFor(dirtyRatio, oldest, cleanBytes > 0 || isPartlyClean, state, limits, nowMillis)
   if (reason === undefined) return undefined
+  assert(filesEndOffset <= state.endOffset, "compaction must not rewrite a file beyond its limit")
   // A pass that only removes tombstones leaves the dirty section alone.
   const isForTombstones = reason === "deleteHorizon"
   return {

@@ -3,6 +3,8 @@
  * The batch keeps its base and last offset, leader epoch, codec, and producer id, epoch and sequence. The maximum
  * timestamp, record count and CRC are recomputed.
  */
+
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import { writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import { readVarint, readVarlong, type VarintCursor, varlongSize, writeVarint, writeVarlong } from "../base/Varint.ts"
 import * as RecordBatch from "../record/RecordBatch.ts"
@@ -65,6 +67,7 @@ export function* rewriteBatch(
   horizon: number | undefined,
   levelOf: CompressionLevel
 ): Steps<Uint8Array> {
+  if (costlyAssertions) assert(retained.count > 0, "a batch without records must not be rewritten")
   const codec = RecordBatch.codecId(bytes, pos) as RecordBatch.Codec
   const baseTimestamp = RecordBatch.baseTimestamp(bytes, pos)
   const isPlain = codec === RecordBatch.Codec.NONE
@@ -112,6 +115,7 @@ function* join({ reader, ranges }: RetainedRecords, into: Uint8Array, start: num
   for (let i = 0; i < ranges.length; i += 2) {
     const from = ranges[i]!
     const to = ranges[i + 1]!
+    assert(into !== reader.bytes || at <= from, "records that are packed in place must move toward the front")
     yield* copyBytes(reader.bytes, from, to, into, at)
     at += to - from
     if (i % RECORDS_PER_STEP === 0) yield undefined
@@ -142,5 +146,6 @@ function* shiftTimestamps(retained: RetainedRecords, shift: number, start: numbe
       if (++count % RECORDS_PER_STEP === 0) yield undefined
     }
   }
+  if (costlyAssertions) assert(count === retained.count, "every retained record must be copied")
   return into.subarray(0, at)
 }

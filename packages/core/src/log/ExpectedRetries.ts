@@ -10,6 +10,8 @@
  * written. If the retry does not arrive in time, the batch is assumed to be abandoned, because some clients continue
  * with later sequences anyway.
  */
+
+import { assert } from "../base/Assert.ts"
 import { baseSequence, producerEpoch, producerId } from "../record/RecordBatch.ts"
 
 interface ExpectedRetry {
@@ -52,6 +54,7 @@ export class ExpectedRetries {
       }
     }
     this.#producers.set(id, { epoch, sequence, rejectedAt: nowMs })
+    assert(this.size <= EXPECTED_RETRIES_MAX, "the tracked producers must stay within their limit")
   }
 
   /** Returns whether an earlier batch from the same producer is still expected before the batch at `pos`. */

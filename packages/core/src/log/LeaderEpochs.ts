@@ -2,13 +2,12 @@
  * The leader epoch cache of one partition: the start offset of each epoch, in log order.
  *
  * Each entry is an epoch start record, which takes up no offset. Two epochs may therefore start at the same offset, in
- * which case the earlier epoch is empty. Epochs strictly increase, and start offsets never decrease. Like Kafka's
- * `leader-epoch-checkpoint` file, `encodeText` omits empty epochs, but it always keeps the last epoch.
+ * which case the earlier epoch is empty. Epochs strictly increase, and start offsets never decrease.
  *
  * The cache holds at most `EPOCHS_MAX` epochs. The oldest are evicted, and their offsets are attributed to the oldest
  * remaining epoch.
  */
-import { assert } from "../base/Assert.ts"
+import { assert, costlyAssertions } from "../base/Assert.ts"
 
 export const EPOCHS_MAX = 1024
 
@@ -75,6 +74,7 @@ export class LeaderEpochs {
       this.#starts[1] = this.#starts[0]!
       this.#starts.shift()
     }
+    assert(this.size <= EPOCHS_MAX, "the number of epochs must stay within its limit")
     return true
   }
 
@@ -157,9 +157,11 @@ export class LeaderEpochs {
   }
 
   #keep(count: number): void {
+    assert(count <= this.size, "cannot keep more epochs than the log has")
     this.#epochs.length = count
     this.#starts.length = count
     this.#latestEpoch = this.#epochs.at(-1) ?? -1
+    if (costlyAssertions) this.#assertInvariants()
   }
 
   #forgetUncleanAfter(epoch: number): void {
@@ -184,11 +186,21 @@ export class LeaderEpochs {
       this.#starts.splice(0, drop)
     }
     if (this.#starts.length > 0 && this.#starts[0]! < startOffset) this.#starts[0] = startOffset
+    if (costlyAssertions) this.#assertInvariants()
   }
 
   clear(): void {
     this.#keep(0)
     this.#unclean = NONE
+  }
+
+  #assertInvariants(): void {
+    assert(this.#starts.length === this.size, "each epoch must have a start offset")
+    assert(this.#latestEpoch === (this.#epochs.at(-1) ?? -1), "the cached epoch must be the last one")
+    for (let i = 1; i < this.size; i++) {
+      assert(this.#epochs[i - 1]! < this.#epochs[i]!, "epochs must increase")
+      assert(this.#starts[i - 1]! <= this.#starts[i]!, "the start offsets of epochs must not decrease")
+    }
   }
 
   /** Returns how many known epochs are ≤ `epoch`. Searches from the end, because most lookups are for recent epochs. */
@@ -215,17 +227,10 @@ export class LeaderEpochs {
     return epochs
   }
 
-  /** Encodes Kafka's `leader-epoch-checkpoint` format: version, count, then one "epoch start" line per epoch. */
-  encodeText(): string {
-    const lines: Array<string> = []
-    for (let i = 0; i < this.#epochs.length; i++) {
-      const empty = this.#starts[i + 1] === this.#starts[i]
-      if (!empty) lines.push(`${this.#epochs[i]} ${this.#starts[i]}`)
-    }
-    return `0\n${lines.length}\n${lines.map((line) => `${line}\n`).join("")}`
-  }
-
-  /** Parses a checkpoint. Returns undefined if the text is not a complete checkpoint of version 0. */
+  /**
+   * Parses Kafka's `leader-epoch-checkpoint` format: version, count, then one "epoch start" line per epoch. Returns
+   * undefined if the text is not a complete checkpoint of version 0.
+   */
   static decodeText(text: string): LeaderEpochs | undefined {
     const lines = text.split("\n")
     if (lines[0] !== "0" || Number(lines[1]) + 2 > lines.length - 1) return undefined

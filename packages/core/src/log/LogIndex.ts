@@ -11,7 +11,7 @@
  * By design, the index holds no record data and knows nothing about segments. The flusher drops the entries of batches
  * that it has flushed.
  */
-import { assert } from "../base/Assert.ts"
+import { assert, costlyAssertions } from "../base/Assert.ts"
 
 const ENTRY_BYTES = 32
 const CAPACITY_MIN = 4
@@ -50,6 +50,10 @@ export class LogIndex {
   }
 
   append(baseOffset: number, endOffset: number, address: number, length: number, maxTimestamp: number): void {
+    if (costlyAssertions) {
+      assert(baseOffset >= this.endOffset, "batches must be indexed in offset order")
+      assert(endOffset > baseOffset && endOffset - baseOffset < 2 ** 32, "a batch's offset count must fit its field")
+    }
     if (this.#tail === this.#capacity) this.#ensureCapacity()
     const at = this.#tail
     if (at > this.#head && address < this.address(at - this.#head - 1)) this.#risingFrom = at
@@ -105,6 +109,7 @@ export class LogIndex {
 
   /** Records that batch `i` was relocated to `address`. */
   moveTo(i: number, address: number): void {
+    assert(i >= 0 && i < this.size, "only an indexed batch can be relocated")
     this.#f64[(this.#head + i) * 4 + 2] = address
     this.#risingFrom = Math.max(this.#risingFrom, this.#head + i + 1)
   }
@@ -153,6 +158,7 @@ export class LogIndex {
     this.#risingFrom = this.risingFrom
     this.#head = 0
     this.#tail = used
+    assert(used < this.#capacity, "the index must have room for another batch")
   }
 }
 

@@ -9,7 +9,7 @@
  * Batches below the log start stay listed until the producer snapshot covers them, because recovery needs them to
  * rebuild the producer state.
  */
-import { assert, unreachable } from "../base/Assert.ts"
+import { assert, costlyAssertions, unreachable } from "../base/Assert.ts"
 import * as RecordBatch from "../record/RecordBatch.ts"
 import type { Edit, FileEntry, KeptDirectory, SnapshotEntry } from "./Edit.ts"
 import { LeaderEpochs, type ReadonlyLeaderEpochs } from "./LeaderEpochs.ts"
@@ -183,10 +183,18 @@ export class LogManifest {
 
   apply(edit: Edit): void {
     assert(this.accepts(edit), `an edit of type ${edit._tag} must fit its log`)
-    const { files } = this.#state
+    const { files, promised, startOffset, endOffset } = this.#state
+    const generation = this.#generation
     this.#change(edit)
     this.#removeDeleted()
     if (this.#state.files !== files) this.#assertConsistent(unchangedCount(files, this.#state.files))
+    assert(this.#state.promised >= promised, "a promise must never be withdrawn")
+    assert(this.#state.startOffset >= startOffset || edit._tag === "Reset", "only a reset may move the log start back")
+    assert(
+      this.#state.endOffset >= endOffset || this.#generation > generation,
+      "a shorter log must have a new generation"
+    )
+    if (costlyAssertions) this.#assertInvariants()
   }
 
   #change(edit: Edit): void {
@@ -325,11 +333,18 @@ export class LogManifest {
     this.#index.dropFirst(this.#index.indexOf(below))
   }
 
+  #assertInvariants(): void {
+    const { endOffset, highWatermark, snapshot, rewoundTo } = this.#state
+    assert(highWatermark <= endOffset, "the high watermark must not be beyond the log end")
+    assert(Math.min(snapshot?.endOffset ?? 0, rewoundTo) <= endOffset, "a snapshot beyond the log end must be rewound")
+  }
+
   #assertConsistent(checkedCount = 0): void {
     const { files, startOffset, endOffset } = this.#state
     let next = 0
     for (const file of files.slice(Math.max(0, checkedCount - 1))) {
       assert(next <= file.baseOffset && file.baseOffset < file.endOffset, "a log's files must be ordered and not empty")
+      if (costlyAssertions) assert(file.isClosed || file === files.at(-1), "only the last file may be open")
       next = file.endOffset
     }
     assert(next <= this.unflushedOffset, "an offset must not be both in a file and in the WAL")

@@ -7,7 +7,7 @@
  * for each batch: base offset f64, address f64, largest timestamp f64, offset count u32 and length u32. Since format
  * 11, the claims follow in the form of a log with the id 2^32 - 1, whose state is `[names]`.
  */
-import { assert } from "../base/Assert.ts"
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import { decodeFields, type Edit, encodeFields } from "./Edit.ts"
 import { LogIndex } from "./LogIndex.ts"
 import { BLANK_LOG, LogManifest, type LogState } from "./LogManifest.ts"
@@ -69,6 +69,7 @@ export class Manifest {
   log(logId: number): LogManifest {
     let log = this.#logs.get(logId)
     if (log === undefined) {
+      if (costlyAssertions) assert(logId !== CLAIMS_ID, "no log may have the id of the claims")
       log = new LogManifest()
       this.#logs.set(logId, log)
     }
@@ -149,6 +150,7 @@ export class Manifest {
         const address = view.getFloat64(at + 8, true)
         index.append(baseOffset, endOffset, address, view.getUint32(at + 28, true), view.getFloat64(at + 16, true))
       }
+      if (costlyAssertions) assert(!logs.has(logId), "a manifest must list each log once")
       logs.set(logId, new LogManifest(state, index))
     }
     assert(at === bytes.length, "an encoded manifest must be read to its end")

@@ -6,6 +6,8 @@
  * trusted blindly: after a crash `sanitized` keeps only the plausible prefix, and readers verify the batch that an
  * entry points to.
  */
+
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import { readInt32, writeInt32 } from "../base/Bytes.ts"
 
 export const OFFSET_ENTRY_BYTES = 8
@@ -36,6 +38,10 @@ export class OffsetIndex {
   }
 
   append(lastOffset: number, position: number): void {
+    if (costlyAssertions && this.size > 0) {
+      assert(lastOffset > this.lastOffset(this.size - 1), "the offsets of an index must increase")
+      assert(position > this.position(this.size - 1), "the positions of an index must increase")
+    }
     if (this.#length + OFFSET_ENTRY_BYTES > this.#bytes.length) {
       const grown = new Uint8Array(Math.max(64, this.#bytes.length * 2))
       grown.set(this.bytes)

@@ -55,6 +55,7 @@ export class OffsetMap {
     this.#slots = Math.max(SLOTS_MIN, Math.min(slotsMax, Math.ceil(count / LOAD_WANTED)))
     this.#words = new Int32Array(this.#slots * SLOT_WORDS)
     this.sizeMax = Math.floor(this.#slots * LOAD_MAX)
+    assert(this.sizeMax < this.#slots, "a full map must keep a free slot, at which a search ends")
     this.#baseOffset = baseOffset
     this.#relativeMax = Math.min(count, RELATIVE_MAX)
     const offsetBits = 32 - Math.clz32(this.#relativeMax)

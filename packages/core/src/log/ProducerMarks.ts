@@ -10,6 +10,7 @@
  *
  * **Memory** Up to 500 bytes per transactional producer, and nothing for other producers.
  */
+import { assert, costlyAssertions } from "../base/Assert.ts"
 
 /**
  * The number of marks kept per producer. A coordinator waits for each marker to commit, so a failover undoes only one
@@ -56,6 +57,7 @@ export class ProducerMarks {
       return
     }
     const newest = marks.at(-1)!
+    if (costlyAssertions) assert(newest.offset <= offset, "marks must be added in offset order")
     if (epoch <= newest.epoch && coordinatorEpoch === newest.coordinatorEpoch) return
     marks.push({ offset, epoch: Math.max(epoch, newest.epoch), coordinatorEpoch })
     if (marks.length > MARKS_REMEMBERED + 1) marks.splice(0, 2, { ...marks[0]!, epoch: FORGOTTEN })

@@ -27,7 +27,7 @@
  * Transactions are tracked in `transactions`, which is updated and stored together with this state. Time is always an
  * argument.
  */
-import { assert } from "../base/Assert.ts"
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import { readInt16, readInt32, readInt64, writeInt32 } from "../base/Bytes.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { readMarker } from "../record/ControlRecord.ts"
@@ -281,6 +281,7 @@ export class ProducerState {
         if (!this.#rewind(table, row, isTruncated)) exact = false
       }
     }
+    if (costlyAssertions) this.#assertInvariants()
     return exact
   }
 
@@ -360,6 +361,8 @@ export class ProducerState {
     writeInt32(bytes, pos, this.#size)
     pos += 4
     for (const table of this.tables) pos = encodeProducers(table, bytes, pos)
+    assert(pos === bytes.length, "an encoded producer state must have exactly its computed size")
+    if (costlyAssertions) this.#assertInvariants()
     return bytes
   }
 
@@ -397,6 +400,22 @@ export class ProducerState {
   #adjustCount(producers: number): void {
     this.#size += producers
     this.#budget.used += producers
+    assert(this.#size >= 0, "the count of producers must not be negative")
+  }
+
+  #assertInvariants(): void {
+    assert(this.#size === this.tables.reduce((sum, { size }) => sum + size, 0), "the count must match the tables")
+    for (const table of this.tables) {
+      for (const row of table.rows()) {
+        assert(this.#tableOf(table.producerId(row)) === table, "a producer must be in the table of its hash")
+        assert(table.batches(row) <= BATCHES_REMEMBERED, "a producer's batches must stay within their limit")
+        let later = Number.POSITIVE_INFINITY
+        for (let batch = table.newest(row); batch !== NO_ROW; batch = table.before(batch)) {
+          assert(table.baseOffset(batch) < later, "a producer's batches must be in offset order")
+          later = table.baseOffset(batch)
+        }
+      }
+    }
   }
 
   #tableOf(producerId: number): ProducerTable | undefined {

@@ -11,6 +11,7 @@
  * batch     base offset f64, first sequence i32, last offset delta i32, epoch i32, previous batch i32
  * ```
  */
+import { assert, costlyAssertions } from "../base/Assert.ts"
 export const NO_ROW = -1
 
 const SEQUENCE_MAX = 2_147_483_647
@@ -66,6 +67,7 @@ export class ProducerTable {
 
   /** Adds a new producer without batches, and returns its row. */
   add(producerId: number, epoch: number, lastAppendMillis: number): number {
+    if (costlyAssertions) assert(this.find(producerId) === NO_ROW, "a producer must have only one row")
     if (this.size === this.#buckets.length) this.#growBuckets()
     let row = this.#freeProducer
     if (row === NO_ROW) row = this.#allocate(PRODUCER_WORDS)
@@ -83,7 +85,9 @@ export class ProducerTable {
   }
 
   remove(row: number): void {
+    if (costlyAssertions) assert(this.find(this.producerId(row)) === row, "only a row in use can be removed")
     while (this.newest(row) !== NO_ROW) this.dropNewest(row)
+    assert(this.batches(row) === 0, "a producer's batch count must match its list")
     const bucket = this.#bucketOf(this.#words[row]!)
     const next = this.#ints[2 * row + 5]!
     let before = this.#buckets[bucket]!
@@ -162,6 +166,7 @@ export class ProducerTable {
   }
 
   dropNewest(row: number): void {
+    assert(this.batches(row) > 0, "a producer must have a batch to drop")
     const batch = this.newest(row)
     this.#ints[2 * row + 4] = this.before(batch)
     this.#freeRow(row, batch)
@@ -169,6 +174,7 @@ export class ProducerTable {
 
   /** Drops the producer's oldest batch. It must have at least two. */
   dropOldest(row: number): void {
+    assert(this.batches(row) >= 2, "a producer's only batch must not be evicted")
     let last = this.newest(row)
     while (this.before(this.before(last)) !== NO_ROW) last = this.before(last)
     const batch = this.before(last)
@@ -213,6 +219,7 @@ export class ProducerTable {
   compacted(): ProducerTable {
     const compacted = new ProducerTable()
     for (const row of this.rows()) this.copyTo(row, compacted)
+    assert(compacted.size === this.size, "compacting a table must keep every producer")
     return compacted
   }
 
@@ -229,6 +236,7 @@ export class ProducerTable {
       this.#ints = new Int32Array(larger.buffer)
     }
     this.#used = row + words
+    assert(this.#used <= this.#words.length, "a row must be within the table")
     return row
   }
 

@@ -6,6 +6,7 @@
  * below the log start offset. Nothing at or beyond `endOffset` (the high watermark) is deleted. The active segment is
  * treated like any other.
  */
+import { assert } from "../base/Assert.ts"
 export interface RetentionSegment {
   readonly baseOffset: number
   readonly endOffset: number
@@ -46,5 +47,6 @@ export const planRetention = (
     excess -= segment.bytes
     start = Math.max(start, segment.endOffset)
   }
+  assert(start === logStartOffset || start <= endOffset, "retention must delete only committed records")
   return start
 }

@@ -11,6 +11,8 @@
  * Nothing here is persisted: after a restart, the same batches produce the same segments. That is why a segment's
  * jitter derives from its base offset and is not random.
  */
+
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import type { TopicSettings } from "../config/TopicSettings.ts"
 
 export interface LogSegment {
@@ -92,6 +94,7 @@ export class SegmentRolls {
     limits: RollLimits,
     nowMillis: number
   ): void {
+    if (costlyAssertions) assert(baseOffset >= this.endOffset, "batches must be added in offset order")
     const active = this.segments.at(-1)
     if (active === undefined || this.#mustRoll(active, baseOffset, endOffset, bytes, maxTimestamp, limits, nowMillis)) {
       const times = { firstTimestamp: maxTimestamp, maxTimestamp, createdMillis: nowMillis, changedMillis: nowMillis }

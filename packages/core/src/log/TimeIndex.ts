@@ -6,6 +6,8 @@
  * This class holds the file's contents in memory. The file is not fsynced, so `sanitized` keeps only the plausible
  * prefix. The index only tells a scan where to start, so a missing entry costs time but never causes a wrong result.
  */
+
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../base/Bytes.ts"
 
 export const TIME_ENTRY_BYTES = 12
@@ -44,6 +46,7 @@ export class TimeIndex {
       grown.set(this.bytes)
       this.#bytes = grown
     }
+    if (costlyAssertions) assert(offset - this.baseOffset < 2 ** 31, "a relative offset must fit its field")
     writeInt64(this.#bytes, this.#length, timestamp)
     writeInt32(this.#bytes, this.#length + 8, offset - this.baseOffset)
     this.#length += TIME_ENTRY_BYTES

@@ -12,7 +12,7 @@
  *
  * The table uses about 100 bytes of memory per open transaction, and 32 per aborted transaction.
  */
-import { assert } from "../base/Assert.ts"
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import type { TransactionMarker } from "../record/ControlRecord.ts"
 import { ProducerMarks } from "./ProducerMarks.ts"
@@ -115,6 +115,7 @@ export class TransactionTable {
     this.marks.add(producerId, offset, producerEpoch, coordinatorEpoch)
     const firstOffset = this.#open.get(producerId)
     if (firstOffset === undefined) return
+    if (costlyAssertions) assert(firstOffset < offset, "a transaction must start before its marker")
     this.#open.delete(producerId)
     this.#unreplicated.push({ producerId, firstOffset, markerOffset: offset })
     if (committed) return
@@ -181,6 +182,7 @@ export class TransactionTable {
     this.marks.truncateTo(endOffset)
     const exact = endOffset >= this.#replicatedTo
     this.#replicatedTo = Math.min(this.#replicatedTo, endOffset)
+    if (costlyAssertions) this.#assertInvariants()
     return exact
   }
 
@@ -227,6 +229,7 @@ export class TransactionTable {
    * id followed by its offsets. `ProducerMarks` describes the format of its own list.
    */
   encode(): Uint8Array {
+    if (costlyAssertions) this.#assertInvariants()
     const parts = [
       Array.from(this.#open),
       this.#unreplicated.map((one) => [one.producerId, one.firstOffset, one.markerOffset]),
@@ -269,6 +272,16 @@ export class TransactionTable {
     const pairs = Array.from({ length: readInt32(bytes, 12) }, () => [next(), next()] as const)
     this.marks.decode(pairs, new Map(this.#unreplicated.map((one) => [one.producerId, one.markerOffset])))
     assert(at === bytes.length, "an encoded transaction table must have no trailing bytes")
+    if (costlyAssertions) this.#assertInvariants()
+  }
+
+  #assertInvariants(): void {
+    const ascends = (offsets: ReadonlyArray<number>) =>
+      offsets.every((offset, at) => offset < (offsets[at + 1] ?? this.#appliedTo))
+    assert(ascends([...this.#open.values()]), "open transactions must be in offset order")
+    assert(ascends(this.#unreplicated.map((one) => one.markerOffset)), "ended transactions must be in marker order")
+    assert(ascends(this.#aborted.map((one) => one.lastOffset)), "aborted transactions must be in marker order")
+    assert(this.#replicatedTo <= this.#appliedTo, "only an applied marker can be committed")
   }
 
   #firstOpen(): number {

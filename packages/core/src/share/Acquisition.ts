@@ -4,6 +4,8 @@
  * A record that crashes its consumer takes the other records of its fetch with it. From half the delivery limit on, each
  * attempt therefore has half as many records, and the last attempt has one, so that only the poison record is exhausted.
  */
+
+import { assert } from "../base/Assert.ts"
 import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
 import { type DeliveredRange, sizeOf } from "./DeliveryState.ts"
 import type { FetchOptions } from "./ShareRequest.ts"
@@ -69,6 +71,7 @@ export class Acquisition {
   #admit(offered: number, allowed: number): number {
     const { isRecordLimit, maxRecords } = this.#limits
     const count = Math.min(offered, allowed, isRecordLimit ? maxRecords - this.#count : offered)
+    assert(count >= 0, "a fetch must not be beyond its limits")
     if (count < offered || count === 0) this.#isDone = true
     return count
   }
@@ -77,6 +80,8 @@ export class Acquisition {
   add({ firstOffset, lastOffset, deliveryCount }: DeliveredRange): boolean {
     this.#count += lastOffset - firstOffset + 1
     const last = this.ranges.at(-1)
+    assert((last?.lastOffset ?? -1) < firstOffset, "acquired ranges must be ascending and disjoint")
+    assert(!this.#isAlone || this.#count === 1, "a record's last attempt must have no other record")
     const isAdjacent = last?.lastOffset === firstOffset - 1 && last.deliveryCount === deliveryCount
     const joins = isAdjacent && (this.#limits.isRecordLimit || sizeOf(last) < this.#limits.batchSize)
     if (joins) last.lastOffset = lastOffset

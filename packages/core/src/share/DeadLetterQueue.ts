@@ -4,6 +4,8 @@
  * A record may be written to that topic only after its place in this queue is committed. Otherwise, a new leader could
  * deliver a record that is already a dead letter.
  */
+
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import { type DeadRange, type DeliveredRange, type DeliveryState, recordsIn, sizeOf } from "./DeliveryState.ts"
 import type { ShareStatistics } from "./ShareStatistics.ts"
 
@@ -45,30 +47,35 @@ export class DeadLetterQueue {
   }
 
   snapshot(): Stored {
+    if (costlyAssertions) assert(this.size === recordsIn(this.#ranges), "the queue's size must match its ranges")
     return { deadLetters: [...this.#ranges], ...this.#totals }
   }
 
   add({ firstOffset, lastOffset, deliveryCount }: DeliveredRange, cause: DeadRange["cause"]): void {
+    assert(deliveryCount > 0, "only a delivered record can become a dead letter")
     this.#ranges.push({ firstOffset, lastOffset, deliveryCount, cause })
     this.#end += lastOffset - firstOffset + 1
   }
 
   /** Records that a snapshot is committed, which was taken when the queue ended at `end`. */
   committedTo(end: number): void {
+    assert(this.#committedEnd <= end && end <= this.#end, "snapshots must be committed in order")
     this.#committedEnd = end
   }
 
   /** Returns the oldest ranges, as far as they are committed. */
   committed(): ReadonlyArray<DeadRange> {
     let position = this.start
-    return this.#ranges.filter((range) => {
-      position += sizeOf(range)
-      return position <= this.#committedEnd
-    })
+    let count = 0
+    while (position < this.#committedEnd) position += sizeOf(this.#ranges[count++]!)
+    assert(count === 0 || position === this.#committedEnd, "a range must be committed as a whole")
+    return this.#ranges.slice(0, count)
   }
 
   /** Removes the records below a position. */
   removeTo(position: number, outcome: "deadLettered" | "discarded"): void {
+    assert(position <= this.#end, "only queued records can be removed")
+    assert(outcome === "discarded" || position <= this.#committedEnd, "only committed dead letters may be written")
     let left = Math.max(0, position - this.start)
     this.#totals[outcome] += left
     this.#statistics[outcome] += left

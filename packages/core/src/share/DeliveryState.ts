@@ -11,6 +11,9 @@
  * ```
  */
 
+import { assert, costlyAssertions } from "../base/Assert.ts"
+import { readVarlong, varlongSize, writeVarlong } from "../base/Varint.ts"
+
 /** Consecutive offsets that were delivered equally often. */
 export interface DeliveredRange {
   readonly firstOffset: number
@@ -65,42 +68,48 @@ export const recordsIn = (ranges: ReadonlyArray<DeliveredRange>): number =>
 /** Returns the offset below which all records are finished. */
 export const startOffsetOf = (state: DeliveryState): number => state.unfinished[0]?.firstOffset ?? state.nextOffset
 
-export const encodeDeliveryState = (state: DeliveryState): Uint8Array => {
-  const bytes: Array<number> = []
-  const write = (value: number): void => {
-    let rest = value < 0 ? -2 * value - 1 : 2 * value
-    for (; rest >= 128; rest = Math.floor(rest / 128)) bytes.push(128 + (rest % 128))
-    bytes.push(rest)
+/** Checks the invariants of a state. The order of the dead letters is that of their failures, not of their offsets. */
+const assertValidState = ({ nextOffset, unfinished, deadLetters }: DeliveryState): void => {
+  let previous = -1
+  for (const { firstOffset, lastOffset } of unfinished) {
+    assert(previous < firstOffset, "unfinished ranges must be ascending and disjoint")
+    assert(lastOffset < nextOffset, "an unfinished record must be below the next offset")
+    previous = lastOffset
   }
-  const writeRanges = (ranges: ReadonlyArray<DeliveredRange | DeadRange>, hasCause: boolean): void => {
-    write(ranges.length)
+  for (const range of [...unfinished, ...deadLetters]) {
+    assert(sizeOf(range) > 0, "a stored range must not be empty")
+    assert(range.deliveryCount >= 0, "a delivery count must not be negative")
+  }
+}
+
+export const encodeDeliveryState = (state: DeliveryState): Uint8Array => {
+  if (costlyAssertions) assertValidState(state)
+  const values = [state.leaderEpoch, state.nextOffset, state.redelivered, state.deadLettered, state.discarded]
+  const addRanges = (ranges: ReadonlyArray<DeliveredRange | DeadRange>, hasCause: boolean): void => {
+    values.push(ranges.length)
     let previous = 0
     for (const range of ranges) {
-      write(range.firstOffset - previous)
-      write(sizeOf(range))
-      write(range.deliveryCount)
-      if (hasCause) write(CAUSES.indexOf((range as DeadRange).cause))
+      values.push(range.firstOffset - previous, sizeOf(range), range.deliveryCount)
+      if (hasCause) values.push(CAUSES.indexOf((range as DeadRange).cause))
       previous = range.lastOffset
     }
   }
-  for (const value of [state.leaderEpoch, state.nextOffset, state.redelivered, state.deadLettered, state.discarded])
-    write(value)
-  writeRanges(state.unfinished, false)
-  writeRanges(state.deadLetters, true)
-  return Uint8Array.from(bytes)
+  addRanges(state.unfinished, false)
+  addRanges(state.deadLetters, true)
+  const bytes = new Uint8Array(values.reduce((sum, value) => sum + varlongSize(value), 0))
+  let pos = 0
+  for (const value of values) pos = writeVarlong(bytes, pos, value)
+  assert(pos === bytes.length, "an encoded delivery state must have exactly its computed size")
+  return bytes
 }
 
 /** Throws if the bytes are truncated. */
 export const decodeDeliveryState = (bytes: Uint8Array): DeliveryState => {
-  let position = 0
+  const cursor = { bytes, pos: 0, end: bytes.length }
   const read = (): number => {
-    let value = 0
-    for (let scale = 1; ; scale *= 128) {
-      const byte = bytes[position++]
-      if (byte === undefined) throw new Error("a share partition's delivery state is truncated")
-      value += (byte % 128) * scale
-      if (byte < 128) return value % 2 === 0 ? value / 2 : -(value + 1) / 2
-    }
+    const value = readVarlong(cursor)
+    if (Number.isNaN(value)) throw new Error("a share partition's delivery state is truncated")
+    return value
   }
   const readRanges = <R>(complete: (range: DeliveredRange) => R): Array<R> => {
     const ranges: Array<R> = []

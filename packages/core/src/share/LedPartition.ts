@@ -4,6 +4,8 @@
  *
  * If a write fails, the state and all locks are discarded, and the partition is claimed and loaded again.
  */
+
+import { assert } from "../base/Assert.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { encodeDeliveryState } from "./DeliveryState.ts"
 import type { ShareLog } from "./ShareLog.ts"
@@ -67,6 +69,8 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
   }
 
   load(records: SharePartition, owner: string, sequence: number): void {
+    assert(this.#records === undefined, "a claim must not replace a loaded state")
+    assert(this.#write === undefined, "a write must not outlive the claim that it was made under")
     this.#statistics.loads++
     this.#records = records
     this.#owner = owner
@@ -82,12 +86,15 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
 
   /** Waits for the next write. The write in progress may lack the latest changes. */
   afterCommit(waiter: CommitWaiter): void {
+    assert(this.#records !== undefined, "only a loaded partition has a next write")
     this.#needsCheck = true
     this.#waiters.push(waiter)
   }
 
   startWrite(): WriteShareState["partitions"][number] {
-    const records = this.#records!
+    const records = this.#records
+    assert(records !== undefined, "only a loaded partition can be written")
+    assert(this.#write === undefined, "a partition must have at most one write in progress")
     if (records.isChanged) this.#sequence++
     this.#write = { waiters: this.#waiters, deadLettersEnd: records.deadLetters.end }
     this.#waiters = []
@@ -99,7 +106,7 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
 
   endWrite(error: ShareError | undefined): void {
     const write = this.#write
-    if (write === undefined) return
+    assert(write !== undefined, "only a write in progress can end")
     this.#write = undefined
     if (error === undefined) this.#records?.deadLetters.committedTo(write.deadLettersEnd)
     else this.unload(error)

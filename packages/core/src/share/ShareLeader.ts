@@ -6,6 +6,8 @@
  * most one claim, one state write and one dead-letter write are in progress. Changes that arrive during a state write
  * share the next one.
  */
+
+import { assert } from "../base/Assert.ts"
 import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { AcknowledgeType, acknowledgementsOf } from "./Acknowledgements.ts"
@@ -102,6 +104,7 @@ export class ShareLeader<Log extends ShareLog> {
     if (request.epoch === CLOSE_EPOCH) this.#closeSession(session, response)
     if (request.fetch === undefined || request.isRenewal || request.epoch === CLOSE_EPOCH) return response.release()
     const targets = this.#targetsOf(request, session)
+    assert(!this.#fetches.has(request.memberId), "a member must have at most one waiting fetch")
     this.#fetches.set(request.memberId, new WaitingFetch(this.#context, request, session, targets, response, now))
   }
 
@@ -153,6 +156,7 @@ export class ShareLeader<Log extends ShareLog> {
   }
 
   #remove(led: LedPartition<Log>): void {
+    assert(this.#partitions.get(keyOf(led)) === led, "a partition must be removed only once")
     this.#partitions.delete(keyOf(led))
     this.#pollsAll = true
     led.log.close()

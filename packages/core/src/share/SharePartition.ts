@@ -8,6 +8,8 @@
  * Changes take effect at once and are never undone. `LedPartition` holds back every response until the state that it
  * depends on is committed, and discards this object if a write fails.
  */
+
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type Acknowledgement, AcknowledgeType } from "./Acknowledgements.ts"
@@ -32,6 +34,8 @@ interface Run {
   unsent: Acquisition | undefined
   /** How many records were first delivered together with these. */
   width: number
+  /** Set from `#finish` until `#removeFinished`. */
+  isFinished: boolean
 }
 
 const isHeldBy = (run: Run, memberId: string): boolean => run.holder === memberId && run.unsent === undefined
@@ -63,12 +67,14 @@ export class SharePartition {
       holder: undefined,
       lockedUntil: 0,
       unsent: undefined,
-      width: sizeOf(range)
+      width: sizeOf(range),
+      isFinished: false
     }))
     this.#nextOffset = state.nextOffset
     this.#unfinished = recordsIn(state.unfinished)
     this.#redelivered = state.redelivered
     this.deadLetters = new DeadLetterQueue(state, statistics)
+    if (costlyAssertions) this.#assertInvariants()
   }
 
   get startOffset(): number {
@@ -94,6 +100,7 @@ export class SharePartition {
   }
 
   snapshot(leaderEpoch: number): DeliveryState {
+    if (costlyAssertions) this.#assertInvariants()
     const unfinished: Array<Pick<Run, keyof DeliveredRange>> = []
     for (const { firstOffset, lastOffset, holder, deliveryCount: count } of this.#runs) {
       // A failover is not the record's fault, so it does not use up an attempt.
@@ -113,6 +120,7 @@ export class SharePartition {
 
   /** Acquires what it may of a batch. The caller offers consecutive batches, from `fetchOffset` until `isDone`. */
   acquire(acquisition: Acquisition, batch: LogBatch): void {
+    assert(!acquisition.isDone, "no record may be acquired after one was declined")
     if (!batch.isDeliverable) return this.skipTo(batch.lastOffset + 1)
     if (this.#locked < this.#unfinished) this.#redeliver(acquisition, batch)
     if (acquisition.isDone || this.#nextOffset > batch.lastOffset) return
@@ -124,11 +132,13 @@ export class SharePartition {
     const lock = { holder: acquisition.memberId, lockedUntil: 0, unsent: acquisition }
     this.#nextOffset = lastOffset + 1
     this.#unfinished += count
+    assert(this.#unfinished <= UNFINISHED_MAX, "the unfinished records must stay within their limit")
     if (this.#lock(acquisition, { firstOffset, lastOffset, deliveryCount: 1 })) {
       const run = this.#runs.at(-1)!
+      assert(run.unsent === acquisition && run.lastOffset === firstOffset - 1, "a fetch may extend only its own run")
       run.lastOffset = lastOffset
       run.width = sizeOf(run)
-    } else this.#runs.push({ firstOffset, lastOffset, deliveryCount: 1, ...lock, width: count })
+    } else this.#runs.push({ firstOffset, lastOffset, deliveryCount: 1, ...lock, width: count, isFinished: false })
   }
 
   #redeliver(acquisition: Acquisition, batch: LogBatch): void {
@@ -151,6 +161,7 @@ export class SharePartition {
   /** Returns whether the range extends the previous range of the acquisition. */
   #lock(acquisition: Acquisition, range: DeliveredRange): boolean {
     this.#locked += sizeOf(range)
+    assert(this.#locked <= this.#unfinished, "only unfinished records can be locked")
     return acquisition.add(range)
   }
 
@@ -165,6 +176,7 @@ export class SharePartition {
       this.#statistics.redelivered += again
       this.#statistics.acquired += sizeOf(run)
     }
+    if (costlyAssertions) this.#assertInvariants()
   }
 
   /** Makes the records of an acquisition available again, without counting an attempt that no member saw. */
@@ -172,10 +184,17 @@ export class SharePartition {
     for (const run of this.#runs) {
       if (run.unsent !== acquisition) continue
       run.unsent = undefined
-      run.holder = undefined
       run.deliveryCount--
-      this.#locked -= sizeOf(run)
+      this.#unlock(run)
     }
+    if (costlyAssertions) this.#assertInvariants()
+  }
+
+  #unlock(run: Run): void {
+    assert(run.holder !== undefined, "only locked records can be unlocked")
+    assert(run.unsent === undefined, "a lock must not end while its response is still to be sent")
+    run.holder = undefined
+    this.#locked -= sizeOf(run)
   }
 
   #startLock(run: Run, now: number): void {
@@ -204,16 +223,16 @@ export class SharePartition {
       const error = this.#check(memberId, Math.max(range.firstOffset, startOffset), range)
       if (error !== undefined) return error
     }
-    for (const { firstOffset, lastOffset } of ranges) {
+    for (const { firstOffset, lastOffset, type } of ranges) {
       this.#splitAt(firstOffset)
       this.#splitAt(lastOffset + 1)
+      for (const run of this.#runs.slice(this.#indexOf(firstOffset), this.#indexOf(lastOffset + 1))) {
+        assert(isHeldBy(run, memberId), "a member may acknowledge only the records that it holds")
+        assert(firstOffset <= run.firstOffset, "an acknowledgement must cover whole runs")
+        this.#apply(run, type, now)
+      }
     }
-    let at = 0
-    this.#runs = this.#runs.filter((run) => {
-      while (at < ranges.length && ranges[at]!.lastOffset < run.firstOffset) at++
-      const range = ranges[at]
-      return range === undefined || range.firstOffset > run.lastOffset || this.#apply(run, range.type, now)
-    })
+    this.#removeFinished()
     return undefined
   }
 
@@ -230,13 +249,11 @@ export class SharePartition {
     return { errorCode: ErrorCode.INVALID_RECORD_STATE, message }
   }
 
-  /** Returns whether the run remains unfinished. So do `#release` and `#finish`. */
-  #apply(run: Run, type: number, now: number): boolean {
+  #apply(run: Run, type: number, now: number): void {
     switch (type) {
       case AcknowledgeType.RENEW:
         this.#statistics.renewed += sizeOf(run)
-        this.#startLock(run, now)
-        return true
+        return this.#startLock(run, now)
       case AcknowledgeType.RELEASE:
         return this.#release(run, "released")
       case AcknowledgeType.REJECT:
@@ -246,43 +263,48 @@ export class SharePartition {
         this.#statistics.accepted += sizeOf(run)
         return this.#finish(run, undefined)
       default:
+        assert(type === AcknowledgeType.GAP, "an acknowledgement must have a known type")
         return this.#finish(run, undefined)
     }
   }
 
-  #release(run: Run, reason: "released" | "expired"): boolean {
+  #release(run: Run, reason: "released" | "expired"): void {
     this.#statistics[reason] += sizeOf(run)
     if (run.deliveryCount >= this.#settings().deliveryCountMax) return this.#finish(run, "exhausted")
-    run.holder = undefined
-    this.#locked -= sizeOf(run)
+    this.#unlock(run)
     this.isChanged = true
-    return true
   }
 
-  #finish(run: Run, cause: DeadRange["cause"] | undefined): false {
-    this.#locked -= sizeOf(run)
+  #finish(run: Run, cause: DeadRange["cause"] | undefined): void {
+    this.#unlock(run)
+    run.isFinished = true
     this.#unfinished -= sizeOf(run)
     this.isChanged = true
     if (cause !== undefined) this.deadLetters.add(run, cause)
-    return false
+  }
+
+  #removeFinished(): void {
+    this.#runs = this.#runs.filter((run) => !run.isFinished)
+    if (costlyAssertions) this.#assertInvariants()
   }
 
   /** Releases the member's records. Returns whether it held any. */
   releaseAll(memberId: string): boolean {
-    const before = this.#locked
-    if (before > 0) this.#runs = this.#runs.filter((run) => !isHeldBy(run, memberId) || this.#release(run, "released"))
-    return this.#locked < before
+    const held = this.#runs.filter((run) => isHeldBy(run, memberId))
+    for (const run of held) this.#release(run, "released")
+    this.#removeFinished()
+    return held.length > 0
   }
 
   expireLocks(now: number): void {
     if (now < this.#nextExpiry) return
     this.#nextExpiry = Number.POSITIVE_INFINITY
-    this.#runs = this.#runs.filter((run) => {
-      if (run.holder === undefined || run.unsent !== undefined) return true
-      if (run.lockedUntil <= now) return this.#release(run, "expired")
-      this.#nextExpiry = Math.min(this.#nextExpiry, run.lockedUntil)
-      return true
-    })
+    for (const run of this.#runs) {
+      if (run.holder === undefined || run.unsent !== undefined) continue
+      if (run.lockedUntil <= now) this.#release(run, "expired")
+      else this.#nextExpiry = Math.min(this.#nextExpiry, run.lockedUntil)
+    }
+    this.#removeFinished()
   }
 
   /** Makes all locks older, for the test kit's clock. */
@@ -308,5 +330,21 @@ export class SharePartition {
     if (run === undefined || run.firstOffset >= offset) return
     this.#runs.splice(at + 1, 0, { ...run, firstOffset: offset })
     run.lastOffset = offset - 1
+  }
+
+  #assertInvariants(): void {
+    let previous = -1
+    for (const run of this.#runs) {
+      assert(previous < run.firstOffset && sizeOf(run) > 0, "runs must be ascending, disjoint and not empty")
+      assert(run.lastOffset < this.#nextOffset, "a run must be below the next offset")
+      assert(!run.isFinished, "a finished run must be removed")
+      assert(run.deliveryCount >= (run.holder === undefined ? 0 : 1), "a lock must count as a delivery")
+      if (run.unsent !== undefined) assert(run.holder === run.unsent.memberId, "unsent records must be locked")
+      else if (run.holder !== undefined) assert(this.#nextExpiry <= run.lockedUntil, "no lock may expire unnoticed")
+      previous = run.lastOffset
+    }
+    const held = this.#runs.filter((run) => run.holder !== undefined)
+    assert(this.#locked === recordsIn(held), "the count of locked records must match the runs")
+    assert(this.#unfinished === recordsIn(this.#runs), "the count of unfinished records must match the runs")
   }
 }

@@ -2,6 +2,8 @@
  * The share sessions of one group on one node. A session remembers the partitions that a member fetches from, and orders
  * the member's requests with an epoch. A rejected request changes nothing.
  */
+
+import { assert, costlyAssertions } from "../base/Assert.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { CLOSE_EPOCH, keyOf, OPEN_EPOCH, type ShareError, type ShareRequest } from "./ShareRequest.ts"
 import type { ShareStatistics } from "./ShareStatistics.ts"
@@ -63,10 +65,12 @@ export class ShareSessions {
     }
     if (epoch !== OPEN_EPOCH) for (const id of fetch.forgotten) partitions.delete(keyOf(id))
     this.#statistics.sessionPartitions += partitions.size
+    if (costlyAssertions) assert(partitions.size <= PARTITIONS_MAX, "a session must stay within its limit")
     return session
   }
 
   remove(session: ShareSession): void {
+    assert(this.#sessions.get(session.memberId) === session, "a session must be removed only once")
     session.isOpen = false
     this.#sessions.delete(session.memberId)
     this.#statistics.sessions--

@@ -1,4 +1,6 @@
 /** The I/O that a share leader needs from its shell: when each kind of work starts, and what its result means. */
+
+import { assert } from "../base/Assert.ts"
 import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
 import { ErrorCode, errorName } from "../model/ErrorCode.ts"
 import type { DeadRange, DeliveryState } from "./DeliveryState.ts"
@@ -99,10 +101,13 @@ export class WorkPlanner<Log extends ShareLog> {
   }
 
   completed(result: WorkResult<Log>, now: number): void {
+    assert(this.inProgress.has(result._tag), "only work in progress can complete")
     this.inProgress.delete(result._tag)
     if (result._tag === "Claim") {
+      assert(result.claims.length === result.partitions.length, "each claim must have a result")
       for (const [at, led] of result.partitions.entries()) this.#claimed(led, result.claims[at]!, now)
     } else if (result._tag === "Write") {
+      assert(result.errorCodes.length === result.partitions.length, "each write must have a result")
       for (const [at, led] of result.partitions.entries()) led.endWrite(writeError(result.errorCodes[at]!))
     } else {
       const { led, records, start, count } = result

@@ -1,4 +1,6 @@
 /** The fetching part of a ShareFetch, from its arrival until it has acquired records or stops waiting for them. */
+
+import { assert } from "../base/Assert.ts"
 import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { Acquisition } from "./Acquisition.ts"
@@ -126,6 +128,8 @@ export class WaitingFetch {
       if (delivery.interruption === "unfinished") this.dueAt = now + 1
       return
     }
+    assert(delivery.records.length > 0, "acquired records must come with their batches")
+    assert(!isRecordLimit || acquisition.count <= limits.maxRecords, "a strict record limit must hold")
     this.#isAlone = acquisition.isAlone
     this.#records += acquisition.count
     this.#bytes += delivery.bytes
@@ -139,6 +143,7 @@ export class WaitingFetch {
     const result = this.#response.of(entry, entry.key)
     this.#response.holdForCommit(led, (error) => {
       context.heldBytes -= delivery.bytes
+      assert(context.heldBytes >= 0, "held bytes must be released only once")
       if (error !== undefined) return
       // A commit can take seconds, so the permission is checked once more.
       const mayRead = this.#request.mayRead(led.topicId)

@@ -20,10 +20,12 @@ describe("OffsetIndex", () => {
     for (const [offset, position] of [
       [5, 100],
       [9, 200],
-      [8, 300],
+      [10, 300],
       [20, 400]
     ] as const)
       index.append(offset, position)
+    // Damage makes the third offset 8.
+    index.bytes[19] = 8
     expect(OffsetIndex.sanitized(0, index.bytes.slice(), 1000).size).toBe(2)
     expect(OffsetIndex.sanitized(0, index.bytes.slice(), 150).size).toBe(1)
     expect(OffsetIndex.sanitized(0, new Uint8Array(24), 1000).size).toBe(0)

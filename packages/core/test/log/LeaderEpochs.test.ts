@@ -45,9 +45,7 @@ describe("LeaderEpochs", () => {
     expect(epochs.toPairs()).toEqual([3, 99])
   })
 
-  it("writes Kafka's file: without empty epochs, but always with the last", () => {
-    const epochs = of(0, 0, 1, 8, 2, 8)
-    expect(epochs.encodeText()).toBe("0\n2\n0 0\n2 8\n")
+  it("reads Kafka's file", () => {
     expect(LeaderEpochs.decodeText("0\n2\n0 0\n2 8\n")!.toPairs()).toEqual([0, 0, 2, 8])
     for (const broken of ["", "1\n0\n", "0\n2\n0 0\n", "0\n1\nx y\n", "0\n2\n0 9\n1 3\n"]) {
       expect(LeaderEpochs.decodeText(broken), JSON.stringify(broken)).toBeUndefined()

@@ -1,4 +1,6 @@
 /** Looks up, checks and registers a schema under a subject. */
+
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { SchemaSource } from "../model/SchemaFormat.ts"
 import { incompatibilities } from "./Compatibility.ts"
 import { findVersion, versionFields, versionsOf } from "./Queries.ts"
@@ -178,7 +180,10 @@ function* assigned(state: RegistryState, candidate: Candidate): Task<Pick<Versio
   const elsewhere = state
     .withGuid(state.hashOf(content))
     .find((one) => contextOf(one.subject) === context && isSame(one, content))
-  return { id: elsewhere?.id ?? (state.highestIds.get(context) ?? 0) + 1, version }
+  const id = elsewhere?.id ?? (state.highestIds.get(context) ?? 0) + 1
+  const isTaken = elsewhere === undefined && state.withId(id).some((one) => contextOf(one.subject) === context)
+  assert(!isTaken || id > INT32_MAX, "a new schema must get an id that no other schema has")
+  return { id, version }
 }
 
 function imported(state: RegistryState, { subject, request, content }: Candidate): Pick<Version, "id" | "version"> {

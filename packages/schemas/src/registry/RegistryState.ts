@@ -3,6 +3,8 @@
  *
  * Replaying does not look at a version's content, so that a large registry loads quickly. `indexSome` does that later.
  */
+
+import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { copyOf } from "./LazyVersion.ts"
 import { type Content, type JsonObject, keyOf, type RegistryRecord, type Scope, type Version } from "./Records.ts"
 import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
@@ -25,8 +27,10 @@ class Index<Key> {
   }
 
   remove(key: Key, version: Version): void {
-    const list = this.#lists.get(key)!
-    list.splice(list.indexOf(version), 1)
+    const list = this.#lists.get(key) ?? []
+    const position = list.indexOf(version)
+    assert(position >= 0, "a version must be in an index to be removed from it")
+    list.splice(position, 1)
     if (list.length === 0) this.#lists.delete(key)
   }
 }
@@ -172,10 +176,21 @@ export class RegistryState {
       this.#index("add", version)
       this.#raiseId(contextOf(subject), version.id)
     }
+    if (costlyAssertions) this.#assertInvariants(subject, versions.slice(Math.max(0, position - 1), position + 2))
     if (this.#subjects.has(subject) === versions.length > 0) return
     this.#sortedSubjects = undefined
     if (versions.length === 0) this.#subjects.delete(subject)
     else this.#subjects.set(subject, versions)
+  }
+
+  #assertInvariants(subject: string, versions: ReadonlyArray<Version>): void {
+    const highestId = this.highestIds.get(contextOf(subject)) ?? 0
+    for (const [at, version] of versions.entries()) {
+      assert(version.subject === subject, "a version must be listed under its subject")
+      assert(at === 0 || versions[at - 1]!.version < version.version, "a subject's versions must be ascending")
+      assert(version.id <= highestId, "no id may be above the highest id of its context")
+      assert(this.withId(version.id).includes(version), "every version must be found by its id")
+    }
   }
 
   #index(change: "add" | "remove", version: Version): void {
@@ -186,6 +201,7 @@ export class RegistryState {
 
   #indexContent(change: "add" | "remove", version: Version): void {
     this.#bytes += change === "add" ? bytesOf(version) : -bytesOf(version)
+    if (costlyAssertions) assert(this.#bytes >= 0, "the registry's size must not be negative")
     const hash = this.hashOf(version)
     this.#byGuid[change](hash, version)
     if ((version.guid ?? hash) !== hash) this.#byGuid[change](version.guid!, version)

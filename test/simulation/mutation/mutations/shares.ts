@@ -57,13 +57,7 @@ export const SHARE_MUTATIONS: ReadonlyArray<Mutation> = [
     "run.holder === undefined) return NOT_HELD",
     "a lock passes to the next member unless it is renewed"
   ),
-  bySeeds(
-    "a renewal does not extend the lock",
-    PARTITION,
-    "this.#startLock(run, now)\n        return true",
-    "return true",
-    CALM
-  ),
+  bySeeds("a renewal does not extend the lock", PARTITION, "return this.#startLock(run, now)", "return", CALM),
   bySeeds(
     "a record gets one delivery too many",
     PARTITION,

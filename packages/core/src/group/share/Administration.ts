@@ -1,5 +1,6 @@
 /** The changes that need an empty share group: altering its offsets, deleting them, and deleting the group. */
 
+import { assert, costlyAssertions } from "../../base/Assert.ts"
 import { ZERO_UUID } from "../../base/Uuid.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { NO_OFFSET } from "../../share/DeliveryState.ts"
@@ -110,5 +111,6 @@ export const deleteShareGroup = (table: ShareTable, builder: GroupDecisionBuilde
     removeMember(table, builder, groupId, memberId)
   }
   for (const _tag of ["ShareTargetEpoch", "ShareEpoch"] as const) table.write(builder, { _tag, groupId, value: null })
+  if (costlyAssertions) assert(!table.groups.has(groupId), "a deleted group must leave no record")
   return ErrorCode.NONE
 }

@@ -5,6 +5,7 @@
  * As in a consumer group, a record takes effect when it is written, and the journal undoes it if the write fails.
  */
 
+import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
@@ -38,6 +39,7 @@ export class ShareTable {
     const group = this.groups.get(groupId) ?? new ShareGroup(groupId)
     const before = group.apply(record)
     if (record._tag === "SharePartition") this.#partitions += Number(before === null) - Number(record.value === null)
+    assert(this.#partitions >= 0, "the count of stored partitions must not be negative")
     if (group.hasRecords) this.groups.set(groupId, group)
     else this.groups.delete(groupId)
     return before

@@ -1,4 +1,6 @@
 /** Creates, claims, writes and removes the delivery state of a share group's partitions. */
+
+import { assert } from "../../base/Assert.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { SharePartitionValue } from "../../protocol/records/ShareGroupRecords.ts"
 import { decodeDeliveryState, encodeDeliveryState, NO_OFFSET, stateStartingAt } from "../../share/DeliveryState.ts"
@@ -22,7 +24,18 @@ const store = (
   groupId: string,
   { topicId, partition }: SharePartitionId,
   value: SharePartitionValue | null
-): void => table.write(builder, { _tag: "SharePartition", groupId, topicId, partition, value })
+): void => {
+  const before = table.groups.get(groupId)?.stored({ topicId, partition })
+  if (before === undefined) assert(value?.owner === null, "a partition's state must be created without an owner")
+  else if (value !== null) {
+    assert(value.leaderEpoch >= before.leaderEpoch, "the leader epoch of a stored state must not decrease")
+    const isWrite = value.owner !== null && value.owner === before.owner
+    if (isWrite) assert(value.sequence > before.sequence, "an older write must not replace a newer one")
+    else assert(value.sequence === 0, "a claim or a reset must restart the sequence")
+    assert(isWrite || value.owner === null || value.state === before.state, "a claim must not change the state")
+  }
+  table.write(builder, { _tag: "SharePartition", groupId, topicId, partition, value })
+}
 
 const resultOf = (
   { topicId, partition }: SharePartitionId,
