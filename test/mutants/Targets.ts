@@ -9,7 +9,7 @@ const STORAGE_TESTS = "packages/server/test/storage/{manifest,log,flush,cleaning
 export const TARGETS: Readonly<Record<string, Target>> = {
   log: {
     sources: ["packages/core/src/log/*.ts"],
-    tests: ["packages/core/test/log/*.test.ts", STORAGE_TESTS]
+    tests: ["packages/core/test/log/*.test.ts"]
   },
   share: {
     sources: ["packages/core/src/share/*.ts"],

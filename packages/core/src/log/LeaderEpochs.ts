@@ -97,7 +97,7 @@ export class LeaderEpochs {
   /** Returns the start offset of `epoch`, or -1 if the log does not have its epoch start record. */
   startOf(epoch: number): number {
     const i = this.#countTo(epoch) - 1
-    return i >= 0 && this.#epochs[i] === epoch ? this.#starts[i]! : -1
+    return this.#epochs[i] === epoch ? this.#starts[i]! : -1
   }
 
   /** Returns the largest known epoch ≤ `epoch`, or -1 if there is none. */
@@ -179,13 +179,10 @@ export class LeaderEpochs {
    * that contains it.
    */
   startAt(startOffset: number): void {
-    let drop = 0
-    while (drop + 1 < this.#starts.length && this.#starts[drop + 1]! <= startOffset) drop++
-    if (drop > 0) {
-      this.#epochs.splice(0, drop)
-      this.#starts.splice(0, drop)
-    }
-    if (this.#starts.length > 0 && this.#starts[0]! < startOffset) this.#starts[0] = startOffset
+    const containing = this.#starts.findLastIndex((start) => start <= startOffset)
+    if (containing < 0) return
+    this.#epochs.splice(0, containing)
+    this.#starts.splice(0, containing + 1, startOffset)
     if (costlyAssertions) this.#assertInvariants()
   }
 

@@ -124,7 +124,7 @@ export class WaitingFetch {
     if (delivery.interruption === "pending") this.#pendingReads++
     if (acquisition.count === 0) {
       if (delivery.interruption === "failed") target.source = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
-      else if (delivery.interruption === "pending" || delivery.interruption === "unfinished") this.#isLoading = true
+      else if (delivery.interruption !== undefined) this.#isLoading = true
       if (delivery.interruption === "unfinished") this.dueAt = now + 1
       return
     }

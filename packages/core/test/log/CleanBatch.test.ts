@@ -12,7 +12,7 @@ import {
   gatherKeys as gatherSteps,
   NO_HORIZON
 } from "@chronik-effect/core/log/CleanBatch.ts"
-import { runCodec, runToCompletion, updateCrc, verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
+import { runCodec, runToCompletion, type Steps, updateCrc, verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CleanTransactions } from "@chronik-effect/core/log/CleanTransactions.ts"
 import { OffsetMap } from "@chronik-effect/core/log/OffsetMap.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
@@ -23,6 +23,7 @@ import {
   type RecordInput
 } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CompressionFault, type Compressor, type Decompressor } from "@chronik-effect/core/record/Compression.ts"
+import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { lz4Compress, lz4Decompress } from "@chronik-effect/core/record/Lz4.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { type ReadRecord, readAllRecords } from "@chronik-effect/core/record/Records.ts"
@@ -313,5 +314,67 @@ describe("the steps of a large batch", () => {
     expect(RecordBatch.crc(large, 0)).toBe(stored)
     large[400_000]! ^= 1
     expect(runToCompletion(verifyCrc(large, 0), { compress, decompress })).toBe(false)
+  })
+})
+
+it("treats an empty key as a key, and an empty value as no tombstone", () => {
+  const batch = buildBatch([record("", "old"), record(null, "x"), record("", "")], {})
+  const keys = keysOf(batch)
+  const cleaned = cleanBatch(batch, 0, rules({ keys })) as Extract<CleanedBatch, { _tag: "Rewritten" }>
+  expect([keys.size, recordsOf(cleaned.bytes).map(({ offset }) => offset)]).toEqual([1, [2]])
+  expect([cleaned.deleteHorizonMillis, RecordBatch.hasDeleteHorizon(cleaned.bytes, 0)]).toEqual([NO_HORIZON, false])
+})
+
+describe("work on a large batch pauses", () => {
+  const pausesOf = (steps: Steps<unknown>) => Array.from(steps).length
+  const many = (value: string | null) => Array.from({ length: 300 }, (_, i) => record(`k${i}`, value))
+
+  it("after every 128 records that it reads or changes", () => {
+    expect(pausesOf(gatherSteps(buildBatch(many("v"), {}), 0, keysOf(), noTransactions(), BYTES_MAX))).toBe(2)
+    expect(pausesOf(cleanSteps(buildBatch(many(null), {}), 0, rules()))).toBe(2 + 2)
+  })
+
+  it("after every 64 separate ranges that it copies", () => {
+    const withGaps = many("v").map((one, i) => (i % 3 === 0 ? record(null, "v") : one))
+    expect(pausesOf(cleanSteps(buildBatch(withGaps, {}), 0, rules()))).toBe(2 + 2)
+  })
+
+  it("after every 128 KiB that it copies or checksums", () => {
+    const large = record("k", "0123456789".repeat(15_000))
+    const batch = buildBatch([record(null, "v"), large], {})
+    expect([pausesOf(verifyCrc(batch, 0)), pausesOf(cleanSteps(batch, 0, rules()))]).toEqual([2, 2 + 1 + 2])
+    expect(runToCompletion(verifyCrc(batch.subarray(0, -1), 0), { compress, decompress })).toBe(false)
+  })
+})
+
+describe("a transaction's marker", () => {
+  const producer = { producerId: 1, producerEpoch: 0 }
+  const data = (key: string | null) =>
+    buildBatch([record(key, "v")], { ...producer, baseSequence: 0, transactional: true })
+  const marker = buildMarkerBatch({ ...producer, committed: true, coordinatorEpoch: 0, timestamp: 1 })
+
+  it("has no key that could supersede a record", () => expect(keysOf(marker).size).toBe(0))
+
+  it.each([
+    ["a retained record", "k", false, "Kept"],
+    ["a removed batch", null, false, "Rewritten"],
+    ["an emptied batch", null, true, "Rewritten"]
+  ])("gets its expiry time only if no record is left, after %s", (_, key, isLast, expected) => {
+    const by = rules({ isLastOfProducer: () => isLast })
+    cleanBatch(concatBytes([new Uint8Array(100), data(key)]), 100, by)
+    expect(cleanBatch(marker, 0, by)._tag).toBe(expected)
+  })
+
+  it("is removed once it has expired, an earlier pass has covered it, and a batch has its epoch", () => {
+    const { bytes } = cleanBatch(marker, 0, rules()) as Extract<CleanedBatch, { _tag: "Rewritten" }>
+    const producers = new ProducerState()
+    const clean = (nowMillis: number, cleanedTo: number) =>
+      cleanBatch(bytes, 0, rules({ nowMillis, transactions: new CleanTransactions(producers, cleanedTo, true) }))
+    expect(clean(59_999, 1)).toEqual({ _tag: "Kept", deleteHorizonMillis: 60_000 })
+    expect([clean(60_000, 0)._tag, clean(60_000, 1)._tag]).toEqual(["Kept", "Gone"])
+    producers.appended(marker, 0, 0, 0)
+    expect(clean(60_000, 1)._tag).toBe("Kept")
+    producers.appended(data("k"), 0, 1, 0)
+    expect(clean(60_000, 1)._tag).toBe("Gone")
   })
 })

@@ -108,3 +108,23 @@ describe("groupFiles", () => {
     expect(groupFiles([a!, c!], limits).length).toBe(2)
   })
 })
+
+it("measures max.compaction.lag.ms from the first dirty record, if it has a timestamp", () => {
+  const limits = { ...LIMITS, maxCompactionLagMs: NOW - 1, minCleanableDirtyRatio: 1 }
+  expect(plan([10, 10], {}, limits)?.reason).toBe("maxLag")
+  expect(planCleaning([{ ...files(10)[0]!, firstTimestamp: -1 }], STATE, limits, NOW)).toBe(undefined)
+})
+
+it("plans no pass for tombstones if their files are gone", () => {
+  expect(plan([10], { deleteHorizonMillis: 0 }, { minCleanableDirtyRatio: 1 })).toBe(undefined)
+})
+
+it("merges files at large offsets, up to exactly a full index", () => {
+  const late = files(100, 100, 100).map((file) => ({
+    ...file,
+    baseOffset: file.baseOffset + 2 ** 40,
+    endOffset: file.endOffset + 2 ** 40
+  }))
+  const groups = groupFiles(late, { segmentBytes: 1_000, segmentIndexBytes: 16, indexIntervalBytes: 100 })
+  expect(groups.map(({ length }) => length)).toEqual([2, 1])
+})

@@ -29,3 +29,24 @@ it("adds up jumps, and forgets them when the clock is set back", () => {
   jumps.observe(START - 30 * DAY, 0)
   expect(jumps.excludedMs(START - 40 * DAY)).toBe(0)
 })
+
+it("counts a step of exactly a day as a jump, and splits the data halfway", () => {
+  const jumps = new ClockJumps(START, 5)
+  jumps.observe(START + DAY, 5)
+  jumps.observe(START + DAY + 1_000, 5)
+  expect([jumps.jumpedMs, jumps.isAheadOfPeers]).toEqual([DAY, false])
+  expect([0, START + DAY / 2 - 1, START + DAY / 2].map((time) => jumps.excludedMs(time))).toEqual([DAY, DAY, 0])
+})
+
+it.each([
+  [DAY - 60_000, 0],
+  [DAY + 1_000, DAY]
+])("with a clock %i ms ahead of the other nodes, excludes %i ms from the age of all data", (aheadMs, excludedMs) => {
+  const jumps = new ClockJumps(START, 0)
+  jumps.observe(START, 0, START - aheadMs)
+  expect([jumps.jumpedMs, jumps.excludedMs(START), jumps.isAheadOfPeers]).toEqual([
+    excludedMs,
+    excludedMs,
+    excludedMs > 0
+  ])
+})

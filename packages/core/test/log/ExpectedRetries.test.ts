@@ -47,3 +47,10 @@ describe("ExpectedRetries", () => {
     ])
   })
 })
+
+it("expects no retry after it is cleared", () => {
+  const retries = new ExpectedRetries()
+  retries.recordRejection(batch(1, 0), 0, 0)
+  retries.clear()
+  expect(retries.isExpectedBefore(batch(1, 1), 0, 0)).toBe(false)
+})

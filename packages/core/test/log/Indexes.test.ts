@@ -60,3 +60,37 @@ describe("TimeIndex", () => {
     expect(TimeIndex.sanitized(0, new Uint8Array(36), 5).size).toBe(1)
   })
 })
+
+it("both indexes keep their entries when they grow and are loaded again", () => {
+  const [offsets, times] = [new OffsetIndex(100), new TimeIndex(100)]
+  for (let i = 0; i < 20; i++) {
+    offsets.append(100 + i, 10 + 10 * i)
+    times.maybeAppend(i, 100 + i)
+  }
+  expect([9, 10, 19, 200].map((position) => offsets.entryAt(position))).toEqual([-1, 0, 0, 19])
+  expect([
+    OffsetIndex.sanitized(100, offsets.bytes, 200).size,
+    TimeIndex.sanitized(100, times.bytes, 119).size
+  ]).toEqual([19, 19])
+  expect([
+    new OffsetIndex(100, offsets.bytes.slice(0, 13)).size,
+    new TimeIndex(100, times.bytes.slice(0, 13)).size
+  ]).toEqual([1, 1])
+  offsets.truncateTo(0)
+  times.truncateTo(0)
+  expect([offsets.size, times.size]).toEqual([0, 0])
+})
+
+it.each([
+  ["timestamp", 5, 8],
+  ["offset", 6, 7]
+])("a time index neither adds nor loads an entry that repeats the %s", (_, timestamp, offset) => {
+  const [first, second] = [new TimeIndex(0), new TimeIndex(0)]
+  expect([first.maybeAppend(-1, 0), first.maybeAppend(5, 7), first.maybeAppend(timestamp, offset)]).toEqual([
+    false,
+    true,
+    false
+  ])
+  second.maybeAppend(timestamp, offset)
+  expect(TimeIndex.sanitized(0, Buffer.concat([first.bytes, second.bytes]), 99).size).toBe(1)
+})

@@ -47,7 +47,7 @@ describe("LeaderEpochs", () => {
 
   it("reads Kafka's file", () => {
     expect(LeaderEpochs.decodeText("0\n2\n0 0\n2 8\n")!.toPairs()).toEqual([0, 0, 2, 8])
-    for (const broken of ["", "1\n0\n", "0\n2\n0 0\n", "0\n1\nx y\n", "0\n2\n0 9\n1 3\n"]) {
+    for (const broken of ["", "1\n0\n", "0\n2\n0 0\n", "0\n1\nx y\n", "0\n1\n1 y\n", "0\n1\n1 2", "0\n2\n0 9\n1 3\n"]) {
       expect(LeaderEpochs.decodeText(broken), JSON.stringify(broken)).toBeUndefined()
     }
   })
@@ -86,5 +86,47 @@ describe("LeaderEpochs", () => {
     expect(epochs.size).toBe(EPOCHS_MAX)
     expect([epochs.firstEpoch, epochs.firstStart, epochs.epochAt(100)]).toEqual([1, 100, 1])
     expect(epochs.epochAt(102)).toBe(2)
+  })
+})
+
+it("an empty cache knows no epoch, whatever the log start is", () => {
+  const epochs = of()
+  epochs.startAt(5)
+  expect([epochs.firstEpoch, epochs.firstStart, epochs.uncleanEpoch]).toEqual([-1, -1, -1])
+  expect(epochs.contains(-1, 0, 9)).toBe(false)
+})
+
+it("an epoch contains no offset before its start, and the start never moves back", () => {
+  const epochs = of(1, 5, 2, 10)
+  epochs.startAt(0)
+  expect([epochs.contains(1, 4, 20), epochs.contains(2, 9, 20), epochs.contains(2, 10, 20)]).toEqual([
+    false,
+    false,
+    true
+  ])
+})
+
+describe("an unclean election", () => {
+  const history = () => of(0, 0, ~1, 10, 2, 20, ~3, 30, ~4, 40)
+
+  it("is remembered for its epoch only", () => {
+    expect([0, 1, 2, 3].map((epoch) => history().isUnclean(epoch))).toEqual([false, true, false, true])
+    expect(history().uncleanEpoch).toBe(4)
+  })
+
+  it.each([10, 20])("passes to the oldest epoch when the log starts at %i", (offset) => {
+    const epochs = history()
+    epochs.startAt(offset)
+    expect(epochs.isUnclean(epochs.firstEpoch)).toBe(true)
+  })
+
+  it("is forgotten when its epoch is truncated", () => {
+    const epochs = history()
+    epochs.keepTo(3)
+    expect([epochs.latestEpoch, epochs.uncleanEpoch]).toEqual([3, 3])
+    epochs.truncateTo(30)
+    expect([epochs.latestEpoch, epochs.uncleanEpoch]).toEqual([2, 1])
+    epochs.clear()
+    expect([epochs.latestEpoch, epochs.uncleanEpoch]).toEqual([-1, -1])
   })
 })

@@ -106,3 +106,31 @@ describe("LogIndex", () => {
     expect(index.memoryBytes).toBeLessThan(1024 * 24)
   })
 })
+
+it("knows from which batch the addresses rise, after relocations", () => {
+  const index = new LogIndex()
+  for (const [offset, address] of [10, 20, 30, 40, 50].entries()) index.append(offset, offset + 1, address, 1, 0)
+  index.dropFirst(2)
+  expect(index.risingFrom).toBe(0)
+  index.moveTo(1, 60)
+  index.moveTo(0, 70)
+  index.append(5, 6, 90, 1, 0)
+  expect([entriesOf(index).map(({ address }) => address), index.risingFrom]).toEqual([[70, 60, 50, 90], 2])
+  index.append(6, 7, 80, 1, 0)
+  expect(index.risingFrom).toBe(4)
+  index.keepFirst(0)
+  expect([index.risingFrom, index.memoryBytes]).toEqual([0, 0])
+})
+
+it("reuses its memory while batches are flushed as fast as they arrive", () => {
+  const index = new LogIndex()
+  for (let offset = 0; offset < 20; offset++) {
+    index.append(offset, offset + 1, offset, 1, 0)
+    if (index.size > 2) index.dropFirst(1)
+    expect(index.firstOffset).toBe(Math.max(0, offset - 1))
+  }
+  index.keepFirst(1)
+  expect(index.indexOfExact(19)).toBe(-1)
+  index.clear()
+  expect(index.memoryBytes).toBe(128)
+})

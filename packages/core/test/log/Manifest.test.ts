@@ -2,7 +2,7 @@ import { expect, it } from "vitest"
 import { AssertionError } from "../../src/base/Assert.ts"
 import { Prng } from "../../src/base/Prng.ts"
 import { decodeEdit, type Edit, encodeEdit, type FileEntry } from "../../src/log/Edit.ts"
-import type { LogManifest } from "../../src/log/LogManifest.ts"
+import { LogManifest, unchangedCount } from "../../src/log/LogManifest.ts"
 import { Manifest } from "../../src/log/Manifest.ts"
 import { buildBatch } from "../../src/record/BatchBuilder.ts"
 import * as RecordBatch from "../../src/record/RecordBatch.ts"
@@ -101,6 +101,9 @@ it.each<[string, Edit]>([
   ["a truncation that omits the rest of its file", { _tag: "Truncate", offset: 6, epoch: -1 }],
   ["a truncation that leaves its file open", { _tag: "Truncate", offset: 6, epoch: -1, file: fileOf(4, 6) }],
   ["a truncation with another file", { _tag: "Truncate", offset: 6, epoch: -1, file: fileOf(4, 6, 9, true) }],
+  ["a truncation whose file ends elsewhere", { _tag: "Truncate", offset: 6, epoch: -1, file: fileOf(4, 8, 0, true) }],
+  ["a flush without new bytes", { _tag: "ExtendFile", file: { ...fileOf(4, 10), size: 40 }, fromOffset: 8 }],
+  ["a snapshot that ends before it starts", { _tag: "Snapshot", snapshot: { fromOffset: 4, endOffset: 2 } }],
   ["a snapshot beyond the log end", { _tag: "Snapshot", snapshot: snapshotAt(14) }],
   ["the creation of a log that has records", { _tag: "Host", at: 30 }]
 ])("rejects %s, and changes nothing", (_, edit) => {
@@ -118,6 +121,117 @@ it("rejects a batch that does not continue the log, and a copy of an unknown bat
   expect(() => log.relocate(6, 9000, 75)).toThrow(AssertionError)
   expect(() => log.relocate(8, 9000, 76)).toThrow(AssertionError)
   expect(contentOf(manifest)).toEqual(contentOf(example()))
+})
+
+const NEVER = Number.POSITIVE_INFINITY
+const startAt = (offset: number): Edit => ({ _tag: "AdvanceStart", offset })
+const truncate = (offset: number, epoch = -1, file?: FileEntry): Edit => ({ _tag: "Truncate", offset, epoch, file })
+const SAVE_ALL: Edit = { _tag: "Snapshot", snapshot: snapshotAt(12) }
+const DIRECT = { directory: "t", position: 0, headersCrc: 0, epoch: 6, hasProducer: true }
+
+const exampleAfter = (...edits: ReadonlyArray<Edit>): LogManifest => {
+  const log = example().log(1)
+  for (const edit of edits) log.apply(edit)
+  return log
+}
+
+it.each<[string, ReadonlyArray<Edit>, object]>([
+  ["a file is unlisted when the log start reaches its end", [startAt(4)], { firstOffset: 4, awaitsSnapshot: false }],
+  ["a deleted batch stays until a snapshot covers it", [startAt(12)], { firstOffset: 10, awaitsSnapshot: true }],
+  [
+    "a snapshot frees deleted batches",
+    [startAt(12), SAVE_ALL],
+    { firstOffset: 12, awaitsSnapshot: false, unsavedFrom: NEVER }
+  ],
+  [
+    "a start beyond the end discards the producers",
+    [startAt(20)],
+    { firstOffset: 20, snapshot: undefined, generation: 1, highWatermark: 2 }
+  ],
+  [
+    "a reset replaces the epochs and the snapshot",
+    [{ _tag: "Reset", offset: 0, epoch: 1, isUnclean: true, snapshot: snapshotAt(0) }],
+    { endOffset: 0, cleanedOffset: 0, epochs: [~1, 0], snapshot: snapshotAt(0) }
+  ],
+  ["a truncation at the end removes only epochs", [truncate(12)], { epochs: [3, 2], generation: 0 }],
+  ["a truncation keeps the epoch that it names", [truncate(12, 4)], { epochs: [3, 2, ~4, 12] }],
+  ["a truncation to the snapshot leaves nothing unsaved", [truncate(10)], { rewoundTo: NEVER, unsavedFrom: NEVER }],
+  [
+    "a truncation within the snapshot rewinds it",
+    [truncate(6, 3, fileOf(4, 6, 0, true))],
+    { rewoundTo: 6, unsavedFrom: 0, files: [{ endOffset: 4 }, { endOffset: 6 }] }
+  ],
+  [
+    "a direct write extends the log",
+    [SAVE_ALL, { _tag: "ExtendFile", file: fileOf(4, 14), fromOffset: 8, direct: DIRECT }],
+    { endOffset: 14, unsavedFrom: 12, epochs: [3, 2, ~4, 12, 6, 12] }
+  ],
+  [
+    "a direct write of listed batches adds nothing",
+    [SAVE_ALL, { _tag: "ExtendFile", file: fileOf(4, 12), fromOffset: 8, direct: DIRECT }],
+    { unsavedFrom: NEVER }
+  ],
+  ["a kept directory can be released", [{ _tag: "ReleaseKept" }], { kept: undefined, isDeleted: false }],
+  ["a deleted log lists nothing", [{ _tag: "Delete" }], { firstOffset: 12, isDeleted: true }]
+])("%s", (_, edits, expected) => {
+  const { state, epochs, firstOffset, awaitsSnapshot, generation, isDeleted } = exampleAfter(...edits)
+  expect({ ...state, epochs: epochs.toPairs(), firstOffset, awaitsSnapshot, generation, isDeleted }).toMatchObject(
+    expected
+  )
+})
+
+it.each<Edit>([{ _tag: "CloseFile" }, { _tag: "LoseBatches", offset: 10 }])(
+  "the last file cannot grow after $_tag",
+  (edit) => {
+    const log = exampleAfter(edit)
+    const fromOffset = log.unflushedOffset
+    const accepts = (file: FileEntry) => log.accepts({ _tag: "ExtendFile", file, fromOffset })
+    expect([accepts(fileOf(4, 12)), accepts(fileOf(fromOffset, 12))]).toEqual([false, true])
+  }
+)
+
+it("an empty log takes a batch that straddles its start, but none that it still lists", () => {
+  const log = exampleAfter(startAt(21))
+  expect([0, 20, 21, 22].map((offset) => log.continuesAt(offset))).toEqual([true, true, true, false])
+  expect(exampleAfter(startAt(12)).continuesAt(10)).toBe(false)
+  expect(exampleAfter({ _tag: "LoseBatches", offset: 12 }).continuesAt(10)).toBe(false)
+})
+
+it("a deleted log accepts nothing, and leaves the manifest", () => {
+  const manifest = example()
+  const log = manifest.log(1)
+  manifest.apply(1, { _tag: "Delete" })
+  manifest.apply(0, { _tag: "Noop" })
+  expect([log.accepts({ _tag: "CloseFile" }), log.continuesAt(12), manifest.logs.size]).toEqual([false, false, 0])
+})
+
+it.each<[Edit, boolean]>([
+  [{ _tag: "BeginEpoch", epoch: 0, isUnclean: false }, true],
+  [{ _tag: "BeginEpoch", epoch: 1, isUnclean: false }, false],
+  [startAt(2), false]
+])("after %j, whether a log is blank is %s", (edit, isBlank) => {
+  const log = new LogManifest()
+  log.apply({ _tag: "Host", at: 7 })
+  log.apply(edit)
+  expect([log.state.hostedAt, log.isBlank]).toEqual([7, isBlank])
+})
+
+it("a relocation changes a batch's address, and closing a file changes no other file", () => {
+  const log = exampleAfter()
+  const { files } = log.state
+  log.relocate(10, 9000, 75)
+  log.apply({ _tag: "CloseFile" })
+  expect([log.index.address(1), unchangedCount(files, log.state.files), unchangedCount(files, files)]).toEqual([
+    9000, 1, 2
+  ])
+})
+
+it("encodes logs in the order of their ids, and an old manifest gets claims with its first one", () => {
+  const manifest = new Manifest(new Map(), 0, null)
+  for (const logId of [2, 3, 1]) manifest.apply(logId, { _tag: "Snapshot", snapshot: snapshotAt(0) })
+  for (const _tag of ["Release", "Claim"] as const) manifest.apply(0, { _tag, names: ["a"] })
+  const { logs, claims } = Manifest.decode(manifest.encode(5).subarray(5))
+  expect([[...logs.keys()], claims]).toEqual([[1, 2, 3], new Set(["a"])])
 })
 
 /** Returns an edit that the owner of the log could make now. It may be offered later, when it no longer fits. */

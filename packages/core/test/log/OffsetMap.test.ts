@@ -81,3 +81,9 @@ describe("OffsetMap", () => {
     }
   })
 })
+
+it("is sized for the offsets of its pass, and takes no later one", () => {
+  const map = new OffsetMap(1 << 20, 1_000, 1_060, 1)
+  expect([1_000, 1_059, 1_060].map((offset) => map.put(key("k"), 0, 1, offset))).toEqual([true, true, false])
+  expect([map.get(key("k"), 0, 1), map.get(key("x"), 0, 1), map.size, map.memoryBytes]).toEqual([1_059, -1, 1, 1_200])
+})

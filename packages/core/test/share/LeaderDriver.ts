@@ -1,17 +1,17 @@
 /** Drives a `ShareLeader` with logs and stored state in memory. A test decides when work completes. */
 import type { ShareGroupSettings } from "../../src/config/ShareGroupSettings.ts"
 import { ErrorCode, errorName } from "../../src/model/ErrorCode.ts"
-import { type DeliveryState, decodeDeliveryState, recordsIn, stateStartingAt } from "../../src/share/DeliveryState.ts"
+import { type DeliveryState, decodeDeliveryState, sizeOf, stateStartingAt } from "../../src/share/DeliveryState.ts"
 import { ShareLeader } from "../../src/share/ShareLeader.ts"
 import type { LogBatch, ShareLog } from "../../src/share/ShareLog.ts"
-import type { FetchOptions, ShareResult } from "../../src/share/ShareRequest.ts"
+import type { FetchOptions, ShareRequest, ShareResult } from "../../src/share/ShareRequest.ts"
 import { ShareStatistics } from "../../src/share/ShareStatistics.ts"
 import type { ShareWork } from "../../src/share/ShareWork.ts"
 
 export class MemoryLog implements ShareLog {
   readonly topic = "jobs"
   readonly leaderEpoch = 0
-  readonly isReady = true
+  isReady = true
   readonly batches: Array<LogBatch> = []
   isCurrent = true
   startOffset = 0
@@ -26,7 +26,7 @@ export class MemoryLog implements ShareLog {
         firstOffset,
         lastOffset: firstOffset + count - 1,
         isDeliverable: size > 0,
-        bytes: new Uint8Array(10 * count)
+        bytes: new Uint8Array(10 * count).fill(firstOffset)
       })
     }
   }
@@ -34,7 +34,15 @@ export class MemoryLog implements ShareLog {
     return (this.batches.at(-1)?.lastOffset ?? -1) + 1
   }
   batchesRead = 0
+  /** The size limit of each read. */
+  readonly reads: Array<number> = []
+  unreleased = 0
+  obstacle: "pending" | "failed" | undefined
+  readonly calls = new Set<"watch" | "dropCache" | "close">()
   read(offset: number, maxBytes: number) {
+    if (this.obstacle !== undefined) return this.obstacle
+    this.reads.push(maxBytes)
+    this.unreleased++
     let bytes = 0
     const batches = this.batches
       .filter(({ lastOffset }) => lastOffset >= offset)
@@ -43,15 +51,23 @@ export class MemoryLog implements ShareLog {
         return at === 0 || bytes <= maxBytes
       })
     this.batchesRead += batches.length
-    return { batches, release() {} }
+    return { batches, release: () => void this.unreleased-- }
   }
-  watch() {}
-  dropCache() {}
-  close() {}
+  watch() {
+    this.calls.add("watch")
+  }
+  dropCache() {
+    this.calls.add("dropCache")
+  }
+  close() {
+    this.calls.add("close")
+  }
 }
 
 export type Ack = readonly [first: number, last: number, ...types: Array<number>]
-type Options = Partial<FetchOptions> & { acks?: ReadonlyArray<Ack>; epoch?: number; isRenewal?: boolean }
+type Options = Partial<FetchOptions> & { acks?: ReadonlyArray<Ack> } & Partial<
+    Pick<ShareRequest, "epoch" | "isRenewal" | "partitions">
+  >
 
 const SETTINGS: ShareGroupSettings = {
   heartbeatIntervalMs: 5_000,
@@ -102,6 +118,13 @@ export class LeaderDriver {
   readonly deadLetters: Array<number> = []
   leader!: ShareLeader<MemoryLog>
   writeError: ErrorCode = ErrorCode.NONE
+  claimError: ErrorCode | undefined
+  /** How many dead letters the topic still takes. */
+  deadLetterRoom = Number.POSITIVE_INFINITY
+  /** The work that was started, such as `Claim 0,1` with its partitions. */
+  readonly started: Array<string> = []
+  roomBytes = Number.POSITIVE_INFINITY
+  isStopping = false
   mayRead = true
   now = 0
   #work: Array<ShareWork<MemoryLog>> = []
@@ -112,26 +135,38 @@ export class LeaderDriver {
     this.failOver()
   }
 
-  failOver() {
+  failOver(hasPeers = true) {
     this.leader?.close()
     this.#work = []
     this.leader = new ShareLeader({
       settings: () => this.settings,
       sessionsMax: 3,
-      roomBytes: () => Number.POSITIVE_INFINITY,
-      hasPeers: true,
-      isStopping: () => false,
+      roomBytes: () => this.roomBytes,
+      hasPeers,
+      isStopping: () => this.isStopping,
       statistics: this.statistics,
       openLog: ({ partition }) =>
         this.logs[partition]?.isCurrent ? this.logs[partition] : ErrorCode.NOT_LEADER_OR_FOLLOWER
     })
   }
 
+  /** Adds a partition with batches of these sizes. */
+  addLog(...sizes: ReadonlyArray<number>) {
+    const log = new MemoryLog()
+    log.append(...sizes)
+    this.logs.push(log)
+    return log
+  }
+
   /** Lets time pass, and completes all work that is not held. */
   run(ms = 0) {
     this.now += ms
     while (true) {
-      this.#work.push(...this.leader.advance(this.now))
+      for (const work of this.leader.advance(this.now)) {
+        const partitions = work._tag === "DeadLetters" ? [work.led] : work.partitions
+        this.started.push(`${work._tag} ${partitions.map(({ partition }) => partition)}`)
+        this.#work.push(work)
+      }
       const at = this.#work.findIndex(({ _tag }) => !this.held.has(_tag))
       if (at < 0) return
       this.leader.completed(this.#perform(this.#work.splice(at, 1)[0]!), this.now)
@@ -147,12 +182,17 @@ export class LeaderDriver {
     if (work._tag === "Claim")
       return {
         ...work,
-        claims: work.partitions.map(({ log }) => ({ owner: "o", sequence: log.sequence, state: log.stored }))
+        claims: work.partitions.map(
+          ({ log }) => this.claimError ?? { owner: "o", sequence: log.sequence, state: log.stored }
+        )
       }
     if (work._tag === "DeadLetters") {
-      for (const range of work.ranges)
-        for (let offset = range.firstOffset; offset <= range.lastOffset; offset++) this.deadLetters.push(offset)
-      return { ...work, count: recordsIn(work.ranges) }
+      const offsets = work.ranges
+        .flatMap((range) => Array.from({ length: sizeOf(range) }, (_, i) => range.firstOffset + i))
+        .slice(0, this.deadLetterRoom)
+      this.deadLetters.push(...offsets)
+      this.deadLetterRoom -= offsets.length
+      return { ...work, count: offsets.length }
     }
     const errorCode = this.writeError
     this.writeError = ErrorCode.NONE
@@ -175,9 +215,11 @@ export class LeaderDriver {
         lastOffset,
         acknowledgeTypes
       }))
-      const partitions = this.logs
-        .map((_, partition) => ({ topicId: "t", partition, batches: partition === 0 ? batches : [] }))
-        .filter((one) => epoch === 0 || one.batches.length > 0)
+      const partitions =
+        options.partitions ??
+        this.logs
+          .map((_, partition) => ({ topicId: "t", partition, batches: partition === 0 ? batches : [] }))
+          .filter((one) => epoch === 0 || one.batches.length > 0)
       const fetch = isFetch ? { ...FETCH, ...options } : undefined
       const request = { memberId, epoch, connection, isRenewal, partitions, fetch, mayRead: () => this.mayRead }
       this.leader.request(request, this.now, (result) => {
@@ -197,4 +239,11 @@ export class LeaderDriver {
       }
     }
   }
+}
+
+export const WAIT = { maxWaitMs: 100_000 }
+
+export const setUp = (...args: ConstructorParameters<typeof LeaderDriver>) => {
+  const driver = new LeaderDriver(...args)
+  return { driver, log: driver.log, a: driver.member("a"), b: driver.member("b") }
 }

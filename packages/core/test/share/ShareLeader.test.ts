@@ -5,15 +5,9 @@ import { DEAD_LETTERS_MAX } from "../../src/share/DeadLetterQueue.ts"
 import { lagOf, startOffsetOf, stateStartingAt, truncatedTo } from "../../src/share/DeliveryState.ts"
 import { UNFINISHED_MAX } from "../../src/share/SharePartition.ts"
 import { SESSION_PARTITIONS_MAX } from "../../src/share/ShareSessions.ts"
-import { type Ack, LeaderDriver, MemoryLog } from "./LeaderDriver.ts"
+import { type Ack, MemoryLog, setUp, WAIT } from "./LeaderDriver.ts"
 
 const { GAP, ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
-const WAIT = { maxWaitMs: 100_000 }
-
-const setUp = (...args: ConstructorParameters<typeof LeaderDriver>) => {
-  const driver = new LeaderDriver(...args)
-  return { driver, log: driver.log, a: driver.member("a"), b: driver.member("b") }
-}
 
 describe("acquiring", () => {
   test("finishes a batch in batch-optimized mode, and cuts ranges by BatchSize", () => {
@@ -145,6 +139,8 @@ describe("acknowledging", () => {
     [[1, 3, ACCEPT, ACCEPT], "INVALID_REQUEST"],
     [[1, 1], "INVALID_REQUEST"],
     [[1, 1, 5], "INVALID_REQUEST"],
+    [[1, 1, -1], "INVALID_REQUEST"],
+    [[8, 8, ACCEPT], "INVALID_REQUEST"],
     [[1, 2 ** 53, ACCEPT], "INVALID_REQUEST"],
     [[3, 4, ACCEPT], "INVALID_RECORD_STATE"],
     [[1, 1, RENEW], "INVALID_RECORD_STATE"]
@@ -327,4 +323,5 @@ test("a state beyond the log's end is truncated, so that new records at those of
   const range = (firstOffset: number, lastOffset: number) => ({ firstOffset, lastOffset, deliveryCount: 1 })
   const state = { ...stateStartingAt(10), unfinished: [range(2, 5), range(8, 8)] }
   expect(truncatedTo(state, 4)).toEqual({ ...stateStartingAt(4), unfinished: [range(2, 3)] })
+  expect(truncatedTo(state, 8).unfinished).toEqual([range(2, 5)])
 })
