@@ -98,8 +98,8 @@ describe("a claim", () => {
     Effect.gen(function* () {
       const node = yield* simulatedNode()
       node.disk.reject = (_, path) => (path === RECENT ? "EIO" : undefined)
-      for (const n of [0, 1]) node.claims.add(fileOf(n))
-      expect(yield* recorded(node)).toEqual([nameOf(0), nameOf(1)])
+      for (const n of [0, 1, 2]) node.claims.add(fileOf(n))
+      expect(yield* recorded(node)).toEqual([nameOf(0), nameOf(1), nameOf(2)])
       expect(node.logged).toEqual([expect.stringContaining("A crash may now leave unused files")])
     })
   )

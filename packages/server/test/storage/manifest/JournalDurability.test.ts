@@ -102,3 +102,19 @@ it.effect("the journal's idle fibers say what they wait for, and end quietly if 
     yield* until("the fiber has ended", () => find("confirmer") === undefined)
   })
 )
+
+it.effect("an edit that starts to wait for the WAL during a checkpoint is not lost", () =>
+  Effect.gen(function* () {
+    const { journal, disk, resumeSyncs } = yield* simulatedNode()
+    disk.manualSyncs = true
+    const checkpoint = yield* Effect.forkChild(journal.checkpoint())
+    const sync = () => disk.pendingSyncs.findIndex(({ path }) => path.includes("checkpoint"))
+    yield* until("the checkpoint is written", () => sync() >= 0)
+    for (let i = 0; i < 10; i++) journal.record(0, { _tag: "Claim", names: [String(i).repeat(20_000)] })
+    disk.finishSync(sync())
+    yield* Fiber.join(checkpoint)
+    resumeSyncs()
+    yield* journal.durable
+    expect((yield* simulatedNode(disk.snapshot("lost", 1))).journal.claims?.size).toBe(10)
+  })
+)
