@@ -1,5 +1,7 @@
 /** The registry on three nodes: forwarding, reading on any node, and failover. */
-import { afterAll, beforeAll, expect, it } from "vitest"
+import { SchemaLog } from "@chronik-effect/server/registry/SchemaLog.ts"
+import { Effect } from "effect"
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
 import { type Cluster, startCluster } from "../../packages/cli/src/testing.ts"
 import { avro, restAt } from "./Rest.ts"
 
@@ -8,7 +10,8 @@ const at = (node: number) => restAt(cluster.node(node).schemaRegistryUrl)
 const next = (node: number) => (node % 3) + 1
 
 beforeAll(async () => {
-  cluster = await startCluster({ schemaRegistry: true })
+  const config = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": true }
+  cluster = await startCluster({ schemaRegistry: true, config })
 })
 afterAll(() => cluster.close())
 
@@ -21,6 +24,30 @@ it("takes writes on every node, and shows them at once on the next", async () =>
     expect((await at(next(node)).call("GET /subjects/a/versions/latest")).id).toBe(id)
     expect(await at(node).register("a", avro("required"))).toBe(40901)
   }
+})
+
+it("withdraws a forwarded write from the writer if its permission is revoked", async () => {
+  const writer = await cluster.moveLeader("_schemas", 0, cluster.controller())
+  await at(next(writer)).register("revoked", avro("revoked"))
+  const [held, withdrawn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const hold = Effect.callback<never>(() => {
+    held.resolve()
+    return Effect.sync(withdrawn.resolve)
+  })
+  const reached = vi.spyOn(SchemaLog.prototype, "reached").mockReturnValueOnce(hold)
+  onTestFinished(() => reached.mockRestore())
+  const response = at(next(writer)).send("DELETE /subjects/revoked")
+  await held.promise
+  const acl = {
+    principal: "User:*",
+    resourceType: "topic",
+    resourceName: "/subjects/revoked",
+    patternType: "literal"
+  } as const
+  await cluster.adminClient.createAcls({ acls: [{ ...acl, operation: "read", permission: "allow", host: "*" }] })
+  expect(await response).toEqual({ status: 403, body: expect.stringContaining("revoked during this request") })
+  await withdrawn.promise
+  expect(await at(writer).call("GET /subjects")).toContain("revoked")
 })
 
 it.each(["kill", "pause", "partition"] as const)(

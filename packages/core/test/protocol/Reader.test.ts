@@ -5,6 +5,8 @@ import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 
 const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "hex"))
+const protocolError = (reason: string) =>
+  expect.objectContaining({ constructor: ProtocolError, message: expect.stringContaining(reason) })
 const reading = (text: string): Reader => new Reader(hex(text))
 
 describe("unsigned varints", () => {
@@ -24,11 +26,11 @@ describe("unsigned varints", () => {
   })
 
   test.each(["ffffffff10", "808080808000", "ffffffffffff01"])("%s is longer than 32 bits", (bytes) => {
-    expect(() => reading(bytes).unsignedVarint()).toThrow(ProtocolError)
+    expect(() => reading(bytes).unsignedVarint()).toThrow(protocolError("longer than 32 bits"))
   })
 
   test.each(["", "80", "ffffff"])("%j ends too early", (bytes) => {
-    expect(() => reading(bytes).unsignedVarint()).toThrow(ProtocolError)
+    expect(() => reading(bytes).unsignedVarint()).toThrow(protocolError("the message has only"))
   })
 })
 
@@ -83,12 +85,12 @@ describe("untrusted lengths are rejected before anything is allocated", () => {
     const reader = new Reader(frame)
     expect(reader.arrayLength(1)).toBe(MAX_ELEMENTS)
     reader.pos = 0
-    expect(() => reader.arrayLength(1)).toThrow(ProtocolError)
+    expect(() => reader.arrayLength(1)).toThrow(protocolError("array elements"))
     expect(reader.reset(frame, 0, frame.length).arrayLength(1)).toBe(MAX_ELEMENTS)
   })
 
   test("reading stops at the end of the message, not of its buffer", () => {
-    expect(() => new Reader(hex("0000000100"), 0, 3).int32()).toThrow(ProtocolError)
+    expect(() => new Reader(hex("0000000100"), 0, 3).int32()).toThrow(protocolError("has only 3 left"))
   })
 })
 

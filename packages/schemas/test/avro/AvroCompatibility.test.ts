@@ -107,7 +107,12 @@ describe("large schemas", () => {
 
   it("gives up if every branch has to be compared with every branch", () => {
     const union = (length: number, size: number) => times(length, (i) => fixed(`n${i}.Value`, size))
-    expect(() => compare(union(300, 1), union(300, 2))).toThrow(InvalidSchema)
+    expect(() => compare(union(300, 1), union(300, 2))).toThrow(
+      expect.objectContaining({
+        constructor: InvalidSchema,
+        message: expect.stringContaining("too complex to compare")
+      })
+    )
     expect(() => compare(union(300, 1), union(300, 2))).toThrow(/in 1\d{4} steps/)
     expect(() => compare(union(5_000, 1), union(5_000, 2))).toThrow("in 200000 steps")
   })

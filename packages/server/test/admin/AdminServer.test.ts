@@ -92,9 +92,15 @@ describe("the admin port", () => {
       { ...link, "sec-fetch-mode": "no-cors" },
       { ...link, host: "evil.example" }
     ]) {
-      expect((await ask(node, "/", { headers })).status).toBe(403)
+      expect(await ask(node, "/", { headers })).toMatchObject({
+        status: 403,
+        text: expect.stringContaining("host" in headers ? "Host header" : "Cross-origin")
+      })
     }
-    expect((await ask(node, "/api/Status", { headers: link })).status).toBe(403)
+    expect(await ask(node, "/api/Status", { headers: link })).toMatchObject({
+      status: 403,
+      text: expect.stringContaining("Cross-origin")
+    })
   })
 
   it("serves a same-origin request", async () => {

@@ -31,13 +31,19 @@ describe("a guard", () => {
     expect(response.topics).toMatchObject([{ name: "new", errorCode: REJECTED }])
     const created = check(MetadataApi, 12, asking, [...rights, may(Operation.CREATE, "new")])
     expect(created.request).toMatchObject({ topics: [{ name: "a" }, { name: "new" }] })
-    const onlyAsking = check(MetadataApi, 12, { ...asking, allowAutoTopicCreation: false }, rights)
+    const onlyAsking = check(MetadataApi, 4, { ...asking, allowAutoTopicCreation: false }, rights)
     expect(onlyAsking.request).toMatchObject({ topics: [{ name: "a" }, { name: "new" }] })
   })
 
   it("continues from a page's end even if that topic is hidden", () => {
     const page = { topics: [], cursor: { topicName: "b", partitionIndex: 0 }, responsePartitionLimit: 9 }
     const { request } = check(DescribeTopicPartitionsApi, 0, page, [may(Operation.READ, "a"), may(Operation.READ, "c")])
+    expect(request).toMatchObject({ topics: [{ name: "c" }], cursor: null })
+  })
+
+  it("drops a cursor whose topic was deleted", () => {
+    const page = { topics: [], cursor: { topicName: "bb", partitionIndex: 0 }, responsePartitionLimit: 9 }
+    const { request } = check(DescribeTopicPartitionsApi, 0, page, [may(Operation.READ, "*")])
     expect(request).toMatchObject({ topics: [{ name: "c" }], cursor: null })
   })
 

@@ -187,6 +187,11 @@ for (const field of ["assignment", "targetAssignment"]) {
   )
 }
 for (const api of ["AlterShareGroupOffsets v0", "DeleteShareGroupOffsets v0"]) {
+  exchange(
+    `${api} denies a group`,
+    { ...topics("a"), groupId: "h" },
+    { ...GROUP, errorMessage: "Group authorization failed." }
+  )
   const responses = [{ topicName: "b", ...TOPIC_TEXT, ...at(TOPIC_TEXT) }, OK]
   exchange(`${api} lists denied topics first`, topics("a", "b"), { responses }, topics("a"), { ...OK, responses: [OK] })
 }

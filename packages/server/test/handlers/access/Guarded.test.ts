@@ -1,9 +1,10 @@
-/** Guards and the registry's permissions on a metadata store that changes while a request waits. */
+/** Guards, the audit log and the registry's permissions, on a metadata store that changes while a request waits. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { Operation, Permission } from "@chronik-effect/core/security/Acl.ts"
+import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { Operation, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Permissions } from "@chronik-effect/schemas/registry/Call.ts"
 import { AccessControl, layer } from "@chronik-effect/server/access/AccessControl.ts"
 import { Audit } from "@chronik-effect/server/access/Audit.ts"
@@ -17,7 +18,11 @@ import { creation, layerManual, ManualLog, topicId } from "../../metadata/Metada
 import { callerOf } from "../Caller.ts"
 import { may } from "./GuardCheck.ts"
 
-const acls = [may(Operation.READ, "a"), may(Operation.READ, "/subjects/a")]
+const acls = [
+  may(Operation.READ, "a"),
+  may(Operation.READ, "/subjects/a"),
+  may(Operation.READ, "g", ResourceType.GROUP)
+]
 const REMOVAL: Command = { _tag: "DeleteAcls", acls }
 const DENIAL: Command = { _tag: "CreateAcls", acls: acls.map((acl) => ({ ...acl, permission: Permission.DENY })) }
 const UNRELATED: Command = { _tag: "CreateAcls", acls: [may(Operation.READ, "other")] }
@@ -63,6 +68,17 @@ const metadata =
       handler.handle({ topics } as never, callerOf(12))
     )
   }
+
+const commit = (fields: object) => {
+  const request = {
+    groupId: "g",
+    generationIdOrMemberEpoch: -1,
+    topics: [{ ...named("a"), partitions: [{}] }],
+    ...fields
+  }
+  const handler = guarded({ api: OffsetCommitApi, handle: () => Effect.succeed({}) })
+  return Effect.flatMap(handler, ({ handle }) => handle(request as never, callerOf(9)))
+}
 
 const registry = (use: (permissions: Permissions) => unknown) =>
   Effect.fnUntraced(function* (wait: Effect.Effect<unknown>) {
@@ -121,4 +137,47 @@ it("the registry says how to grant a cluster permission", async () => {
     registry(({ demand }) => demand("alter-configs", null))
   )
   expect(result).toMatch(/^User:ANONYMOUS lacks .* on the cluster.*acl add USER alter-configs --cluster/)
+})
+
+it("the registry allows everything to the node itself, and without an authorizer", async () => {
+  const { result } = await during(UNRELATED, () =>
+    Effect.gen(function* () {
+      const [access, store] = [yield* AccessControl, yield* MetadataStore]
+      const serve = ({ allows }: Permissions) => Effect.succeed(allows("delete", "b"))
+      const open = { ...access, authorizer: undefined }
+      return [
+        yield* withPermissions(access, store, undefined, serve),
+        yield* withPermissions(open, store, callerOf(0), serve)
+      ]
+    }).pipe(Effect.orDie)
+  )
+  expect(result).toEqual([true, true])
+})
+
+it("a registry request that has ended no longer follows the ACLs", async () => {
+  const read = registry(({ demand }) => demand("read", "a"))(Effect.void)
+  expect(await during(REMOVAL, (wait) => Effect.tap(read, wait))).toEqual({ result: "data", lines: [] })
+})
+
+it("requests are denied without an audit log too", async () => {
+  const requests = Effect.all([commit({ groupId: "h" }), registry(({ demand }) => demand("read", "b"))(Effect.void)])
+  const { result } = await during(UNRELATED, () =>
+    Effect.flatMap(AccessControl, (access) =>
+      Effect.provideService(requests, AccessControl, { ...access, audit: undefined })
+    )
+  )
+  expect(result).toMatchObject([
+    { topics: [{ partitions: [{ errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }] }] },
+    expect.stringContaining("lacks the permission")
+  ])
+})
+
+it("the audit log has the outcome of each change", async () => {
+  const requests = [{ generationIdOrMemberEpoch: 1 }, {}, { validateOnly: true }, { groupId: "h" }]
+  const { lines } = await during(UNRELATED, () => Effect.forEach(requests, commit))
+  expect(lines.flatMap((line) => line.split(": ").slice(2))).toEqual([
+    "done",
+    "validated only",
+    "GROUP_AUTHORIZATION_FAILED"
+  ])
 })
