@@ -21,3 +21,15 @@ export const rejectAbsent = (path: string): never => {
 export const rejectNull = (path: string): never => {
   throw new AssertionError(`${path} is null, but the version being encoded does not allow null`)
 }
+
+/** An error message may quote a name from the request, and would then exceed the limit of a string. */
+export const isErrorMessage = (fieldName: string): boolean => /[eE]rrorMessage$/.test(fieldName)
+
+/** A string has at most 32,767 bytes, and each UTF-16 code unit needs at most three. */
+const MESSAGE_LENGTH_MAX = 10_900
+
+/** Cuts the middle out of a long message, because the reason may come before or after the quoted name. */
+export const fitMessage = (text: string): string =>
+  text.length <= MESSAGE_LENGTH_MAX
+    ? text
+    : `${text.slice(0, MESSAGE_LENGTH_MAX / 2)}…${text.slice(-MESSAGE_LENGTH_MAX / 2)}`.toWellFormed()

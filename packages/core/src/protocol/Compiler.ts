@@ -7,7 +7,7 @@
  * names are plain identifiers), never bytes from a peer. Every struct is one object literal with all fields in declared
  * order, so values of all versions share one V8 hidden class.
  */
-import { type Codec, rejectAbsent, rejectNull } from "./Codec.ts"
+import { type Codec, fitMessage, isErrorMessage, rejectAbsent, rejectNull } from "./Codec.ts"
 import { isDefault, type PlanField, type PlanStruct, type PlanType } from "./Plan.ts"
 import type { Reader } from "./Reader.ts"
 import type { Writer } from "./Writer.ts"
@@ -225,6 +225,7 @@ const emitWriteStruct = (source: Source, struct: PlanStruct, value: string): voi
     }
     source.add(`if (${local} === undefined) ${local} = ${defaultText(field)}`)
     if (rejectsNull(field)) source.add(`if (${local} === null) rejectNull(${JSON.stringify(field.path)})`)
+    if (isErrorMessage(field.name)) source.add(`if (${local} !== null) ${local} = fitMessage(${local})`)
     emitWriteField(source, field, local)
   }
   if (struct.flexible) emitWriteTags(source, struct, value)
@@ -241,9 +242,10 @@ export const compiledCodec = <A>(plan: PlanStruct): Codec<A> => {
     "isDefault",
     "rejectAbsent",
     "rejectNull",
+    "fitMessage",
     `"use strict"\nreturn function encode(w, value) {\n${write}\n}`
   ) as (...constants: ReadonlyArray<unknown>) => (writer: Writer, value: unknown) => void
-  return { decode, encode: makeEncode(write.fields, isDefault, rejectAbsent, rejectNull) }
+  return { decode, encode: makeEncode(write.fields, isDefault, rejectAbsent, rejectNull, fitMessage) }
 }
 
 /** Whether code can be generated from strings. False under `--disallow-code-generation-from-strings`. */

@@ -4,7 +4,7 @@
  *
  * It is the reference for testing the compiled codecs, and the fallback if code generation is disabled.
  */
-import { type Codec, rejectAbsent, rejectNull } from "./Codec.ts"
+import { type Codec, fitMessage, isErrorMessage, rejectAbsent, rejectNull } from "./Codec.ts"
 import { isDefault, makeDefault, type PlanField, type PlanStruct, type PlanType } from "./Plan.ts"
 import type { Reader } from "./Reader.ts"
 import type { RecordSlices } from "./RecordSlices.ts"
@@ -136,7 +136,12 @@ const writeField = (writer: Writer, field: PlanField, given: unknown): void => {
     else writer.structPresence(value !== null)
     if (value === null) return
   }
-  writeValue(writer, field.type, field.compact, value)
+  writeValue(
+    writer,
+    field.type,
+    field.compact,
+    typeof value === "string" && isErrorMessage(field.name) ? fitMessage(value) : value
+  )
 }
 
 const writeStruct = (writer: Writer, struct: PlanStruct, value: Struct): void => {
