@@ -47,7 +47,7 @@ export function didYouMean(written: string, known: Iterable<string>, prefix = ""
 /**
  * Returns the known name that an unknown field or option most likely misspells. It is stricter than `nearest`, because
  * a match rejects the input. Apart from case, separators and the unit `Ms`, the names may differ by one edit from four
- * letters on, and by two from eight.
+ * letters on, and by two from eight. Shorter names may only have two letters swapped.
  */
 export function nearMiss(written: string, known: Iterable<string>): string | undefined {
   const plain = (name: string): string => name.replace(/Ms$|_ms$|[-_. ]/g, "").toLowerCase()
@@ -56,5 +56,6 @@ export function nearMiss(written: string, known: Iterable<string>): string | und
   const closest = nearest(word, byPlain.keys())
   if (closest === undefined) return undefined
   const editsMax = Math.min(2, Math.floor(Math.max(word.length, closest.length) / 4))
-  return editDistance(word, closest) <= editsMax ? byPlain.get(closest) : undefined
+  const isSwap = word.length < 4 && [...word].sort().join() === [...closest].sort().join()
+  return isSwap || editDistance(word, closest) <= editsMax ? byPlain.get(closest) : undefined
 }

@@ -10,6 +10,7 @@ it.each([
   ["topc", "topic"],
   ["partions", "partitions"],
   ["since", "sinceMs"],
+  ["ot", "to"],
   ["IP", "ip"]
 ])("%s is a near miss of %s", (written, meant) => expect(nearMiss(written, KNOWN)).toBe(meant))
 
