@@ -9,6 +9,7 @@
 import * as net from "node:net"
 import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Effect, type Scope } from "effect"
+import { afterNextPoll } from "./EventLoopTick.ts"
 import { bind, type ListenError, type ListenOptions } from "./Net.ts"
 import type { TlsServer } from "./TlsServer.ts"
 
@@ -23,8 +24,8 @@ export interface HttpPort {
 export interface HttpConnection {
   /** Lifts the deadline for the first request. */
   readonly onRequest: () => void
-  /** Whether a request is in progress. The port never closes such a connection to make room. */
-  isBusy: () => boolean
+  /** `busy`: a request is in progress. `waiting`: a request has yet to start, or a response has yet to be read. */
+  state: () => "idle" | "waiting" | "busy"
 }
 
 /** Serves HTTP on a plain or TLS socket. */
@@ -35,8 +36,8 @@ export type LoadServer = Effect.Effect<ServeHttp, never, Scope.Scope>
 
 /** The limit of requests in progress, including streams. Health probes are exempt. */
 export const REQUESTS_MAX = 64
-/** Higher than `REQUESTS_MAX`, so that a new connection can always replace an idle one. */
-export const CONNECTIONS_MAX = REQUESTS_MAX + 16
+/** Leaves room for the idle connections of several clients. Closing one can cut off a request that is on its way. */
+export const CONNECTIONS_MAX = 4 * REQUESTS_MAX
 export const HEADERS_MS_MAX = 10_000
 /** TCP keep-alive ends the streams of a client that vanished without closing its connections. */
 const TCP_KEEP_ALIVE_MS = 30_000
@@ -74,12 +75,13 @@ export const listenHttp = (
     let loaded: Promise<ServeHttp> | undefined
     server.on("connection", (socket) => {
       socket.on("error", () => socket.destroy())
-      const connection = connections.add(socket)
+      const { connection, startDeadline } = connections.add(socket)
       loaded ??= Effect.runPromiseWith(context)(load)
       loaded.then(
         (serveHttp) => {
           const serve = (httpSocket: net.Socket) => serveHttp(httpSocket, connection)
           if (socket.destroyed) return
+          startDeadline()
           if (tls === undefined) return serve(socket)
           detectTls(socket, (isTls) => {
             if (isTls) tls.wrap(socket, serve)
@@ -101,8 +103,8 @@ export const listenHttp = (
   })
 
 /**
- * The open connections, least recently used first. Above the limit, the first one with no request in progress is
- * closed, so idle and slow connections cannot block health probes.
+ * The open connections, least recently used first. Above the limit, the first idle one is closed, or else
+ * the first waiting one, so idle and slow connections cannot block health probes.
  */
 class Connections {
   readonly #all = new Map<net.Socket, HttpConnection>()
@@ -112,28 +114,34 @@ class Connections {
     this.#max = max
   }
 
-  add(socket: net.Socket): HttpConnection {
-    // The deadline also covers the TLS handshake.
-    const deadline = setTimeout(() => socket.destroy(), HEADERS_MS_MAX).unref()
+  /** The deadline for the first request covers the TLS handshake, but not the time that the server takes to load. */
+  add(socket: net.Socket): { readonly connection: HttpConnection; readonly startDeadline: () => void } {
+    let deadline: NodeJS.Timeout | undefined
+    const startDeadline = () => {
+      // After a stall, timers run before the event loop reads a request that has arrived in time.
+      deadline = setTimeout(() => afterNextPoll(() => deadline && socket.destroy()), HEADERS_MS_MAX).unref()
+    }
     const connection: HttpConnection = {
       onRequest: () => {
         clearTimeout(deadline)
+        deadline = undefined
         if (this.#all.delete(socket)) this.#all.set(socket, connection)
       },
-      isBusy: () => false
+      state: () => "idle"
     }
     this.#all.set(socket, connection)
     socket.on("close", () => {
       clearTimeout(deadline)
       this.#all.delete(socket)
     })
-    for (const [other, { isBusy }] of this.#all) {
-      if (this.#all.size <= this.#max) break
-      if (isBusy()) continue
-      this.#all.delete(other)
-      other.destroy()
+    if (this.#all.size > this.#max) {
+      const first = (wanted: string) =>
+        [...this.#all].find(([other, { state }]) => other !== socket && state() === wanted)?.[0]
+      const closed = first("idle") ?? first("waiting") ?? socket
+      this.#all.delete(closed)
+      closed.destroy()
     }
-    return connection
+    return { connection, startDeadline }
   }
 
   closeAll(): void {

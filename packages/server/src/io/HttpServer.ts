@@ -76,7 +76,10 @@ export const serveHttp = Effect.fnUntraced(function* (
   return (socket, connection) => {
     const own = new Set<HttpResponse>()
     connections.set(socket, { connection, own })
-    connection.isBusy = () => [...own].some((response) => open.has(response) && !response.isComplete)
+    connection.state = () => {
+      if (own.size === 0) return "idle"
+      return [...own].some((response) => open.has(response) && !response.isComplete) ? "busy" : "waiting"
+    }
     // Older versions of Node do not close the responses to pipelined requests that still wait for the socket.
     socket.on("close", () => {
       for (const response of own) if (response.socket === null) response.emit("close")

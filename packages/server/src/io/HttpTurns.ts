@@ -3,8 +3,8 @@
  * for many and read none could otherwise starve every other client of the node.
  *
  * Only a few requests start per event-loop tick. A request is *deferred* if its path has large unsent responses and
- * their memory is short. Deferred requests start one at a time, with a pause between them. The newest is first, because
- * its client is the most likely to be waiting still.
+ * their memory is short. Deferred requests start one at a time, with a pause between them. The oldest and the newest
+ * take turns, so that none starves, and a new client need not wait for a whole backlog.
  */
 import { afterNextPoll, monotonicMicros } from "./EventLoopTick.ts"
 import type { HttpResponse, UnsentResponses } from "./HttpResponse.ts"
@@ -19,6 +19,7 @@ export class HttpTurns {
   readonly #deferred = new Set<HttpResponse>()
   #starts = 0
   #isPausing = false
+  #isOldestNext = true
 
   constructor(unsent: UnsentResponses, start: (response: HttpResponse) => void) {
     this.#unsent = unsent
@@ -61,10 +62,11 @@ export class HttpTurns {
 
   readonly #startDeferred = (): void => {
     this.#isPausing = false
-    const newest = [...this.#deferred].at(-1)
-    if (newest === undefined) return
-    this.#deferred.delete(newest)
+    const next = [...this.#deferred].at(this.#isOldestNext ? 0 : -1)
+    if (next === undefined) return
+    this.#isOldestNext = !this.#isOldestNext
+    this.#deferred.delete(next)
     this.#pause()
-    this.#start(newest)
+    this.#start(next)
   }
 }

@@ -3,7 +3,7 @@ import { connect } from "node:net"
 import { Deferred, Effect, type Scope, Stream } from "effect"
 import * as HttpServerResponse from "effect/http/HttpServerResponse"
 import { expect, it, onTestFinished, vi } from "vitest"
-import { listenHttp } from "../../src/io/HttpPort.ts"
+import { HEADERS_MS_MAX, listenHttp } from "../../src/io/HttpPort.ts"
 import { UNREAD_MS_MAX } from "../../src/io/HttpResponse.ts"
 import { type HttpApp, serveHttp } from "../../src/io/HttpServer.ts"
 
@@ -75,5 +75,34 @@ it("splits no character when it writes a large text in slices", () =>
       const { host, port } = yield* listenHttp({ host: "127.0.0.1", port: 0 }, serveHttp(app))
       const received = yield* Effect.promise(async () => (await fetch(`http://${host}:${port}/`)).text())
       expect(received === text).toBe(true)
+    })
+  ))
+
+it("does not count the time that the server takes to load against the first request", () =>
+  run(
+    Effect.gen(function* () {
+      vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
+      onTestFinished(() => void vi.useRealTimers())
+      const slowStart = Effect.promise(() => vi.advanceTimersByTimeAsync(2 * HEADERS_MS_MAX))
+      const load = Effect.andThen(slowStart, serveHttp(Effect.succeed(HttpServerResponse.empty())))
+      const { host, port } = yield* listenHttp({ host: "127.0.0.1", port: 0 }, load)
+      const socket = connect(port, host)
+      socket.write("GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+      expect(String(yield* Effect.promise(() => socket.toArray()))).toContain("HTTP/1.1 204")
+    })
+  ))
+
+it("closes an idle connection at the limit, and not an older one that waits", () =>
+  run(
+    Effect.gen(function* () {
+      const body = new Uint8Array(24 * 1024 * 1024)
+      const load = serveHttp(Effect.succeed(HttpServerResponse.uint8Array(body)))
+      const rules = { name: "port", connectionsMax: 2, requiresTls: false }
+      const { host, port } = yield* listenHttp({ host: "127.0.0.1", port: 0 }, load, rules)
+      yield* Effect.promise(async () => {
+        const waiting = await fetch(`http://${host}:${port}/`)
+        await Promise.race([1, 2].map(() => once(connect(port, host).resume(), "close")))
+        expect((await waiting.arrayBuffer()).byteLength).toBe(body.length)
+      })
     })
   ))
