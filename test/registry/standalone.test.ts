@@ -184,3 +184,17 @@ it("takes the address of an external registry without a scheme", async () => {
   })
   expect((await broker.adminClient.subjects({})).subjects).toEqual([{ subject: "a" }])
 })
+
+it("checks the host name, the query and the method of a request", async () => {
+  await using broker = await startBroker({ schemaRegistry: true })
+  const url = broker.schemaRegistryUrl
+  const bodyFor = async (host: string) => (await restAt(url, { headers: { host } }).send("GET /subjects")).body
+  for (const host of ["LOCALHOST.:1", "[::1]:1", "10.0.0.1", "schema-registry:8081", "host.docker.internal:1"]) {
+    expect(await bodyFor(host), host).toBe("[]")
+  }
+  for (const host of ["page.example:1", "localhost.page.example", "127.0.0.1.page.example."]) {
+    expect(await bodyFor(host), host).toContain("The Host header is")
+  }
+  expect((await restAt(url).send("GET /subjects?subjectPrefix=%E9")).body).toContain("not valid UTF-8")
+  expect((await fetch(`${url}/subjects`, { method: "DELETE" })).headers.get("allow")).toBe("GET, HEAD")
+})

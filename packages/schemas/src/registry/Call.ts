@@ -43,7 +43,9 @@ export class Call {
   }
 
   text(name: string): string | undefined {
-    return this.#query.get(name) ?? undefined
+    const [text, other] = new Set(this.texts(name))
+    if (other === undefined) return text
+    return fail(Code.BAD_REQUEST, `The parameter "${name}" is given more than once, with different values.`)
   }
 
   texts(name: string): ReadonlyArray<string> {

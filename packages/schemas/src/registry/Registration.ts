@@ -102,7 +102,8 @@ function* matching(
 export function* lookUp(state: RegistryState, proposal: Proposal, withDeleted: boolean): Task<Version> {
   const versions = versionsOf(state, proposal.subject, withDeleted)
   const found = yield* matching(state, yield* candidateOf(state, proposal), versions)
-  return found ?? fail(Code.SCHEMA_NOT_FOUND, `Schema not found: it is not registered under "${proposal.subject}".`)
+  // Clients compare this message with Confluent's.
+  return found ?? fail(Code.SCHEMA_NOT_FOUND, "Schema not found")
 }
 
 /** Checks a schema against one version, or else against those that its compatibility level names. */

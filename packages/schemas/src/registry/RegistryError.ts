@@ -50,6 +50,19 @@ export class RegistryError extends Error {
   }
 }
 
+export class MethodNotAllowed extends RegistryError {
+  readonly #allow: string
+
+  constructor(method: string, allowed: ReadonlyArray<string>) {
+    super(Code.METHOD_NOT_ALLOWED, `This path accepts ${allowed.join(", ")}, but not ${method}.`)
+    this.#allow = allowed.join(", ").replace("GET", "GET, HEAD")
+  }
+
+  override get response(): RegistryError["response"] & { readonly allow: string } {
+    return { ...super.response, allow: this.#allow }
+  }
+}
+
 export function fail(code: number, message: string): never {
   throw new RegistryError(code, message)
 }

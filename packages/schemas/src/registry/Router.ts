@@ -1,7 +1,7 @@
 /** The REST API, which is compatible with Confluent's: finds the route of a request, and returns its plan. */
 import { type Action, Call, type Permissions } from "./Call.ts"
 import type { Scope } from "./Records.ts"
-import { Code, fail } from "./RegistryError.ts"
+import { Code, fail, MethodNotAllowed } from "./RegistryError.ts"
 import { type Plan, type Routes, read, write } from "./Route.ts"
 import { SCHEMA_ROUTES } from "./SchemaRoutes.ts"
 import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./Settings.ts"
@@ -86,12 +86,13 @@ export const planOf = (
     ({ pattern }) => pattern.length === all.length && pattern.every((part, i) => part === "*" || part === all[i])
   )
   if (matches.length === 0) fail(Code.NOT_FOUND, "The schema registry has no such path. Try /subjects.")
-  const { pattern, route } =
-    matches.find((one) => one.method === (method === "HEAD" ? "GET" : method)) ??
-    fail(
-      Code.METHOD_NOT_ALLOWED,
-      `This path accepts ${matches.map((one) => one.method).join(", ")}, but not ${method}.`
+  const match = matches.find((one) => one.method === (method === "HEAD" ? "GET" : method))
+  if (match === undefined)
+    throw new MethodNotAllowed(
+      method,
+      matches.map((one) => one.method)
     )
+  const { pattern, route } = match
   const segments = all.filter((_, i) => pattern[i] === "*")
   return route(new Call({ segments, context, query: url.slice(mark + 1) }, body, permissions))
 }

@@ -79,6 +79,11 @@ const propertiesOf = (body: JsonObject, name: string): JsonObject | undefined =>
   if (!isShallow(value, PROPERTIES_NESTING_MAX) || JSON.stringify(value).length > PROPERTIES_CHARACTERS_MAX) {
     fail(Code.SCHEMA_TOO_LARGE, tooLarge)
   }
+  const isExact = (part: unknown): boolean =>
+    typeof part === "number"
+      ? Math.abs(part) <= Number.MAX_SAFE_INTEGER
+      : typeof part !== "object" || Object.values(part ?? {}).every(isExact)
+  if (!isExact(value)) invalid(`"${name}" has a number that is too large to store exactly. Write it as a string.`)
   return JSON.parse(canonicalText(value))
 }
 

@@ -32,6 +32,7 @@ const inPath: Find = (state, subject, call) => findVersion(state, subject, call.
 
 const withMetadata: Find = (state, subject, call) => {
   const values = call.texts("value")
+  if (values.length !== call.texts("key").length) fail(Code.BAD_REQUEST, 'Give one parameter "value" for each "key".')
   const matches = (version: Version) => call.texts("key").every((key, i) => propertyOf(version, key) === values[i])
   return (
     versionsOf(state, subject, call.flag("deleted")).findLast(matches) ??

@@ -243,3 +243,13 @@ it.each([
   expect(call(request, body)).toBe(code)
   expect(registry.log).toHaveLength(1)
 })
+
+it.each([
+  ["POST /subjects/a", { schema: '"int"' }, /^Schema not found$/],
+  ["DELETE /subjects/a?permanent=false&permanent=true", undefined, /more than once/],
+  ["GET /subjects/a/metadata?key=owner", undefined, /for each "key"/],
+  ["POST /subjects/b/versions", { schema: '"int"', metadata: { properties: { n: 2 ** 60 } } }, /too large to store/]
+])("says why it rejects %s", (request, body, reason) => {
+  register("a", avro("x"))
+  expect(JSON.parse(registry.text(request, body)).message).toMatch(reason)
+})

@@ -22,6 +22,8 @@ export const memoryBytes = (): number => {
 
 export const coreCount = (): number => availableParallelism()
 
+export const hostName = (): string => hostname()
+
 export interface ProcessUsage {
   readonly residentBytes: number
   readonly heapBytes: number

@@ -6,9 +6,10 @@ import { Context, Effect, Layer } from "effect"
 import { BuiltInRegistry } from "../client/schemas/RegistryTransport.ts"
 import { usesTls } from "../config/Listeners.ts"
 import { advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
-import { routableAddress } from "../io/Host.ts"
+import { hostName, routableAddress } from "../io/Host.ts"
 import { listenHttp } from "../io/HttpPort.ts"
 import { addressText } from "../metadata/BrokerSettings.ts"
+import { isLoopback } from "../network/AdminPort.ts"
 import { makeListenerCertificates } from "../network/Certificates.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
 import { makeRegistry, NOT_RUNNING, type Registry } from "./Registry.ts"
@@ -24,6 +25,12 @@ const Running = Context.Reference<Running | undefined>("chronik/RunningRegistry"
   defaultValue: () => undefined
 })
 
+const hostNamesOf = ({ listeners, broker }: NodeConfig["Service"]): ReadonlyArray<string> => [
+  hostName(),
+  ...listeners.flatMap(({ host, advertised }) => [host, advertised?.host ?? host]),
+  ...(broker.text("schema.registry.url") ?? "").split(",").flatMap((url) => URL.parse(url)?.hostname ?? [])
+]
+
 export const layerPort = (connectionsMax: number) =>
   Layer.effectContext(
     Effect.gen(function* () {
@@ -32,8 +39,15 @@ export const layerPort = (connectionsMax: number) =>
       const listener = config.listeners.find(({ name }) => name === wanted) ?? config.listeners[0]!
       const certificates = usesTls(listener.protocol) ? yield* makeListenerCertificates(config, listener) : undefined
       const running: Running = { registry: undefined, highestIds: new Map() }
-      const options = { listener, certificates, requestsMax: connectionsMax, current: () => running.registry }
-      const { port } = yield* listenHttp(
+      let hostNames: ReadonlyArray<string> | undefined
+      const options = {
+        hostNames: () => hostNames,
+        listener,
+        certificates,
+        requestsMax: connectionsMax,
+        current: () => running.registry
+      }
+      const { port, address } = yield* listenHttp(
         { host: listener.host, port: config.broker.integer("schema.registry.port"), tls: certificates?.server },
         Effect.flatMap(
           Effect.promise(() => import("./RegistryServer.ts")),
@@ -41,6 +55,7 @@ export const layerPort = (connectionsMax: number) =>
         ),
         { name: "schema registry", connectionsMax, requiresTls: true }
       )
+      if (listener.protocol === "PLAINTEXT" && isLoopback(address)) hostNames = hostNamesOf(config)
       const { host } = advertisedAddress(listener, port, routableAddress())
       const url = `${certificates === undefined ? "http" : "https"}://${addressText({ host, port })}`
       return Context.make(Running, running).pipe(

@@ -14,16 +14,20 @@ import type { RegistryResponse } from "../client/schemas/RegistryTransport.ts"
 import { type ListenerSetting, usesSasl } from "../config/Listeners.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { LoadServer } from "../io/HttpPort.ts"
+import { INVALID_QUERY, queryOf } from "../io/HttpQuery.ts"
 import { clientCertificateOf, RequestsInProgress, serveHttp } from "../io/HttpServer.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
 import type { Certificates } from "../network/Certificates.ts"
 import { authenticate } from "./Access.ts"
+import { isForeignHost } from "./HostCheck.ts"
 import { NOT_RUNNING, type Registry, withinRequestTime } from "./Registry.ts"
 
 export interface ServerOptions {
   readonly listener: ListenerSetting
   readonly certificates: Certificates | undefined
   readonly requestsMax: number
+  /** Returns the node's own names if only its loopback address protects the port, and otherwise undefined. */
+  readonly hostNames: () => ReadonlyArray<string> | undefined
   /** Returns the registry, or undefined while the node is starting or stopping. */
   readonly current: () => Registry | undefined
 }
@@ -41,12 +45,13 @@ const JSON_TYPES = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\
 
 const reject = (code: number, message: string) => Effect.fail(new RegistryError(code, message))
 
-const replyOf = ({ status, body }: RegistryResponse): HttpServerResponse.HttpServerResponse =>
+const replyOf = ({ status, body, allow }: RegistryResponse): HttpServerResponse.HttpServerResponse =>
   HttpServerResponse.text(body, {
     status,
     contentType: "application/vnd.schemaregistry.v1+json",
     headers: {
       "x-content-type-options": "nosniff",
+      ...(allow !== undefined && { allow }),
       ...(status === 401 && { "www-authenticate": 'Basic realm="chronik-effect", charset="UTF-8"' })
     }
   })
@@ -99,7 +104,13 @@ const makeListingTurns = () => {
   return (listing: Effect.Effect<RegistryResponse>) => withinRequestTime(build(listing))
 }
 
-export const makeRegistryServer = ({ listener, certificates, requestsMax, current }: ServerOptions): LoadServer => {
+export const makeRegistryServer = ({
+  listener,
+  certificates,
+  requestsMax,
+  hostNames,
+  current
+}: ServerOptions): LoadServer => {
   const readBody = makeReadBody()
   const inTurn = makeListingTurns()
   let quietUntilMicros = 0
@@ -132,8 +143,17 @@ export const makeRegistryServer = ({ listener, certificates, requestsMax, curren
     // Only a script in a web page sends this header. No web page may use the browser's access to the registry.
     if (headers.origin !== undefined)
       return yield* reject(Code.FORBIDDEN, "Requests from web pages (with an Origin header) are not allowed.")
+    const names = hostNames()
+    if (names !== undefined && isForeignHost(headers.host ?? "", names)) {
+      return yield* reject(
+        Code.FORBIDDEN,
+        `The Host header is "${headers.host}", but this registry listens on loopback without authentication. ` +
+          "Connect to localhost, or put this name in the broker config schema.registry.url."
+      )
+    }
     const host = Option.getOrElse(request.remoteAddress, () => "").replace(/^::ffff:/, "")
     const principal = yield* principalOf(request, host, registry)
+    if (queryOf(url) === undefined) return yield* reject(Code.BAD_REQUEST, INVALID_QUERY)
     const body = method === "POST" || method === "PUT" ? yield* readBody(request) : undefined
     const response = registry.respond({ method, url, body }, { principal, host })
     return yield* ALL_SCHEMAS.test(url) ? inTurn(response) : response

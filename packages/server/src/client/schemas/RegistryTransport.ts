@@ -14,6 +14,8 @@ export interface RegistryRequest {
 export interface RegistryResponse {
   readonly status: number
   readonly body: string
+  /** For status 405, the methods that the path accepts. */
+  readonly allow?: string
 }
 
 /** No response arrived. The message names the registry and says what to check. */
