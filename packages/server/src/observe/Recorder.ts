@@ -75,6 +75,9 @@ export type Produced = ReadonlyArray<{
   }>
 }>
 
+/** For the row of a wait that followed a response, `waited` is the request's first row. */
+type Listener = (produced?: Produced, waited?: Recorded) => void
+
 /** The component that a request called. Stored in the fourth column for APIs other than Produce and Fetch. */
 export const Dependency = { none: 0, metadata: 1, coordinator: 2 } as const
 export type Dependency = (typeof Dependency)[keyof typeof Dependency]
@@ -97,7 +100,7 @@ export class Recorder {
   readonly #replicated = new Ring(REPLICATED)
   readonly #replicatedHour = new Hour((sequence) => this.#readReplicated(sequence))
   #durableReplicated = 0
-  #listeners: ReadonlyArray<(produced?: Produced) => void> = []
+  #listeners: ReadonlyArray<Listener> = []
   /** Called for each request that took longer than `slowMicros`. */
   onSlow: ((recorded: Recorded, micros: number) => void) | undefined
   slowMicros = Number.POSITIVE_INFINITY
@@ -208,7 +211,7 @@ export class Recorder {
       waits: [...request.waits, { ...wait, fromMicros, toMicros: nowMicros }]
     }
     this.#offer(sequence, row[At.apiKey]! & KEY_MASK, latencyMicros(row), false, nowMicros)
-    for (const listener of this.#listeners) listener()
+    for (const listener of this.#listeners) listener(undefined, request)
   }
 
   /** Records that a leader's batch is in this follower's log, but not yet on disk. */
@@ -331,7 +334,7 @@ export class Recorder {
   }
 
   /** Calls the listener on each request, until the returned function is called. */
-  listen(listener: (produced?: Produced) => void): () => void {
+  listen(listener: Listener): () => void {
     this.#listeners = [...this.#listeners, listener]
     return () => {
       this.#listeners = this.#listeners.filter((other) => other !== listener)

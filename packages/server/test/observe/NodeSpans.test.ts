@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, createTopic, fetchOne, produce } from "../../../../test/badinput/Requests.ts"
 import { AlterClientQuotasApi } from "../../../core/src/protocol/messages/49_AlterClientQuotas.ts"
+import { buildBatch } from "../../../core/src/record/BatchBuilder.ts"
 import { layerLogging } from "../../src/config/Logging.ts"
 import { defaultNodeConfig, NodeConfig, type NodeConfigValues } from "../../src/config/NodeConfig.ts"
 import { platformOf } from "../../src/Layers.ts"
@@ -67,4 +68,19 @@ it("exports a throttled request once, and its throttle time as a separate span",
   await expect.poll(() => log.named("wait after response")).toHaveLength(1)
   expect(log.named("Produce orders")).toHaveLength(1)
   expect(log.named("wait after response")[0]!.attributes.get("chronik.cause")).toContain("producer_byte_rate")
+})
+
+it("puts the throttle time into the trace of each record", async () => {
+  const { log, peer } = await startNode()
+  const topic = await createTopic(peer, "orders")
+  const ops = [{ key: "producer_byte_rate", value: 2_500, remove: false }]
+  await peer.call(AlterClientQuotasApi, 1, { entries: [{ entity: [{ entityType: "user", entityName: null }], ops }] })
+  const traceIds = ["a".repeat(32), "b".repeat(32)]
+  const records = traceIds.map((id) => ({
+    timestamp: Date.now(),
+    value: new Uint8Array(14_000),
+    headers: [{ key: "traceparent", value: Buffer.from(`00-${id}-${"c".repeat(16)}-01`) }]
+  }))
+  await produce(peer, topic, buildBatch(records))
+  await expect.poll(() => log.named("throttle").map(({ traceId }) => traceId)).toEqual(traceIds)
 })

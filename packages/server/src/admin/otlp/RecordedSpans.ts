@@ -79,13 +79,16 @@ const completeRequest = (tracer: Tracer.Tracer, request: Tracer.Span, trace: Tra
   })
 }
 
-/** Hands a finished request to the tracer. With a sampled `traceparent`, the request joins the producer's trace. */
+/** The producer's span. That of an unsampled trace is never exported, so the request then becomes a trace of its own. */
+const parentOf = ({ traceparent }: Trace): Tracer.AnySpan | undefined => {
+  const context = parseTraceparent(traceparent ?? "")
+  return context?.sampled ? Tracer.externalSpan({ ...context, spanId: context.parentSpanId }) : undefined
+}
+
+/** Hands a finished request to the tracer. */
 const replayRequest = (tracer: Tracer.Tracer, trace: Trace): void => {
-  const context = parseTraceparent(trace.traceparent ?? "")
-  // The parent span of an unsampled trace is never exported, so the request becomes a trace of its own.
-  const parent = context?.sampled ? Tracer.externalSpan({ ...context, spanId: context.parentSpanId }) : undefined
   const name = trace.topic === null ? trace.api : `${trace.api} ${trace.topic}`
-  completeRequest(tracer, startSpan(tracer, name, "server", parent, nanosOf(trace.atMs)), trace)
+  completeRequest(tracer, startSpan(tracer, name, "server", parentOf(trace), nanosOf(trace.atMs)), trace)
 }
 
 /**
@@ -97,7 +100,7 @@ const replayWait = (tracer: Tracer.Tracer, trace: Trace, { row }: Recorded): voi
   const spans = trace.spans
     .filter(({ toMs }) => toMs > skippedMs)
     .map((span) => ({ ...span, fromMs: Math.max(0, span.fromMs - skippedMs), toMs: span.toMs - skippedMs }))
-  const wait = startSpan(tracer, "wait after response", "internal", undefined, nanosOf(trace.atMs + skippedMs))
+  const wait = startSpan(tracer, "wait after response", "internal", parentOf(trace), nanosOf(trace.atMs + skippedMs))
   completeRequest(tracer, wait, { ...trace, durationMs: trace.durationMs - skippedMs, error: null, spans })
 }
 
@@ -161,14 +164,12 @@ const make = Effect.fnUntraced(function* (share: number) {
     const { found, overflowed, others } = select()
     if (overflowed) yield* warn(OVERFLOW)
     const traces = yield* tracesOf([...found.map(({ recorded }) => recorded), ...others])
-    for (const [i, { traceparent, partition }] of found.entries()) {
-      replayRequest(tracer, { ...traces[i]!, traceparent, topic: partition.topic, partition: partition.partition })
+    const replay = (trace: Trace, recorded: Recorded) =>
+      recorded.row[At.released] === 0 ? replayRequest(tracer, trace) : replayWait(tracer, trace, recorded)
+    for (const [i, { recorded, traceparent, partition }] of found.entries()) {
+      replay({ ...traces[i]!, traceparent, topic: partition.topic, partition: partition.partition }, recorded)
     }
-    for (const [i, recorded] of others.entries()) {
-      const trace = traces[found.length + i]!
-      if (recorded.row[At.released] === 0) replayRequest(tracer, trace)
-      else replayWait(tracer, trace, recorded)
-    }
+    for (const [i, recorded] of others.entries()) replay(traces[found.length + i]!, recorded)
   })
   return RequestSpans.of({
     complete: (span) => {

@@ -1,6 +1,6 @@
 /**
  * Finds the Produce requests whose records carry a sampled `traceparent`. A request is exported once for each trace
- * that it carries.
+ * that it carries, and so is a wait that follows its response.
  *
  * The search runs when a request completes, while its records are still in memory, and only if traces are exported.
  */
@@ -28,6 +28,13 @@ export interface TracedRequests {
 export const collectTracedRequests = (recorder: Recorder, partitions: Partitions["Service"]): TracedRequests => {
   let found: Array<TracedRequest> = []
   let overflowed = false
+  const byRequest = new WeakMap<Recorded, ReadonlyArray<TracedRequest>>()
+  const addWait = (waited: Recorded): void => {
+    for (const request of byRequest.get(waited) ?? []) {
+      overflowed = found.length === TRACED_MAX
+      if (!overflowed) found.push({ ...request, recorded: recorder.last(1)[0]! })
+    }
+  }
   const search = (produced: Produced): void => {
     const budget = { bytes: SEARCHED_BYTES_MAX }
     const traceIds = new Set<string>()
@@ -48,9 +55,11 @@ export const collectTracedRequests = (recorder: Recorder, partitions: Partitions
         })
       }
     }
+    if (recorded !== undefined) byRequest.set(recorded, found.slice(-traceIds.size))
   }
   return {
-    stop: recorder.listen((produced) => {
+    stop: recorder.listen((produced, waited) => {
+      if (waited !== undefined) addWait(waited)
       if (produced !== undefined) search(produced)
     }),
     drain: () => {
