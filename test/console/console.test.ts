@@ -158,7 +158,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     const { page } = await openPage(browser, `${urlOf(node)}#/requests`)
     await page.locator(".traces li").first().waitFor()
     const held = Promise.withResolvers<Route>()
-    await page.route("**/api/Traces", (route) =>
+    await page.route("**/api/ClusterTraces", (route) =>
       route.request().postDataJSON().api === "Produce" ? held.resolve(route) : route.continue()
     )
     await page.getByLabel("API").selectOption("Produce")

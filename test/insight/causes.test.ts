@@ -357,6 +357,10 @@ it("keeps its traces when a follower dies, and reports events for a failed leade
   const before = await slowest()
   await processOf(follower).end()
   expect(await slowest()).toEqual(before)
+  expect(await commandLine("trace", "--last", "--admin", addressOf(leader))).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining(`The requests of node ${follower} are not shown.`)
+  })
   expect((await inFlight(leader)).nodes).toContainEqual(
     expect.objectContaining({ node: follower, state: "unreachable" })
   )

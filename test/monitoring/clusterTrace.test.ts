@@ -1,7 +1,9 @@
-/** A trace continues from the node that receives a request to the controller. */
-import { expect, it, onTestFinished } from "vitest"
+/** Traces across the nodes of a cluster, of which only the first has an admin port. */
+import { afterAll, expect, it } from "vitest"
+import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
+import { ANY_PORT } from "../../packages/server/test/admin/Node.ts"
 import { type LoggedSpan, SpanLog } from "../../packages/server/test/observe/SpanLog.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { createTopic } from "../badinput/Requests.ts"
@@ -9,15 +11,24 @@ import { freePort } from "../support/Ports.ts"
 
 const nodeOf = ({ attributes }: LoggedSpan) => attributes.get("chronik.node")
 
-it("a CreateTopics request and its commit on the controller are one trace", async () => {
-  const log = new SpanLog()
-  const ports = [await freePort(), await freePort(), await freePort()]
-  const peers = ports.map((port, i) => ({ node: i + 1, host: "127.0.0.1", port }))
-  const values = { ...defaultNodeConfig, peers, kafkaPort: 0, observer: log.observer }
-  const nodes = await Promise.all(
-    peers.map(({ node }) => startCluster({ ...values, nodeId: node, durability: "ephemeral", logLevel: "none" }))
+const log = new SpanLog()
+const ports = [await freePort(), await freePort(), await freePort()]
+const peers = ports.map((port, i) => ({ node: i + 1, host: "127.0.0.1", port }))
+const values = { ...defaultNodeConfig, peers, kafkaPort: 0, observer: log.observer }
+const nodes = await Promise.all(
+  peers.map(({ node }) =>
+    startCluster({
+      ...values,
+      nodeId: node,
+      admin: node === 1 ? ANY_PORT : "off",
+      durability: "ephemeral",
+      logLevel: "none"
+    })
   )
-  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))))
+)
+afterAll(async () => void (await Promise.all(nodes.map((node) => node.close()))))
+
+it("a CreateTopics request and its commit on the controller are one trace", async () => {
   for (const [i, { port }] of nodes.entries()) {
     const peer = await Peer.connect(port)
     await createTopic(peer, `orders-${i}`)
@@ -41,4 +52,22 @@ it("a CreateTopics request and its commit on the controller are one trace", asyn
     expect(path.map(([name]) => name)).toEqual(["CreateTopics", "metadata propose", "metadata commit"])
   }
   expect(log.named("raft election").length).toBeGreaterThan(0)
+})
+
+it("one node lists and follows the traces of another, and names a node that does not respond", async () => {
+  const admin = connectAdmin({ address: `127.0.0.1:${nodes[0]!.report.admin!.port}` })
+  await nodes.pop()!.close()
+  const missing = [{ node: 3, problem: expect.stringContaining("Node 3") }]
+  const followed = admin.followClusterTraces({ api: "CreateTopics" })[Symbol.asyncIterator]()
+  expect((await followed.next()).value).toEqual({ traces: [], missing })
+  for (const [i, node] of [2, 1, 2].entries()) {
+    using peer = await Peer.connect(nodes[node - 1]!.port)
+    await createTopic(peer, `followed-${i}`)
+    expect((await followed.next()).value).toMatchObject({ traces: [{ node }], missing })
+  }
+  await followed.return!()
+  expect(await admin.clusterTraces({ api: "CreateTopics", order: "last", limit: 3 })).toMatchObject({
+    traces: expect.arrayContaining([1, 2].map((node) => expect.objectContaining({ node }))),
+    missing
+  })
 })

@@ -205,6 +205,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/io/CodecThread.ts", "the timeout of an idle thread"],
   ["packages/server/src/admin/Observing.ts", "the interval at which an embedding program gets spans and metrics"],
   ["packages/server/src/admin/RpcCalls.ts", "the interval of keep-alives"],
+  ["packages/server/src/admin/traces/RemoteTraces.ts", "the interval at which other nodes are asked for new traces"],
   ["packages/server/src/admin/otlp/Collector.ts", "the delay before a request is retried"],
   ["packages/server/src/admin/otlp/Otlp.ts", "the export interval for metrics and traces"],
   ["packages/server/src/io/HttpPort.ts", "the deadline for a connection's first request"],

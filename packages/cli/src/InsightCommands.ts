@@ -54,7 +54,7 @@ export const insight: ReadonlyArray<Command> = [
       { name: "api", value: "NAME", doc: "Show only this Kafka API, such as Produce, Fetch or JoinGroup" },
       { name: "topic", value: "TOPIC", doc: "Show only requests for this topic" },
       { name: "since", value: "DURATION", doc: "Show only requests newer than this, such as 30s, 5m or 1h" },
-      { name: "slower-than", value: "DURATION", doc: "With --follow, show only requests that took at least this long" },
+      { name: "slower-than", value: "DURATION", doc: "Show only requests that took at least this long" },
       {
         name: "node-timeout",
         value: "DURATION",

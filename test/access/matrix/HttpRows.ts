@@ -121,7 +121,8 @@ export const REGISTRY_ROWS: ReadonlyArray<RegistryRow> = [
 export const ADMIN_READS: ReadonlyArray<string> = `
   Status Cluster Topics Topic Configs Groups Group Quorum Transactions Transaction HangingTransactions Users Acls
   TestAcl DelegationTokens Quotas DiskUsage Features Producers Records SchemaRegistry Subjects Subject SchemaVersion
-  SchemaById Traces FollowTraces InFlight ReplicaWrites Events Fibers Metrics DevNodes`.match(/\w+/g)!
+  SchemaById Traces FollowTraces ClusterTraces FollowClusterTraces
+  InFlight ReplicaWrites Events Fibers Metrics DevNodes`.match(/\w+/g)!
 
 export const ADMIN_POSTS: ReadonlyArray<string> = `
   CreateTopic DeleteTopic AddPartitions AlterConfigs ResetGroup DeleteGroup Reassign ElectPreferred ForgetNode AddNode

@@ -13,7 +13,7 @@ export interface AdminOptions {
    * that runs as the same user.
    */
   readonly key?: string | undefined
-  /** The timeout of a call, in milliseconds. It does not apply to streams. Default: 30,000. */
+  /** The timeout of a call, in milliseconds. It does not apply to streams, or to time in the queue. Default: 30,000. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -54,6 +54,8 @@ type WithText<Request, Text> = {
 export type AdminMethod<Name extends keyof Calls, Extra, Returned> = Name extends
   | "traces"
   | "followTraces"
+  | "clusterTraces"
+  | "followClusterTraces"
   | "inFlight"
   | "events"
   ? <const Text extends string = string>(request?: WithText<AdminRequests[Name], Text> & Extra) => Returned

@@ -1,13 +1,13 @@
 /**
  * The admin client: one method per call of `AdminRpcs`, on an `RpcClient`.
  *
- * It adds what a plain `RpcClient` lacks: a check of the request that also rejects unknown fields, a timeout, and a
- * typed error for every way in which a call can fail. Each call builds its own `RpcClient` in its own scope. The client
+ * It adds what a plain `RpcClient` lacks: a check of the request that also rejects misspelled fields, a queue, a timeout,
+ * and a typed error for every way in which a call can fail. Each call builds its own `RpcClient` in its own scope. The client
  * therefore needs no closing, and a protocol error in one call cannot fail another.
  */
-import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { unknownFieldProblem } from "@chronik-effect/core/admin/Inputs.ts"
+import { inputProblem } from "@chronik-effect/core/admin/Inputs.ts"
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
@@ -20,6 +20,7 @@ import * as SchemaAST from "effect/SchemaAST"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import type { AdminError, AdminMethod, AdminResults } from "./AdminApi.ts"
+import { queuedCall, queuedStream } from "./CallQueue.ts"
 import type { Calls } from "./Contract.ts"
 import { type CommonError, type ErrorOf, errorOf, named } from "./Errors.ts"
 
@@ -27,6 +28,8 @@ import { type CommonError, type ErrorOf, errorOf, named } from "./Errors.ts"
 export interface Target {
   /** How error messages refer to the node. */
   readonly name: string
+  /** Whether the calls bypass the admin port and its limit of streams. */
+  readonly isInProcess?: boolean
   readonly protocol: Effect.Effect<RpcClient.Protocol["Service"], never, Scope.Scope>
 }
 
@@ -66,9 +69,9 @@ const withFiniteLimit = (request: unknown): unknown =>
     ? { ...request, limit: Number.MAX_SAFE_INTEGER }
     : request
 
-/** Checks a request. `RpcClient` would throw for an invalid field, and would silently drop an unknown one. */
+/** Checks a request. `RpcClient` would throw for an invalid field, and would silently drop a misspelled one. */
 const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<unknown, InvalidInput> => {
-  const problem = unknownFieldProblem(rpc, request)
+  const problem = inputProblem(rpc, request)
   if (problem !== undefined) return Effect.fail(new InvalidInput({ message: problem }))
   if (SchemaAST.isVoid(rpc.payloadSchema.ast)) return Effect.void
   return Effect.mapError(
@@ -91,33 +94,35 @@ const call = Effect.fnUntraced(function* (transport: Transport, rpc: Rpc.AnyWith
   return yield* Effect.flatten(open<Effect.Effect<unknown, unknown>>(target, rpc, payload)).pipe(
     Effect.scoped,
     Effect.catchCause((cause) => Effect.fail(errorOf(cause, target.name, rpc))),
-    Effect.timeoutOrElse({
-      duration: ms,
-      orElse: () => Effect.fail(new Unavailable({ message: `The node at ${target.name} did not respond in time.` }))
-    })
+    (sent) => queuedCall(target.name, rpc._tag.startsWith("Wait") ? "wait" : "call", ms, sent)
   )
 }, Effect.mapError(named))
 
-const stream = (transport: Transport, rpc: Rpc.AnyWithProps, request: unknown): Stream.Stream<unknown, AdminError> =>
+const stream = (
+  transport: Transport,
+  rpc: Rpc.AnyWithProps,
+  request: unknown,
+  ms: number
+): Stream.Stream<unknown, AdminError> =>
   Effect.gen(function* () {
     const payload = yield* payloadOf(rpc, request)
     const target = yield* transport
     return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload)).pipe(
-      Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc)))
+      Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc))),
+      (sent) => (target.isInProcess ? sent : queuedStream(target.name, ms, sent))
     )
   }).pipe(Stream.unwrap, Stream.mapError(named))
 
 /** Returns the methods by name. */
 export const makeMethods = (
   transport: Transport,
-  timeoutMs: number = TIMEOUT_MS,
+  timeoutMs: number | undefined,
   rpcs: ReadonlyArray<Rpc.AnyWithProps> = RPCS
 ): Readonly<Record<string, Method>> =>
   Object.fromEntries(
     rpcs.map((rpc) => [
       methodName(rpc),
-      (request?: unknown) =>
-        isStream(rpc) ? stream(transport, rpc, request) : call(transport, rpc, request, timeoutMs)
+      (request?: unknown) => (isStream(rpc) ? stream : call)(transport, rpc, request, Number(timeoutMs ?? TIMEOUT_MS))
     ])
   )
 

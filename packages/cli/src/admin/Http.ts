@@ -4,6 +4,8 @@
  * Each call has its own request, so closing the request is how the node learns that the call was interrupted.
  */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
+import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import * as Effect from "effect/Effect"
 import * as FetchHttpClient from "effect/http/FetchHttpClient"
 import * as HttpClient from "effect/http/HttpClient"
@@ -27,6 +29,8 @@ const UNDEFINED_ADDRESS =
   'The option "address" is undefined, and this process has started a broker without an admin port. To reach that ' +
   "broker, use broker.adminClient. To use the default address, omit the option."
 const ADDRESS_WITH_USER = 'The address contains a user name or a password. Remove it, and use the option "key".'
+const INVALID_ADDRESS =
+  "The address must be one HOST:PORT, or an http:// or https:// URL without a query or a fragment."
 const INVALID_KEY = "The admin key contains a line break or another invalid character. It must be one line of text."
 
 /** Reads an environment variable. An empty variable counts as unset, as does every variable outside Node. */
@@ -48,11 +52,34 @@ const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {
   })
 })
 
+const OPTIONS = ["address", "key", "timeoutMs", "httpClient"]
+
+/** A misspelled `address` would send the calls to the default node. */
+const optionsProblem = (options: AdminOptions): string | undefined => {
+  if (typeof options !== "object" || options instanceof URL) {
+    return 'The options must be an object, such as { address: "127.0.0.1:9094" }.'
+  }
+  const absent = OPTIONS.filter((name) => !(name in options))
+  for (const [name, value] of Object.entries(options)) {
+    const meant = value === undefined ? undefined : nearMiss(name, absent)
+    if (meant !== undefined) return `There is no option "${name}". Did you mean "${meant}"?`
+  }
+  const notText = (["address", "key"] as const).find((name) => typeof (options[name] ?? "") !== "string")
+  if (notText !== undefined) return `The option "${notText}" must be a string.`
+  return Number(options.timeoutMs ?? 1) > 0
+    ? undefined
+    : mismatch('The option "timeoutMs"', "a positive number", options.timeoutMs)
+}
+
 /** Returns the node's URL. Rejects an address or a key that `fetch` would reject with an error that quotes the secret. */
 const urlOf = Effect.fnUntraced(function* (options: AdminOptions) {
+  const problem = optionsProblem(options)
+  if (problem !== undefined) return yield* new InvalidInput({ message: problem })
   const address = yield* addressOf(options)
-  const url = (/^https?:\/\//.test(address) ? address : `http://${address}`).replace(/\/$/, "")
-  if (/^https?:\/\/[^/]*@/.test(url)) return yield* new InvalidInput({ message: ADDRESS_WITH_USER })
+  const url = (/^\w+:\/\//.test(address) ? address : `http://${address}`).replace(/\/$/, "")
+  if (!/^https?:\/\/[^?#]+$/i.test(url) || !URL.canParse(url))
+    return yield* new InvalidInput({ message: INVALID_ADDRESS })
+  if (/^https?:\/\/[^/]*@/i.test(url)) return yield* new InvalidInput({ message: ADDRESS_WITH_USER })
   if (/[^\t -\xff]/.test(keyOf(options)?.trim() ?? "")) return yield* new InvalidInput({ message: INVALID_KEY })
   return url
 })

@@ -47,5 +47,5 @@ export const inProcess = ({ name, exchange }: Link): Transport => {
       codecFor: RpcSerialization.ndjson.codecFor
     })
   )
-  return Effect.succeed({ name, protocol })
+  return Effect.succeed({ name, protocol, isInProcess: true })
 }

@@ -1,42 +1,54 @@
 /** `trace`: prints request traces as waterfalls, or the requests in flight, from all nodes of the cluster. */
 
 import { foldSameWaits, latencyMs, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
-import type { AdminApi, Trace, TracesAsked } from "../admin/AdminApi.ts"
+import type { AdminApi, AdminResults, Trace, TracesAsked } from "../admin/AdminApi.ts"
+import { isAdminError } from "../admin/NodeClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { renderInFlight } from "../render/inFlight.ts"
-import { print, stderr, stdout } from "../render/Output.ts"
+import { print, stdout, warn } from "../render/Output.ts"
 import { renderTrace } from "../render/waterfall.ts"
 import { isSet } from "./Flags.ts"
-import { type AdminTarget, countOf, timeOf, withAdmin } from "./WithAdmin.ts"
+import { countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 
 const ORDERS = ["slowest", "last", "failed"] as const
 const MODES = [...ORDERS, "follow", "in-flight"]
-/** The most traces that a node returns. */
-const TRACES_MAX = 200
 const NODE_TIMEOUT_MS = 1_000
 /** The time that the queried node gets in addition to the time that it waits for the other nodes. */
 const OWN_TIMEOUT_MS = 3_000
 type Order = NonNullable<TracesAsked["order"]>
 
-/** Returns a client for the given node and for every other reachable node. Prints one warning per unreachable node. */
-const everyNode = async ({ admin, at }: AdminTarget, oneNode: boolean): Promise<ReadonlyArray<AdminApi>> => {
-  if (oneNode) return [admin]
-  const { node: own, nodes } = await admin.status()
-  const others = nodes.filter(({ node, admin: address, fenced }) => node !== own && address !== undefined && !fenced)
-  const responses = await Promise.all(
-    others.map(async ({ node, admin: address }) => {
-      const other = at(address!)
-      const problem = await other.status().then(
-        (status) => (status.node === node ? undefined : `Node ${status.node} responds at that address.`),
-        (error: Error) => error.message
-      )
-      if (problem === undefined) return [other]
-      stderr.print(`The requests of node ${node} (${address}) are not shown. ${problem}`)
-      return []
-    })
+type Found = AdminResults["clusterTraces"]
+
+const warnOfMissing = ({ node, problem }: Found["missing"][number]): void =>
+  warn(`The requests of node ${node} are not shown. ${problem}`)
+
+const recentOfCluster = (admin: AdminApi, request: TracesAsked): Promise<ReadonlyArray<Trace>> =>
+  admin.clusterTraces(request).then(
+    ({ traces, missing }) => {
+      missing.forEach(warnOfMissing)
+      return traces
+    },
+    (error: unknown) => {
+      if (!isAdminError(error, "Unsupported")) throw error
+      warn("This node runs an older release, which does not name the nodes that did not respond.")
+      return admin.traces({ ...request, everywhere: true })
+    }
   )
-  return [admin, ...responses.flat()]
+
+async function* followCluster(admin: AdminApi, request: Filter): AsyncIterable<Trace> {
+  let known: ReadonlyArray<number> = []
+  try {
+    for await (const { traces, missing } of admin.followClusterTraces(request)) {
+      missing.filter(({ node }) => !known.includes(node)).forEach(warnOfMissing)
+      known = missing.map(({ node }) => node)
+      yield* traces
+    }
+  } catch (error) {
+    if (!isAdminError(error, "Unsupported")) throw error
+    warn("This node runs an older release, so only its own requests are shown.")
+    yield* admin.followTraces(request)
+  }
 }
 
 type Filter = Pick<TracesAsked, "api" | "topic">
@@ -45,7 +57,8 @@ type Filter = Pick<TracesAsked, "api" | "topic">
 const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Promise<number> => {
   const timeoutMs = timeOf(parsed, "node-timeout") ?? NODE_TIMEOUT_MS
   return withAdmin(parsed, async ({ admin, address }) => {
-    const signal = AbortSignal.timeout(timeoutMs + OWN_TIMEOUT_MS)
+    // The node rejects a timeout that is too long for a timer.
+    const signal = AbortSignal.timeout(Math.min(2 ** 31 - 1, timeoutMs + OWN_TIMEOUT_MS))
     const request = { ...filter, limit, timeoutMs, everywhere: !isSet(parsed, "one-node"), signal }
     const found = await admin.inFlight(request).catch((error: unknown) => {
       if (error !== signal.reason) throw error
@@ -80,19 +93,20 @@ export async function trace(parsed: Parsed): Promise<number> {
   const { paint } = stdout
   const show = (one: Trace, others = 0) =>
     print(isJson ? JSON.stringify(one) : [...renderTrace(one, paint, others), ""])
-  return withAdmin(parsed, async (target) => {
-    const nodes = await everyNode(target, isSet(parsed, "one-node"))
+  const [isOneNode, slowerThanMs] = [isSet(parsed, "one-node"), timeOf(parsed, "slower-than")]
+  return withAdmin(parsed, async ({ admin }) => {
     if (isSet(parsed, "follow")) {
-      const request = { ...filter, slowerThanMs: timeOf(parsed, "slower-than") }
-      const showAll = async (admin: AdminApi) => {
-        for await (const one of admin.followTraces(request)) show(normalized(one))
-      }
-      await Promise.all(nodes.map(showAll))
+      if (parsed.flags.has("since")) warn("--since has no effect with --follow, which shows only new requests.")
+      const request = { ...filter, slowerThanMs }
+      for await (const one of isOneNode ? admin.followTraces(request) : followCluster(admin, request))
+        show(normalized(one))
       return
     }
     const folds = order === "slowest" && !isJson
-    const request = { ...filter, order, limit: folds ? TRACES_MAX : limit, sinceMs: timeOf(parsed, "since") }
-    const found = (await Promise.all(nodes.map((admin) => admin.traces(request)))).flat().map(normalized)
+    const wanted = folds || slowerThanMs !== undefined ? Number.POSITIVE_INFINITY : limit
+    const request = { ...filter, order, limit: wanted, sinceMs: timeOf(parsed, "since") }
+    const all = await (isOneNode ? admin.traces(request) : recentOfCluster(admin, request))
+    const found = all.map(normalized).filter((one) => slowerThanMs === undefined || latencyMs(one) >= slowerThanMs)
     found.sort(order === "slowest" ? (a, b) => latencyMs(b) - latencyMs(a) : (a, b) => b.atMs - a.atMs)
     const shown = folds ? foldSameWaits(found) : found.map((one) => ({ trace: one, others: 0 }))
     for (const { trace: one, others } of shown.slice(0, limit)) show(one, others)

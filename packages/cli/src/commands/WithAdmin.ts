@@ -18,8 +18,6 @@ export interface AdminTarget {
   readonly admin: AdminApi
   readonly testing: TestingApi
   readonly address: string
-  /** Returns a client for another node of the same cluster, with the same admin key. */
-  readonly at: (address: string) => AdminApi
 }
 
 const textOf = (parsed: Parsed, flag: string, variable: string): string | undefined =>
@@ -40,9 +38,6 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   const key = keyOf(parsed)
   const caFile = textOf(parsed, "tls-ca", "CHRONIK_TLS_CA")
   const clients = openClients(caFile === undefined || caFile === "system" ? undefined : readText(caFile, "CA file"))
-  // If the user chose TLS, use it for the other nodes too, so that the admin key is never sent in clear text.
-  const scheme = address.startsWith("https://") ? "https://" : ""
-  const at = (other: string) => clients.connect({ address: other.includes("://") ? other : scheme + other, key })
   // A command that follows a stream would otherwise never end, as in `events | head`.
   stdout.onError((error) => {
     reportLostOutput(error)
@@ -52,7 +47,7 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
     // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
     const options = given === undefined ? { key } : { address: given, key }
-    await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address, at })
+    await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address })
     return 0
   } catch (error) {
     throw isAdminError(error) ? new CliFailure(message(error, address), EXIT_FAILED, { cause: error }) : error

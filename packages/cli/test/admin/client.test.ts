@@ -1,13 +1,16 @@
 /** The clients of the admin port, against real nodes in this process. */
 import type { RequestListener } from "node:http"
 import { inspect } from "node:util"
-import { Effect, Layer, Schema, Stream } from "effect"
+import { OVERLOADED } from "@chronik-effect/server/admin/RequestPlaces.ts"
+import { Effect, Fiber, Latch, Layer, Schema, Stream } from "effect"
 import { FetchHttpClient, HttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
+import { TestClock } from "effect/testing"
 import { CompressionTypes, Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest"
 import type { AdminApi, RecordToWrite } from "../../src/admin/AdminApi.ts"
-import { AdminClient, AdminRpcs, AdminSchemas, NotFound } from "../../src/admin/index.ts"
+import { queuedCall } from "../../src/admin/CallQueue.ts"
+import { AdminClient, AdminRpcs, AdminSchemas, NotFound, Unavailable } from "../../src/admin/index.ts"
 import { AdminError, CALLS, connectAdmin, isAdminError } from "../../src/admin/promises.ts"
 import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { serve, serveExit } from "./Servers.ts"
@@ -130,6 +133,13 @@ describe("a program that was written for the last release", () => {
     expect((await admin.topics({ search: "rows" })).topics).toEqual([])
   })
 
+  it("spreads a row into another call", async () => {
+    await admin.createTopic({ topic: "spread" })
+    const row = (await admin.topics({ search: "spread" })).topics[0]!
+    await admin.addPartitions({ ...row, partitions: 3 })
+    expect(await admin.createTopic({ ...row, topic: "spread-copy" })).toMatchObject({ partitions: 1 })
+  })
+
   it("passes Infinity as a limit", async () => {
     await admin.createTopic({ topic: "unlimited" })
     await admin.produce({ topic: "unlimited", records: [{ value: "a" }] })
@@ -179,7 +189,7 @@ describe("errors", () => {
   it.each([
     ["createTopic", { topic: "typo", partitons: 3 }, '"partitons"'],
     ["produce", { topic: "typo", records: [{ value: "a", kye: "b" }] }, '"records[0].kye"'],
-    ["status", { verbose: true }, '"verbose"'],
+    ["spreadReplicas", { dryRun: true }, '"dryRun"'],
     ["createTopic", { topic: "typo", partitions: "3" }, "partitions"],
     ["createTopic", undefined, "topic"]
   ] as const)("%s rejects the request %j without sending it", async (name, request, field) => {
@@ -281,4 +291,95 @@ it("is a service with a layer and typed errors", async () => {
   })
   const found = await Effect.runPromise(Effect.provide(program, AdminClient.layer({ address: broker.admin })))
   expect(found).toEqual({ version: expect.any(String), missing: "not there", values: ["a", "b"] })
+})
+
+const all = async <A>(items: AsyncIterable<A>): Promise<Array<A>> =>
+  Effect.runPromise(Stream.runCollect(Stream.fromAsyncIterable(items, (error) => error)))
+
+it.each([
+  ["text", "\ufeffé€😀 and more"],
+  ["binary", Uint8Array.of(255, 1, 2, 3, 4, 5, 6, 7, 8, 9)]
+])("copies a truncated %s record exactly, or not at all", async (topic, value) => {
+  const headers = [
+    { name: "a", value: null },
+    { name: "a", value },
+    { name: "\ufeffb", value: "" },
+    { name: "", nameBase64: "/w==", value: "" }
+  ]
+  await admin.createTopic({ topic })
+  await admin.produce({ topic, records: [{ key: value, value, headers }] })
+  const row = (await all(admin.records({ topic, valueBytesMax: 7, bytes: true })))[0]!
+  expect(row.headers.map(({ nameBase64 }) => nameBase64)).toEqual([undefined, undefined, "77u/Yg==", "/w=="])
+  const copyAsJson = async (bytes: boolean) => {
+    const line = await (
+      await fetch(`http://${broker.admin}/api/Records?topic=${topic}&limit=1&valueBytesMax=7&bytes=${bytes}`)
+    ).text()
+    const request = {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: `{"topic":"${topic}","records":[${line}]}`
+    }
+    return (await fetch(`http://${broker.admin}/api/Produce`, request)).text()
+  }
+  await expect(admin.produce({ topic, records: [{ ...row, bytes: undefined }] })).rejects.toThrow("is truncated")
+  await expect(admin.produce({ topic, records: [row, { ...row, partition: 1 }] })).rejects.toThrow("no partition 1")
+  expect(await copyAsJson(false)).toContain("is truncated")
+  await copyAsJson(true)
+  await admin.produce({ topic, records: [row, { ...row, value: "new", base64: [] }] })
+  const same = { bytes: row.bytes, headers: row.headers }
+  expect(await all(admin.records({ topic, bytes: true }))).toMatchObject([same, same, same, { value: "new" }])
+})
+
+it.each([
+  [{ timeout: 5 }, 'Did you mean "timeoutMs"?'],
+  [{ timeoutMs: Number.NaN }, "must be a positive number"],
+  [{ key: 7 }, '"key" must be a string']
+])("rejects the options %j", async (options, reason) => {
+  await expect(connectAdmin({ address: broker.admin, ...(options as object) }).status()).rejects.toThrow(reason)
+})
+
+it("queues the calls and streams of several clients while open streams take most of the node's limit", async () => {
+  await admin.createTopic({ topic: "many" })
+  await admin.produce({ topic: "many", records: [{ value: "a" }] })
+  const open = await Promise.all(Array.from({ length: 56 }, () => fetch(`http://${broker.admin}/api/Events`)))
+  const calls = Array.from({ length: 120 }, (_, i) => {
+    const client = connectAdmin({ address: broker.admin })
+    return i % 10 === 0 ? all(client.records({ topic: "many" })) : client.topic({ topic: "many" })
+  })
+  expect(await Promise.all(calls)).toHaveLength(120)
+  await Promise.all(open.map(({ body }) => body?.cancel()))
+})
+
+describe("the queue", () => {
+  const outcomes = (calls: ReadonlyArray<Effect.Effect<unknown, AdminError>>) =>
+    Effect.gen(function* () {
+      const running = yield* Effect.forkChild(
+        Effect.forEach(calls, Effect.match({ onSuccess: () => "done", onFailure: ({ message }) => message }), {
+          concurrency: "unbounded"
+        })
+      )
+      while (running.pollUnsafe() === undefined) yield* TestClock.adjust(100)
+      return [...new Set(yield* Fiber.join(running))]
+    }).pipe(Effect.provide(TestClock.layer()), Effect.runPromise)
+  const many = (kind: "call" | "wait", call: Effect.Effect<unknown, AdminError>) =>
+    Array.from({ length: 100 }, () => queuedCall("n", kind, 1_000, call))
+
+  it("does not count toward the timeout", async () => {
+    expect(await outcomes(many("call", Effect.sleep(700)))).toEqual(["done"])
+  })
+
+  it("lets a call pass the waits that depend on it", async () => {
+    const latch = Latch.makeUnsafe()
+    expect(await outcomes([...many("wait", latch.await), ...many("call", latch.open)])).toEqual(["done"])
+  })
+
+  it.each([
+    ["did not respond in time.", Effect.never],
+    ["has reached its limit", Effect.fail(new Unavailable({ message: OVERLOADED.message }))]
+  ])("fails as a whole if the node %s", async (reason, call) => {
+    expect(await outcomes(many("call", call))).toEqual([
+      expect.stringContaining(reason),
+      expect.stringContaining("was not sent")
+    ])
+  })
 })

@@ -6,7 +6,7 @@ import { useCall, useStream } from "../api/Hooks.ts"
 import { bytes, formatDuration, formatTime } from "../Format.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
 import { InFlight } from "../parts/InFlight.tsx"
-import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { Empty, NodeProblems, Problem, Waiting } from "../parts/Notes.tsx"
 import { Strip, type Trace, Waterfall } from "../parts/Waterfall.tsx"
 
 const POLL_MS = 5_000
@@ -43,7 +43,7 @@ export function RequestsPage() {
     <>
       <header>
         <h1>Requests</h1>
-        <p class="soft">Requests served by this node, and where their time went.</p>
+        <p class="soft">Requests served by all nodes, and where their time went.</p>
       </header>
       <Bar>
         <Choice label="Show" value={order} options={ORDERS} onValue={setOrder} />
@@ -65,21 +65,23 @@ interface Only {
 }
 
 function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "live" | "in-flight"> }) {
-  const { value, error } = useCall("Traces", { order, ...only, limit: SHOWN }, POLL_MS)
+  const { value, error } = useCall("ClusterTraces", { order, ...only, limit: SHOWN }, POLL_MS)
   return (
     <>
       <Problem error={error} />
-      {value === undefined ? error === undefined && <Waiting /> : <Traces traces={value} order={order} />}
+      <NodeProblems nodes={value?.missing} />
+      {value === undefined ? error === undefined && <Waiting /> : <Traces traces={value.traces} order={order} />}
     </>
   )
 }
 
 function Live({ only }: Only) {
-  const { items, error } = useStream("FollowTraces", only, SHOWN)
+  const { items, error } = useStream("FollowClusterTraces", only, SHOWN)
   return (
     <>
       <Problem error={error} />
-      <Traces traces={items} order="live" />
+      <NodeProblems nodes={items[0]?.missing} />
+      <Traces traces={items.flatMap(({ traces }) => traces.toReversed()).slice(0, SHOWN)} order="live" />
     </>
   )
 }
@@ -101,6 +103,7 @@ function Traces({ traces, order }: { readonly traces: ReadonlyArray<Trace>; read
             <button type="button" data-row aria-expanded={isOpen} onClick={() => setOpen(isOpen ? undefined : trace)}>
               <span class="took">{formatDuration(latencyMs(trace))}</span>
               <span class="api">{others === 0 ? trace.api : `${trace.api} ×${others + 1}`}</span>
+              <span class="soft">node {trace.node}</span>
               <Strip trace={trace} whole={whole} />
               <span class={trace.error === null ? "cause" : "cause bad"}>{trace.error ?? trace.cause}</span>
             </button>

@@ -72,3 +72,22 @@ export const Facts = ({ facts }: { readonly facts: Readonly<Record<string, Compo
     ))}
   </dl>
 )
+
+interface NodeProblemsProps {
+  readonly nodes: ReadonlyArray<{ readonly node: number; readonly problem: string | null }> | undefined
+}
+
+export function NodeProblems({ nodes = [] }: NodeProblemsProps) {
+  return (
+    <>
+      {nodes.map(
+        ({ node, problem }) =>
+          problem !== null && (
+            <p key={node} class="problem">
+              {problem}
+            </p>
+          )
+      )}
+    </>
+  )
+}

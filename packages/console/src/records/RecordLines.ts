@@ -19,9 +19,10 @@ const placeOf = ({ topic, partition, offset, timestampMs }: RecordItem) => ({
 })
 
 const headersOf = ({ headers }: RecordItem) =>
-  headers.map(({ name, value, valueBase64 }) =>
-    valueBase64 === undefined ? { key: name, value } : { key: name, valueBase64 }
-  )
+  headers.map(({ name, nameBase64, value, valueBase64 }) => ({
+    ...(nameBase64 === undefined ? { key: name } : { keyBase64: nameBase64 }),
+    ...(valueBase64 === undefined ? { value } : { valueBase64 })
+  }))
 
 const exactLine = (record: RecordItem): string => {
   const field = (part: Part) => ({ [record.base64?.includes(part) ? `${part}Base64` : part]: record[part] })

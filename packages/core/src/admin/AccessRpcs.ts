@@ -5,7 +5,6 @@ import { cliNameOf, Operation, ResourceType } from "../security/Acl.ts"
 import type { Rule } from "../security/Authorizer.ts"
 import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "../security/Credentials.ts"
 import { DescribeError, RequestError, ResourceError } from "./AdminErrors.ts"
-import { orRowOf } from "./Inputs.ts"
 import { keysOf, lenientLiterals, openLiterals } from "./Literals.ts"
 
 type Dashed<Name extends string> = Name extends `${infer Head}_${infer Rest}` ? `${Head}-${Dashed<Rest>}` : Name
@@ -50,7 +49,7 @@ export const SetPassword = Rpc.make("SetPassword", {
 
 /** Deletes a SCRAM user. */
 export const DeleteUser = Rpc.make("DeleteUser", {
-  payload: orRowOf(Schema.Struct({ user: Schema.String }), User),
+  payload: Schema.Struct({ user: Schema.String }),
   error: ResourceError
 })
 

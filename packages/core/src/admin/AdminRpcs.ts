@@ -45,7 +45,7 @@ import {
 import { Status } from "./StatusRpcs.ts"
 import { CreateDelegationToken, DelegationTokens, ExpireDelegationToken, RenewDelegationToken } from "./TokenRpcs.ts"
 import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
-import { FollowTraces, InFlight, ReplicaWrites, Traces } from "./TraceRpcs.ts"
+import { ClusterTraces, FollowClusterTraces, FollowTraces, InFlight, ReplicaWrites, Traces } from "./TraceRpcs.ts"
 import { AbortTransaction, HangingTransactions, Producers, Transaction, Transactions } from "./TransactionRpcs.ts"
 
 /** The read-only calls. These may also be made with GET. */
@@ -77,6 +77,8 @@ export class AdminViews extends RpcGroup.make(
   SchemaById,
   Traces,
   FollowTraces,
+  ClusterTraces,
+  FollowClusterTraces,
   InFlight,
   ReplicaWrites,
   Events,

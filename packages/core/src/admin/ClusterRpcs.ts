@@ -3,7 +3,6 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { PROBLEM_KINDS } from "../node/Problem.ts"
 import { DescribeError, RequestError, ResourceError } from "./AdminErrors.ts"
-import { orRowOf } from "./Inputs.ts"
 import { openLiterals } from "./Literals.ts"
 
 export const PartitionProblem = Schema.Struct({
@@ -96,7 +95,7 @@ export const ElectPreferred = Rpc.make("ElectPreferred", { success: Schema.Array
 
 /** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
 export const ForgetNode = Rpc.make("ForgetNode", {
-  payload: orRowOf(Schema.Struct({ node: Schema.Int }), ClusterNode),
+  payload: Schema.Struct({ node: Schema.Int }),
   error: RequestError
 })
 
@@ -125,13 +124,13 @@ export const AddNode = Rpc.make("AddNode", {
  * nodes would remain for all replicas, unless `fewerReplicas` is set.
  */
 export const RemoveNode = Rpc.make("RemoveNode", {
-  payload: orRowOf(Schema.Struct({ node: Schema.Int, fewerReplicas: Schema.optional(Schema.Boolean) }), ClusterNode),
+  payload: Schema.Struct({ node: Schema.Int, fewerReplicas: Schema.optional(Schema.Boolean) }),
   error: RequestError
 })
 
 /** Asks a voter to become the controller. Call `quorum` to see whether the transfer has completed. */
 export const TransferLeadership = Rpc.make("TransferLeadership", {
-  payload: orRowOf(Schema.Struct({ node: Schema.Int }), ClusterNode),
+  payload: Schema.Struct({ node: Schema.Int }),
   error: RequestError
 })
 

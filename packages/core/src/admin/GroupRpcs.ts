@@ -4,7 +4,6 @@ import * as Schema from "effect/Schema"
 import type { GroupState as ClassicGroupState } from "../group/classic/ClassicGroup.ts"
 import type { ConsumerGroupState } from "../group/consumer/ConsumerGroup.ts"
 import { RequestError, ResourceError } from "./AdminErrors.ts"
-import { orRowOf } from "./Inputs.ts"
 import { keysOf, openLiterals } from "./Literals.ts"
 
 /** The group's protocol. `consumer` is the protocol of KIP-848, and `share` is a share group. */
@@ -97,7 +96,7 @@ const GroupDetails = Schema.Struct({
   deliveries: Schema.optional(Deliveries)
 })
 
-const GroupName = orRowOf(Schema.Struct({ group: Schema.String }), GroupSummary, GroupDetails)
+const GroupName = Schema.Struct({ group: Schema.String })
 
 /**
  * Describes a group: its members, and its offset and lag in each partition. A share group also has `deliveries`: its

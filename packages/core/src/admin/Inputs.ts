@@ -1,79 +1,81 @@
 /**
- * Checks the input of an admin call for unknown fields, which are usually misspelled ones.
- *
- * Schemas drop unknown fields silently. Their `onExcessProperty` option does not fit here: `effect/rpc` applies it to
- * results too, where a newer node's additional fields must be tolerated. Nodes call each other without this check.
+ * Checks the input of an admin call for what its schema lets through: misspelled fields, and values that JSON or Kafka's
+ * protocol cannot carry. A value of the wrong type is left to the schema. Nodes call each other without this check.
  */
 import * as Predicate from "effect/Predicate"
 import type * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
 import { didYouMean } from "../base/Suggest.ts"
+import { isMistake } from "./UnknownFields.ts"
 
-const ROWS = "chronik/rows"
-
-/**
- * Lets an input be a whole row of another call's result, as in `deleteTopic(summary)`. The row's other fields are then
- * not unknown fields.
- */
-export const orRowOf = <S extends Schema.Top>(input: S, ...rows: ReadonlyArray<Schema.Top>): S["Rebuild"] =>
-  input.annotate({ [ROWS]: rows.map(({ ast }) => ast) })
-
-/** Returns an error message if `input` has a field that the call does not know, at any depth. */
-export const unknownFieldProblem = (
+/** Returns an error message if `input` has such a field, at any depth. */
+export const inputProblem = (
   call: { readonly _tag: string; readonly payloadSchema: Schema.Top },
   input: unknown
-): string | undefined => {
-  const found = findUnknown(call.payloadSchema.ast, input, "")
-  if (found === undefined) return undefined
-  const { path, name, known } = found
-  const advice = known.length === 0 ? " It takes no input." : ` The known fields are ${known.join(", ")}.`
-  return `${call._tag} has no input field "${path}${name}".${didYouMean(name, known) || advice}`
-}
+): string | undefined => problemOf(call._tag, call.payloadSchema.ast, input, "")
 
-interface UnknownField {
-  readonly path: string
-  readonly name: string
-  readonly known: ReadonlyArray<string>
-}
-
-const alternativesOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.AST> =>
+export const alternativesOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.AST> =>
   ast._tag === "Union" ? ast.types.flatMap(alternativesOf) : [ast]
 
 const namesOf = ({ propertySignatures }: SchemaAST.Objects): ReadonlyArray<string> =>
   propertySignatures.map(({ name }) => String(name))
 
-const findUnknown = (ast: SchemaAST.AST, value: unknown, path: string): UnknownField | undefined => {
-  const alternatives = alternativesOf(ast)
-  if (Array.isArray(value)) {
-    const item = alternatives.find((one) => one._tag === "Arrays")?.rest[0]
-    return item && firstOf(value.keys(), (at) => findUnknown(item, value[at], `${path.slice(0, -1)}[${at}].`))
-  }
-  if (!Predicate.isObject(value) || Predicate.isUint8Array(value)) return undefined
-  const given = Object.keys(value).filter((name) => value[name] !== undefined)
-  if (ast._tag === "Void") return firstOf(given, (name) => ({ path, name, known: [] }))
-  const structs = alternatives.filter((one) => one._tag === "Objects")
-  // The keys of a record are data, such as config names. A value of the wrong type is left to the schema.
-  if (structs.length === 0 || structs.some(({ indexSignatures }) => indexSignatures.length > 0)) return undefined
-  const struct = structs.find((one) => namesOf(one).some((name) => given.includes(name)))
-  return firstOf(given, (name) => {
-    const field = struct?.propertySignatures.find((one) => one.name === name)
-    if (field !== undefined) return findUnknown(field.type, value[name], `${path}${name}.`)
-    if (struct !== undefined && rowFieldsOf(struct, given).includes(name)) return undefined
-    return { path, name, known: struct === undefined ? structs.flatMap(namesOf) : namesOf(struct) }
-  })
+const STRING_BYTES_MAX = 32_767
+/** The fields that do not become strings of Kafka's protocol. */
+const LONG_TEXTS = /^(records\[|(schema|search|password)$)/
+const INT32_FIELDS = /\b(node|partitions?|replicas)(\[\d+\])?$/
+const SHOWN_LENGTH_MAX = 100
+
+const textProblem = (text: string, path: string): string | undefined => {
+  if (/\p{Cs}/u.test(text)) return "has half of a surrogate pair, which UTF-8 cannot encode. Do not split a character."
+  const bytes = LONG_TEXTS.test(path) ? 0 : new TextEncoder().encode(text).length
+  return bytes > STRING_BYTES_MAX ? `has ${bytes} bytes, but the limit is ${STRING_BYTES_MAX}.` : undefined
 }
 
-/**
- * Returns the fields of the row that `orRowOf` has allowed, or none if `given` is not such a row. A row may omit the
- * fields of the input itself, such as the partition of a record to write.
- */
-const rowFieldsOf = (struct: SchemaAST.Objects, given: ReadonlyArray<string>): ReadonlyArray<string> => {
-  // Only `orRowOf` sets this annotation.
-  const rows = (struct.annotations?.[ROWS] ?? []) as ReadonlyArray<SchemaAST.AST>
-  const present = [...given, ...namesOf(struct)]
-  const isWhole = ({ propertySignatures }: SchemaAST.Objects) =>
-    propertySignatures.every(({ name, type }) => type.context?.isOptional === true || present.includes(String(name)))
-  return rows.flatMap((row) => (row._tag === "Objects" && isWhole(row) ? namesOf(row) : []))
+const numberProblem = (value: number, path: string): string | undefined => {
+  if (Number.isNaN(value)) return "must be a number, but is NaN."
+  if (path === "valueBytesMax" && value < 0) return `must be at least 0, but is ${value}.`
+  const bits = path === "replicationFactor" ? 16 : INT32_FIELDS.test(path) ? 32 : Number.POSITIVE_INFINITY
+  return Math.abs(value) > 2 ** (bits - 1) - 1 ? `must be a ${bits}-bit integer, but is ${value}.` : undefined
+}
+
+const problemOf = (call: string, ast: SchemaAST.AST, value: unknown, path: string): string | undefined => {
+  const alternatives = alternativesOf(ast)
+  const accepts = (kind: SchemaAST.AST["_tag"]) => alternatives.some(({ _tag }) => _tag === kind)
+  const about = (problem: string | undefined) => problem && `The field "${path}" of ${call} ${problem}`
+  if (typeof value === "string" && accepts("String")) return about(textProblem(value, path))
+  // The JSON form of NaN is text.
+  if ((typeof value === "number" || value === "NaN") && accepts("Number"))
+    return about(numberProblem(Number(value), path))
+  if (Array.isArray(value)) {
+    const item = alternatives.find((one) => one._tag === "Arrays")?.rest[0]
+    return item && firstOf(value.keys(), (at) => problemOf(call, item, value[at], `${path}[${at}]`))
+  }
+  if (!Predicate.isObject(value) || !(accepts("Objects") || accepts("Void"))) return undefined
+  const structs = alternatives.filter((one) => one._tag === "Objects")
+  const given = Object.keys(value).filter((name) => value[name] !== undefined)
+  if (given.length === 0 && Symbol.iterator in value && path !== "") {
+    return about("must be a plain object. Convert a Map with Object.fromEntries().")
+  }
+  const pathOf = (name: string) => `${path}${path && "."}${name.slice(0, SHOWN_LENGTH_MAX)}`
+  // The keys of a record are data, such as config names.
+  const [entry] = structs.flatMap(({ indexSignatures }) => indexSignatures)
+  if (entry !== undefined) {
+    return firstOf(
+      given,
+      (name) => about(textProblem(name, path)) ?? problemOf(call, entry.type, value[name], pathOf(name))
+    )
+  }
+  const struct = structs.find((one) => namesOf(one).some((name) => given.includes(name)))
+  const known = structs.flatMap(namesOf)
+  return firstOf(given, (name) => {
+    const field = struct?.propertySignatures.find((one) => one.name === name)
+    if (field !== undefined) return problemOf(call, field.type, value[name], pathOf(name))
+    if (known.includes(name)) return about(`takes only one of ${known.join(", ")}.`)
+    if (!isMistake({ call, path, name, value: value[name], known, given })) return undefined
+    const advice = known.length === 0 ? " It takes no input." : ` The known fields are ${known.join(", ")}.`
+    return `${call} has no input field "${pathOf(name)}".${didYouMean(name, known) || advice}`
+  })
 }
 
 const firstOf = <A, B>(items: Iterable<A>, find: (item: A) => B | undefined): B | undefined => {

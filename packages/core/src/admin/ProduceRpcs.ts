@@ -7,9 +7,8 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import * as SchemaGetter from "effect/SchemaGetter"
 import { ResourceError } from "./AdminErrors.ts"
-import { orRowOf } from "./Inputs.ts"
-import { RecordView } from "./RecordRpcs.ts"
 import { VersionNumber } from "./SchemaRpcs.ts"
+import { truncationProblem, wholeValueOf } from "./TruncatedValues.ts"
 
 const recordWith = <Data extends Schema.Top>(data: Data) =>
   Schema.Struct({
@@ -25,6 +24,8 @@ const recordWith = <Data extends Schema.Top>(data: Data) =>
         Schema.Array(
           Schema.Struct({
             name: Schema.String,
+            /** The name's bytes in base64. This field overrides `name`. */
+            nameBase64: Schema.optional(Schema.String),
             value: Schema.NullOr(data),
             /** The value's bytes in base64. This field overrides `value`. */
             valueBase64: Schema.optional(Schema.String)
@@ -39,7 +40,11 @@ const recordWith = <Data extends Schema.Top>(data: Data) =>
      * The record's timestamp, in milliseconds since the Unix epoch. Default: the current time on the node. Older releases
      * ignore this field.
      */
-    createTimeMs: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0)))
+    createTimeMs: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0))),
+    /** This field and the next two come with a row from `records`. They reveal and complete a truncated value. */
+    valueBytes: Schema.optional(Schema.Unknown),
+    truncatedAt: Schema.optional(Schema.Unknown),
+    bytes: Schema.optional(Schema.Unknown)
   })
 
 const JsonRecord = recordWith(Schema.String)
@@ -58,6 +63,13 @@ const toBase64 = Schema.encodeSync(Schema.Uint8ArrayFromBase64)
 const isBytes = Schema.is(Schema.Uint8Array)
 const textOf = (data: string | Uint8Array | null): string | null => (isBytes(data) ? toBase64(data) : data)
 
+/** Completes a truncated value, and drops the fields that older nodes reject. If it cannot, the check rejects the row. */
+const completed = (row: RecordToProduce): RecordToProduce => {
+  const { valueBytes: _size, truncatedAt: _cut, bytes: _bytes, ...record } = row
+  const value = wholeValueOf(row)
+  return value === undefined ? row : { ...record, value }
+}
+
 const toJson = (record: RecordToProduce): typeof JsonRecord.Type => ({
   ...record,
   key: textOf(record.key ?? null),
@@ -72,12 +84,12 @@ const toJson = (record: RecordToProduce): typeof JsonRecord.Type => ({
 
 /**
  * A record to write. A record that `records` returned is also valid. It keeps its partition, and gets a new timestamp
- * unless you set `createTimeMs`.
+ * unless you set `createTimeMs`. If its value is truncated, it is rejected, unless it was read with `bytes: true`.
  */
 export const RecordToProduce = JsonRecord.pipe(
-  Schema.decodeTo(Schema.toType(orRowOf(TypedRecord, RecordView)), {
-    decode: SchemaGetter.transform((record): RecordToProduce => record),
-    encode: SchemaGetter.transform(toJson)
+  Schema.decodeTo(Schema.toType(TypedRecord).check(Schema.makeFilter(truncationProblem)), {
+    decode: SchemaGetter.transform((record): RecordToProduce => completed(record)),
+    encode: SchemaGetter.transform((record) => toJson(completed(record)))
   })
 )
 

@@ -2,11 +2,15 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ResourceError } from "./AdminErrors.ts"
-import { orRowOf } from "./Inputs.ts"
 import { SchemaTypeName } from "./SchemaRpcs.ts"
+
+/** The default of `valueBytesMax`. */
+export const VALUE_BYTES_MAX = 65_536
 
 export const RecordHeaderView = Schema.Struct({
   name: Schema.String,
+  /** The name's exact bytes, if `name` does not have them. */
+  nameBase64: Schema.optional(Schema.String),
   value: Schema.NullOr(Schema.String),
   /** The value's exact bytes, if they are not valid UTF-8. */
   valueBase64: Schema.optional(Schema.String)
@@ -41,6 +45,8 @@ export const RecordView = Schema.Struct({
   headers: Schema.Array(RecordHeaderView),
   /** The size of the whole value. `value` may be truncated. */
   valueBytes: Schema.Int,
+  /** The size of `value` in bytes, if it is truncated. Older releases omit this field. */
+  truncatedAt: Schema.optional(Schema.Int),
   /** The decoded key, if the key names a schema and the node has a registry. */
   decodedKey: Schema.optional(DecodedView),
   /** The decoded value, if the value names a schema and the node has a registry. */
@@ -98,10 +104,7 @@ export const Records = Rpc.make("Records", {
  * all records.
  */
 export const DeleteRecords = Rpc.make("DeleteRecords", {
-  payload: orRowOf(
-    Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset: Schema.optional(Schema.Int) }),
-    RecordView
-  ),
+  payload: Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset: Schema.optional(Schema.Int) }),
   success: Schema.Struct({ startOffset: Schema.Number }),
   error: ResourceError
 })

@@ -5,7 +5,6 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { RequestError, ResourceError } from "./AdminErrors.ts"
-import { orRowOf } from "./Inputs.ts"
 import { openLiterals } from "./Literals.ts"
 import { COMPATIBILITY_LEVELS, SCHEMA_TYPE_NAMES } from "./SchemaNames.ts"
 
@@ -83,7 +82,7 @@ export const Subjects = Rpc.make("Subjects", {
 
 /** Describes a subject: its versions and its compatibility level. */
 export const Subject = Rpc.make("Subject", {
-  payload: orRowOf(Schema.Struct({ subject: Schema.String }), SubjectSummary, SubjectDetails),
+  payload: Schema.Struct({ subject: Schema.String }),
   success: SubjectDetails,
   error: ResourceError
 })
@@ -147,14 +146,14 @@ const deletion = {
 
 /** Deletes all versions of a subject, and returns their numbers. */
 export const DeleteSubject = Rpc.make("DeleteSubject", {
-  payload: orRowOf(Schema.Struct(deletion), SubjectSummary, SubjectDetails),
+  payload: Schema.Struct(deletion),
   success: Schema.Struct({ versions: Schema.Array(Schema.Int) }),
   error: ResourceError
 })
 
 /** Deletes one version of a subject. */
 export const DeleteSchemaVersion = Rpc.make("DeleteSchemaVersion", {
-  payload: orRowOf(Schema.Struct({ ...deletion, version: VersionNumber }), SchemaVersionView),
+  payload: Schema.Struct({ ...deletion, version: VersionNumber }),
   error: ResourceError
 })
 

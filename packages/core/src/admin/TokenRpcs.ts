@@ -2,7 +2,6 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { RequestError, ResourceError } from "./AdminErrors.ts"
-import { orRowOf } from "./Inputs.ts"
 
 /** A delegation token without its secret. Times are milliseconds since the Unix epoch. */
 export const DelegationToken = Schema.Struct({
@@ -19,7 +18,6 @@ export const DelegationToken = Schema.Struct({
 })
 export type DelegationToken = typeof DelegationToken.Type
 
-const ListedOrCreated = Schema.Struct({ ...DelegationToken.fields, hmac: Schema.optional(Schema.String) })
 const Period = Schema.Int.check(Schema.isGreaterThan(0))
 const Expiry = Schema.Struct({ expiresAtMs: Schema.Number })
 
@@ -56,28 +54,22 @@ export const CreateDelegationToken = Rpc.make("CreateDelegationToken", {
 
 /** Renews a delegation token, and returns its new expiry time. */
 export const RenewDelegationToken = Rpc.make("RenewDelegationToken", {
-  payload: orRowOf(
-    Schema.Struct({
-      tokenId: Schema.String,
-      /** The time from now until the token expires. Default and maximum: the broker's `delegation.token.expiry.time.ms`. */
-      periodMs: Schema.optional(Period)
-    }),
-    ListedOrCreated
-  ),
+  payload: Schema.Struct({
+    tokenId: Schema.String,
+    /** The time from now until the token expires. Default and maximum: the broker's `delegation.token.expiry.time.ms`. */
+    periodMs: Schema.optional(Period)
+  }),
   success: Expiry,
   error: ResourceError
 })
 
 /** Expires a delegation token, and returns its new expiry time. */
 export const ExpireDelegationToken = Rpc.make("ExpireDelegationToken", {
-  payload: orRowOf(
-    Schema.Struct({
-      tokenId: Schema.String,
-      /** The time from now until the token expires. Default: the token is removed at once. */
-      periodMs: Schema.optional(Period)
-    }),
-    ListedOrCreated
-  ),
+  payload: Schema.Struct({
+    tokenId: Schema.String,
+    /** The time from now until the token expires. Default: the token is removed at once. */
+    periodMs: Schema.optional(Period)
+  }),
   success: Expiry,
   error: ResourceError
 })

@@ -3,7 +3,6 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { InvalidInput, RequestError, ResourceError } from "./AdminErrors.ts"
 import { ConfigsAsked } from "./ConfigRpcs.ts"
-import { orRowOf } from "./Inputs.ts"
 
 export const TopicSummary = Schema.Struct({
   topic: Schema.String,
@@ -66,7 +65,7 @@ const TopicDetails = Schema.Struct({
   configs: Schema.Record(Schema.String, Schema.String)
 })
 
-const TopicName = orRowOf(Schema.Struct({ topic: Schema.String }), TopicSummary, TopicDetails)
+const TopicName = Schema.Struct({ topic: Schema.String })
 
 /** Describes a topic: the leader, replicas and offsets of each partition, and the configs that are set on it. */
 export const Topic = Rpc.make("Topic", {

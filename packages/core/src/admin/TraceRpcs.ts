@@ -69,15 +69,26 @@ export const Trace = Schema.Struct({
 })
 export type Trace = typeof Trace.Type
 
+const recent = {
+  /** `slowest` (the default) and `failed` cover the last hour. `last` covers the newest 2,048 requests. */
+  order: Schema.optional(Schema.Literals(["slowest", "last", "failed"])),
+  api: Schema.optional(ApiNameAsked),
+  topic: Schema.optional(Schema.String),
+  /** The maximum age of a request, in milliseconds. */
+  sinceMs: Schema.optional(Schema.Number)
+}
+
+const followed = {
+  api: Schema.optional(ApiNameAsked),
+  topic: Schema.optional(Schema.String),
+  /** The minimum duration of a request. */
+  slowerThanMs: Schema.optional(Schema.Number)
+}
+
 /** Returns the traces of recent requests, slowest first by default. */
 export const Traces = Rpc.make("Traces", {
   payload: {
-    /** `slowest` (the default) and `failed` cover the last hour. `last` covers the newest 2,048 requests. */
-    order: Schema.optional(Schema.Literals(["slowest", "last", "failed"])),
-    api: Schema.optional(ApiNameAsked),
-    topic: Schema.optional(Schema.String),
-    /** The maximum age of a request, in milliseconds. */
-    sinceMs: Schema.optional(Schema.Number),
+    ...recent,
     /** Default: 10, at most 200. */
     limit: Schema.optional(Schema.Int),
     /** Whether to include the traces of all other nodes that this node can reach. */
@@ -89,13 +100,37 @@ export const Traces = Rpc.make("Traces", {
 
 /** Streams a trace of each request as it completes. A reader that falls behind skips to the newest requests. */
 export const FollowTraces = Rpc.make("FollowTraces", {
-  payload: {
-    api: Schema.optional(ApiNameAsked),
-    topic: Schema.optional(Schema.String),
-    /** The minimum duration of a request. */
-    slowerThanMs: Schema.optional(Schema.Number)
-  },
+  payload: followed,
   success: Trace,
+  error: InvalidInput,
+  stream: true
+})
+
+export const TracesOfNodes = Schema.Struct({
+  traces: Schema.Array(Trace),
+  /** The nodes that did not respond. Each `problem` is a sentence that names its node. */
+  missing: Schema.Array(Schema.Struct({ node: Schema.Int, problem: Schema.String }))
+})
+export type TracesOfNodes = typeof TracesOfNodes.Type
+
+/** Like `traces`, but for all nodes of the cluster. It also names the nodes that did not respond. */
+export const ClusterTraces = Rpc.make("ClusterTraces", {
+  payload: {
+    ...recent,
+    /** Default: 10. Each node returns at most 200. */
+    limit: Schema.optional(Schema.Int)
+  },
+  success: TracesOfNodes,
+  error: InvalidInput
+})
+
+/**
+ * Like `followTraces`, but for all nodes of the cluster. Each item has the new traces of one node, and all nodes that do
+ * not respond at that time.
+ */
+export const FollowClusterTraces = Rpc.make("FollowClusterTraces", {
+  payload: followed,
+  success: TracesOfNodes,
   error: InvalidInput,
   stream: true
 })

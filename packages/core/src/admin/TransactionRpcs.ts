@@ -3,7 +3,6 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { TransactionState } from "../transaction/Transaction.ts"
 import { RequestError, ResourceError } from "./AdminErrors.ts"
-import { orRowOf } from "./Inputs.ts"
 import { keysOf, openLiterals } from "./Literals.ts"
 
 export const TransactionSummary = Schema.Struct({
@@ -35,7 +34,7 @@ export const Transactions = Rpc.make("Transactions", {
 
 /** Describes a transaction: its state, producer, timeout and partitions. */
 export const Transaction = Rpc.make("Transaction", {
-  payload: orRowOf(Schema.Struct({ transactionalId: Schema.String }), TransactionSummary),
+  payload: Schema.Struct({ transactionalId: Schema.String }),
   success: Schema.Struct({
     ...TransactionSummary.fields,
     producerEpoch: Schema.Int,
@@ -59,7 +58,7 @@ export const HangingTransactions = Rpc.make("HangingTransactions", {
 
 /** Aborts a hanging transaction in one partition. Fails if the transaction's coordinator will still complete it. */
 export const AbortTransaction = Rpc.make("AbortTransaction", {
-  payload: orRowOf(TransactionPlace, HangingTransaction),
+  payload: TransactionPlace,
   error: ResourceError
 })
 

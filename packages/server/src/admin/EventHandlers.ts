@@ -2,13 +2,18 @@
  * The admin handler for `Events`. Each reader has a position in the node's event log; nothing is buffered per reader.
  */
 
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import type { ClusterEvent } from "@chronik-effect/core/admin/EventRpcs.ts"
+import { type ClusterEvent, EVENT_KINDS } from "@chronik-effect/core/admin/EventRpcs.ts"
+import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import { Effect, Stream } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { Events, type LoggedEvent } from "../observe/EventLog.ts"
 import { type FollowedLog, followLog } from "./Following.ts"
+
+/** Any other unknown kind may be from a newer release. */
+const isMisspelled = (kind: string): boolean => kind.includes(",") || (nearMiss(kind, EVENT_KINDS) ?? kind) !== kind
 
 export const eventHandlers = Effect.gen(function* () {
   const { nodeId: node } = yield* NodeConfig
@@ -37,7 +42,12 @@ export const eventHandlers = Effect.gen(function* () {
 
   return {
     Events: ({ kinds, last = 0, follow: shouldFollow = true }: Input<"Events">) =>
-      Stream.suspend(() => {
+      Stream.suspend((): Stream.Stream<ClusterEvent, InvalidInput> => {
+        const misspelled = kinds?.find(isMisspelled)
+        if (misspelled !== undefined) {
+          const message = `There is no event kind "${misspelled}". The kinds are ${EVENT_KINDS.join(", ")}.`
+          return Stream.fail(new InvalidInput({ message }))
+        }
         const from = log.idOfLast(last)
         const events = shouldFollow ? followLog(followed, from) : Stream.fromArray(log.from(from).events)
         const wanted = kinds === undefined ? events : Stream.filter(events, ({ kind }) => kinds.includes(kind))

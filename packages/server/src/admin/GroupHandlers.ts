@@ -18,7 +18,7 @@ import type { ResetTo } from "@chronik-effect/core/admin/GroupRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { ShareGroups } from "../share/ShareGroups.ts"
-import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
+import { type InternalClient, pageOf, partitionsOf, timestampOf } from "./InternalClient.ts"
 import { knownLag, shareProgress } from "./ShareProgress.ts"
 import { consumersOf } from "./TopicUsage.ts"
 
@@ -31,7 +31,7 @@ const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
   if (to === "earliest") return { _tag: "Earliest" }
   if (to === "latest") return { _tag: "Latest" }
   if ("offset" in to) return { _tag: "Offset", offset: to.offset }
-  return "shift" in to ? { _tag: "Shift", by: to.shift } : { _tag: "Time", timestampMs: to.timeMs }
+  return "shift" in to ? { _tag: "Shift", by: to.shift } : { _tag: "Time", timestampMs: timestampOf(to.timeMs) }
 }
 
 const lagOfGroup = (kafka: InternalClient, group: string, topic: string | undefined) =>
@@ -146,9 +146,14 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares) => {
         return { groups, leftOut }
       }),
     Group: ({ group }: { readonly group: string }) => kafka((client) => details(client, shares, group)),
-    ResetGroup: ({ group, to, topics = [], dryRun = false, share = false }: Input<"ResetGroup">) =>
+    ResetGroup: ({ group, to, topics, dryRun = false, share = false }: Input<"ResetGroup">) =>
       Effect.gen(function* () {
-        const scopes = topics.map(({ topic: name, partitions = [] }) => ({ name, partitions }))
+        if (topics?.length === 0 || topics?.some(({ partitions }) => partitions?.length === 0)) {
+          const message = 'A list of "topics" or "partitions" is empty. To reset all of them, leave out the list.'
+          return yield* new InvalidInput({ message })
+        }
+        for (const { topic, partitions } of topics ?? []) if (partitions) yield* partitionsOf(kafka, topic, partitions)
+        const scopes = (topics ?? []).map(({ topic: name, partitions = [] }) => ({ name, partitions }))
         const ref = yield* kafka((client) => resolveGroup(client, group, share))
         const plan = yield* kafka((client) => planReset(client, ref, scopes, targetOf(to)))
         if (!dryRun && plan.length > 0) {

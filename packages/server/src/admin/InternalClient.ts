@@ -83,8 +83,12 @@ export const partitionsOf = Effect.fnUntraced(function* (
   const unknown = asked?.find((partition) => !known.includes(partition))
   if (unknown === undefined) return asked ?? known
   const message = `Topic "${topic}" has no partition ${unknown}. Its partitions are 0 to ${known.length - 1}.`
-  return yield* new NotFound({ message })
+  return yield* new NotFound({ message, code: "UNKNOWN_TOPIC_OR_PARTITION" })
 })
+
+/** Returns the first timestamp at or after a time. It keeps -1 and -2, which mean the end and the start in Kafka. */
+export const timestampOf = (timeMs: number): number =>
+  timeMs === -1 || timeMs === -2 ? timeMs : Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, Math.ceil(timeMs)))
 
 const LIMIT = 100
 

@@ -1,21 +1,21 @@
 /**
- * Rejects a call with invalid input as a typed `InvalidInput`, before the RPC server sees it. The server would ignore an
- * unknown field, and report a value of the wrong type as a defect.
+ * Rejects a call with invalid input as a typed `InvalidInput`, before the RPC server sees it. The server would ignore a
+ * misspelled field, and report a value of the wrong type as a defect.
  */
-import { unknownFieldProblem } from "@chronik-effect/core/admin/Inputs.ts"
-import { Result, Schema } from "effect"
+import { inputProblem } from "@chronik-effect/core/admin/Inputs.ts"
+import { Result, Schema, SchemaAST } from "effect"
 import type { Rpc, RpcMessage } from "effect/rpc"
 
 type Rpcs = ReadonlyMap<string, Rpc.AnyWithProps>
 
 /** Returns the schema of a call's input. `AnyWithProps` does not know that no admin schema needs a service. */
-export const payloadCodecOf = (rpc: Rpc.AnyWithProps) => rpc.payloadSchema as Schema.Codec<unknown, unknown>
+const payloadCodecOf = (rpc: Rpc.AnyWithProps) => rpc.payloadSchema as Schema.Codec<unknown, unknown>
 
 const problemOf = (rpcs: Rpcs, { tag, payload }: RpcMessage.RequestEncoded): string | undefined => {
   const rpc = rpcs.get(tag)
   if (rpc === undefined) return undefined
-  const unknownField = unknownFieldProblem(rpc, payload)
-  if (unknownField !== undefined) return unknownField
+  const problem = inputProblem(rpc, payload)
+  if (problem !== undefined || SchemaAST.isVoid(rpc.payloadSchema.ast)) return problem
   const decoded = Schema.decodeUnknownResult(Schema.toCodecJson(payloadCodecOf(rpc)))(payload)
   return Result.isFailure(decoded) ? decoded.failure.message : undefined
 }
@@ -31,3 +31,9 @@ export const rejectionOf = (
   const error = { _tag: "InvalidInput", message: problem }
   return { _tag: "Exit", requestId: message.id, exit: { _tag: "Failure", cause: [{ _tag: "Fail", error }] } }
 }
+
+/** Drops the fields that were passed to a call without input. The RPC server accepts only null there. */
+export const withoutUnusedInput = (rpcs: Rpcs, message: RpcMessage.FromClientEncoded): RpcMessage.FromClientEncoded =>
+  message._tag === "Request" && rpcs.get(message.tag)?.payloadSchema.ast._tag === "Void"
+    ? { ...message, payload: null }
+    : message

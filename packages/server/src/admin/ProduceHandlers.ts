@@ -11,7 +11,7 @@ import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Clock, Effect } from "effect"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { encodeRecords } from "../client/schemas/RecordEncoder.ts"
-import type { InternalClient } from "./InternalClient.ts"
+import { type InternalClient, partitionsOf } from "./InternalClient.ts"
 import { withRegistry } from "./SchemaHandlers.ts"
 
 interface Outgoing extends RecordInput {
@@ -27,8 +27,9 @@ const toWrite = (record: RecordToProduce, nowMs: number): Outgoing => ({
   timestamp: record.createTimeMs ?? nowMs,
   key: bytesOf(record.key ?? null, record.base64?.includes("key") === true),
   value: bytesOf(record.value, record.base64?.includes("value") === true),
-  headers: headersOf(record).map(({ name, value, valueBase64 }) => ({
+  headers: headersOf(record).map(({ name, nameBase64, value, valueBase64 }) => ({
     key: name,
+    ...(nameBase64 !== undefined && { keyBytes: Buffer.from(nameBase64, "base64") }),
     value: bytesOf(valueBase64 ?? value, valueBase64 !== undefined)
   }))
 })
@@ -36,15 +37,19 @@ const toWrite = (record: RecordToProduce, nowMs: number): Outgoing => ({
 const hasInvalidBase64 = (record: RecordToProduce): boolean =>
   [
     ...(record.base64 ?? []).map((name) => record[name]),
-    ...headersOf(record).map(({ valueBase64 }) => valueBase64)
+    ...headersOf(record).flatMap(({ nameBase64, valueBase64 }) => [nameBase64, valueBase64])
   ].some((text) => typeof text === "string" && decodeBase64(text) === undefined)
 
 const outgoingOf = (records: ReadonlyArray<RecordToProduce>): Effect.Effect<ReadonlyArray<Outgoing>, InvalidInput> =>
   records.some(hasInvalidBase64)
-    ? Effect.fail(new InvalidInput({ message: "A record has invalid base64. Nothing was written." }))
+    ? Effect.fail(
+        new InvalidInput({
+          message: `Record ${records.findIndex(hasInvalidBase64) + 1} has invalid base64. Nothing was written.`
+        })
+      )
     : Effect.map(Clock.currentTimeMillis, (nowMs) => records.map((record) => toWrite(record, nowMs)))
 
-const write = Effect.fnUntraced(function* (client: KafkaClient, topic: string, records: ReadonlyArray<Outgoing>) {
+const send = Effect.fnUntraced(function* (client: KafkaClient, topic: string, records: ReadonlyArray<Outgoing>) {
   const { length: count } = (yield* client.placement(topic)).partitions
   const keylessPartition = (yield* Clock.currentTimeMillis) % count
   const placed = records.map((input, at) => ({
@@ -64,16 +69,30 @@ const write = Effect.fnUntraced(function* (client: KafkaClient, topic: string, r
   return offsets
 })
 
+/** Checks the partitions first, so that one that does not exist leaves no records in the others. */
+const write = Effect.fnUntraced(function* (kafka: InternalClient, topic: string, records: ReadonlyArray<Outgoing>) {
+  const named = new Set(records.flatMap(({ partition }) => partition ?? []))
+  // This also refreshes the partition count, which decides where a key belongs.
+  yield* partitionsOf(kafka, topic, [...named])
+  return yield* kafka((client) => send(client, topic, records))
+})
+
+const ENCODED =
+  'is already encoded with a schema. Copy it with "produce", or pass the JSON of its "decodedKey" or "decodedValue".'
+
 export const produceHandlers = (kafka: InternalClient, registry: NodeRegistry | undefined) => ({
   Produce: ({ topic, records }: Input<"Produce">) =>
-    Effect.flatMap(outgoingOf(records), (outgoing) => kafka((client) => write(client, topic, outgoing))),
+    Effect.flatMap(outgoingOf(records), (outgoing) => write(kafka, topic, outgoing)),
   ProduceWithSchema: ({ topic, records, keySchema: key, valueSchema: value }: Input<"ProduceWithSchema">) =>
     Effect.gen(function* () {
       if (key === undefined && value === undefined) {
         return yield* new InvalidInput({ message: "Set keySchema, valueSchema or both." })
       }
       const outgoing = yield* outgoingOf(records)
+      // A schema id starts with a zero byte, and JSON never does. A string schema would encode such data a second time.
+      const at = outgoing.findIndex((record) => (key && record.key?.[0] === 0) || (value && record.value?.[0] === 0))
+      if (at >= 0) return yield* new InvalidInput({ message: `Record ${at + 1} ${ENCODED}` })
       const encoded = yield* withRegistry(registry, (client) => encodeRecords(client, { key, value }, outgoing))
-      return yield* kafka((client) => write(client, topic, encoded))
+      return yield* write(kafka, topic, encoded)
     })
 })

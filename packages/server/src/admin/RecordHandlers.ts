@@ -4,16 +4,20 @@ import * as Admin from "@chronik-effect/client/Admin.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "@chronik-effect/client/TopicReader.ts"
 import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import type { DecodedView, ReadFrom, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
+import {
+  type DecodedView,
+  type ReadFrom,
+  type RecordView,
+  VALUE_BYTES_MAX
+} from "@chronik-effect/core/admin/RecordRpcs.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Effect, Option, Stream } from "effect"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { type Decoded, type DecodedParts, decodedViewOf, RecordDecoder } from "../client/schemas/RecordDecoder.ts"
 import { RegistryClient } from "../client/schemas/RegistryClient.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
-import { adminErrorOf, type InternalClient } from "./InternalClient.ts"
+import { adminErrorOf, type InternalClient, partitionsOf, timestampOf } from "./InternalClient.ts"
 
-const VALUE_BYTES_MAX = 65_536
 /** The number of partitions whose start offsets are looked up concurrently. */
 const CONCURRENCY = 16
 
@@ -21,7 +25,7 @@ const startOf = (from: typeof ReadFrom.Type): StartAt => {
   if (from === "earliest") return { _tag: "Time", timestampMs: Admin.EARLIEST }
   if (from === "latest") return { _tag: "Time", timestampMs: Admin.LATEST }
   if ("offset" in from) return { _tag: "Offset", offset: from.offset }
-  return "last" in from ? { _tag: "Last", count: from.last } : { _tag: "Time", timestampMs: from.timeMs }
+  return "last" in from ? { _tag: "Last", count: from.last } : { _tag: "Time", timestampMs: timestampOf(from.timeMs) }
 }
 
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
@@ -61,6 +65,7 @@ export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number
   }
   const key = field("key", record.key, Number.POSITIVE_INFINITY)
   const value = field("value", record.value, valueBytesMax)
+  const valueBytes = record.value?.length ?? 0
   return {
     topic,
     partition: record.partition,
@@ -71,9 +76,13 @@ export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number
     ...(base64.length === 0 ? {} : { base64 }),
     headers: record.headers.map((header) => ({
       name: header.key,
+      ...(header.keyBytes && { nameBase64: Buffer.from(header.keyBytes).toString("base64") }),
       ...headerValueOf(header.value)
     })),
-    valueBytes: record.value?.length ?? 0
+    valueBytes,
+    ...(valueBytes > valueBytesMax && {
+      truncatedAt: Buffer.byteLength(value ?? "", base64.includes("value") ? "base64" : "utf8")
+    })
   }
 }
 
@@ -133,7 +142,7 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
     const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = request
     const client = yield* kafka.dedicated
     const known = (yield* client.placement(topic)).partitions.map((one) => one.partitionIndex)
-    const partitions = request.partitions ?? known
+    const partitions = [...new Set(request.partitions ?? known)]
     const unknown = partitions.find((partition) => !known.includes(partition))
     if (unknown !== undefined) {
       const message = `Topic "${topic}" has no partition ${unknown}. Its partitions are 0 to ${known.length - 1}.`
@@ -201,7 +210,10 @@ export const recordHandlers = (
 ) => ({
   DeleteRecords: ({ topic, partition, offset = ALL }: Input<"DeleteRecords">) =>
     Effect.map(
-      kafka((client) => Admin.deleteRecords(client, topic, partition, offset)),
+      Effect.andThen(
+        partitionsOf(kafka, topic, [partition]),
+        kafka((client) => Admin.deleteRecords(client, topic, partition, offset))
+      ),
       (startOffset) => ({ startOffset })
     ),
   Records: (request: Input<"Records">) =>

@@ -16,12 +16,18 @@ export interface Fault {
   readonly message: string
   /** Kafka's name for the error, if the broker returned one. */
   readonly code?: string | undefined
+  /** For status 405, the methods that the path accepts. */
+  readonly allow?: string
 }
 
 export const fault = (status: number, _tag: string, message: string): Fault => ({ status, _tag, message })
 
+export const wrongMethod = (allow: string, message: string): Effect.Effect<never, Fault> =>
+  Effect.fail({ ...fault(405, "InvalidInput", message), allow })
+
+/** Returns the body without a byte order mark. */
 export const bodyOf = (request: HttpServerRequest): Effect.Effect<string, Fault> =>
-  request.text.pipe(
+  request.arrayBuffer.pipe(
     Effect.provideService(MaxBodySize, ByteSize.bytes(BODY_BYTES_MAX)),
     Effect.mapError(({ reason, message }) => {
       if (reason._tag !== "RequestParseError" || reason.reason !== "BodyTooLarge") {
@@ -29,16 +35,43 @@ export const bodyOf = (request: HttpServerRequest): Effect.Effect<string, Fault>
       }
       const bytes = request.headers["content-length"] ?? "too many"
       return fault(413, "InvalidInput", `The request body has ${bytes} bytes, but the limit is ${BODY_BYTES_MAX}.`)
-    })
+    }),
+    Effect.flatMap((bytes) =>
+      Effect.try({
+        try: () => new TextDecoder("utf-8", { fatal: true }).decode(bytes),
+        catch: () =>
+          fault(400, "InvalidInput", "The request body is not valid UTF-8. Convert it, and send binary data as base64.")
+      })
+    )
   )
+
+/** A config, whose name has a dot, may be a 64-bit integer. It becomes text, because a number would round it. */
+const withExactConfigs = (name: string, value: unknown, context?: { readonly source?: string }): unknown =>
+  name.includes(".") && /^-?\d{16,}$/.test(context?.source ?? "") ? context?.source : value
+
+export const jsonOf = (text: string): Effect.Effect<unknown, Fault> => {
+  const reviver = /\d{16}/.test(text) ? withExactConfigs : undefined
+  return Effect.try({
+    try: (): unknown => JSON.parse(text, reviver),
+    catch: (error) =>
+      fault(400, "InvalidInput", `The payload is not valid JSON: ${error instanceof Error ? error.message : error}`)
+  })
+}
 
 export const json = (value: unknown): string => `${JSON.stringify(value)}\n`
 
 export const reply = (value: unknown, status = 200): HttpServerResponse.HttpServerResponse =>
   HttpServerResponse.text(json(value), { status, headers: HEADERS, contentType: "application/json; charset=utf-8" })
 
-export const replyWithFault = ({ status, _tag, message, code }: Fault): HttpServerResponse.HttpServerResponse => {
+export const replyWithFault = ({
+  status,
+  _tag,
+  message,
+  code,
+  allow
+}: Fault): HttpServerResponse.HttpServerResponse => {
   const response = reply({ _tag, message, code }, status)
+  if (allow !== undefined) return HttpServerResponse.setHeader(response, "allow", allow)
   return status === 401 ? HttpServerResponse.setHeader(response, "www-authenticate", "Bearer") : response
 }
 

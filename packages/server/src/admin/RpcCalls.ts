@@ -1,14 +1,14 @@
 /**
  * `POST /rpc`: serves `effect/rpc` messages as NDJSON in both directions, as Effect's RPC HTTP client expects.
  */
-import { Effect, Queue, type Scope, Stream } from "effect"
+import { Effect, Queue, Schema, type Scope, Stream } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSchema, RpcSerialization } from "effect/rpc"
 import type { RequestsInProgress } from "../io/HttpServer.ts"
 import type { AdminCalls, Caller, CallGroup } from "./AdminCalls.ts"
 import { OVERLOADED, type RequestPlaces } from "./RequestPlaces.ts"
-import { bodyOf, type Fault, fault, lines } from "./Responses.ts"
+import { bodyOf, type Fault, fault, jsonOf, lines, wrongMethod } from "./Responses.ts"
 
 /** A blank line is sent at this interval, because `fetch` and proxies close a response that stays silent. */
 const KEEP_ALIVE_MS = 15_000
@@ -21,12 +21,9 @@ export const callOverRpc = Effect.fnUntraced(function* (
   groups: ReadonlyArray<CallGroup>,
   places: RequestPlaces
 ): Effect.fn.Return<HttpServerResponse, Fault, RequestsInProgress | Scope.Scope> {
-  if (request.method !== "POST") return yield* Effect.fail(fault(405, "InvalidInput", "The method must be POST."))
+  if (request.method !== "POST") return yield* wrongMethod("POST", "The method must be POST.")
   const parser = RpcSerialization.ndjson.makeUnsafe()
-  const messages = messagesOf(parser, yield* bodyOf(request))
-  if (messages === undefined) {
-    return yield* Effect.fail(fault(400, "InvalidInput", "The body must contain one JSON message per line."))
-  }
+  const messages = yield* messagesOf(yield* bodyOf(request))
   const groupOf = (message: RpcMessage.FromClientEncoded): CallGroup =>
     groups.find(({ rpcs }) => message._tag === "Request" && rpcs.has(message.tag)) ?? groups[0]!
   const isStream = (call: RpcMessage.RequestEncoded): boolean => {
@@ -101,17 +98,41 @@ export const responsesTo = (
   )
 }
 
-const messagesOf = (
-  parser: RpcSerialization.Parser,
-  body: string
-): ReadonlyArray<RpcMessage.FromClientEncoded> | undefined => {
-  try {
-    const messages = parser.decode(body.endsWith("\n") ? body : `${body}\n`)
-    const areMessages = messages.every(
-      (message) => typeof message === "object" && message !== null && "_tag" in message
-    )
-    return areMessages ? (messages as ReadonlyArray<RpcMessage.FromClientEncoded>) : undefined
-  } catch {
-    return undefined
-  }
-}
+const Id = Schema.Union([Schema.String, Schema.Finite])
+
+/** What the RPC server relies on without checking it. */
+const checkMessage = Schema.decodeUnknownEffect(
+  Schema.Union([
+    Schema.TaggedStruct("Request", {
+      id: Id,
+      tag: Schema.String,
+      headers: Schema.optional(
+        Schema.NullOr(
+          Schema.Union([
+            Schema.Array(Schema.Tuple([Schema.String, Schema.String])),
+            Schema.Record(Schema.String, Schema.String)
+          ])
+        )
+      )
+    }),
+    Schema.Struct({ _tag: Schema.Literals(["Ack", "Interrupt"]), requestId: Id }),
+    Schema.Struct({ _tag: Schema.Literals(["Ping", "Eof"]) })
+  ])
+)
+
+const malformed = ({ message }: { readonly message: string }): Fault =>
+  fault(400, "InvalidInput", `The body must contain one JSON message per line. ${message}`)
+
+const messagesOf = Effect.fnUntraced(function* (body: string) {
+  const texts = body.split("\n").filter((line) => line.trim() !== "")
+  const checked = yield* Effect.mapError(
+    Effect.forEach(texts, (line) => Effect.tap(jsonOf(line), (one) => checkMessage(one))),
+    malformed
+  )
+  const messages = checked as ReadonlyArray<RpcMessage.FromClientEncoded>
+  const ids = messages.flatMap((one) => (one._tag === "Request" && one.isNotification !== true ? [one.id] : []))
+  if (new Set(ids).size < ids.length)
+    return yield* Effect.fail(fault(400, "InvalidInput", "Two requests have the same id."))
+  // The end of the body ends the input. An earlier `Eof` would drop the responses to the calls after it.
+  return messages.filter(({ _tag }) => _tag !== "Eof")
+})

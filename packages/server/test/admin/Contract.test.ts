@@ -85,7 +85,7 @@ describe("unknown fields", () => {
 
   it.each([
     ["CreateTopic", { topic: "zz", partitons: 3 }, '"partitons". Did you mean "partitions"?'],
-    ["DeleteTopic", { topic: "zz", partitions: 3 }, '"partitions". The known fields are topic.'],
+    ["DeleteTopic", { topic: "zz", dryRun: true }, '"dryRun". The known fields are topic.'],
     ["ResetGroup", { group: "g", to: { ofset: 1 } }, '"to.ofset". Did you mean "offset"?'],
     [
       "AlterQuotas",
@@ -173,5 +173,58 @@ describe("records and configs", () => {
       topic: "t",
       configs: { a: "1", b: "false" }
     })
+  })
+})
+
+describe("a request", () => {
+  const post = (path: string, body: string | Uint8Array) =>
+    ask(node, path, { method: "POST", headers: { "content-type": "application/json" }, body })
+  const line = (fields: object) =>
+    `${JSON.stringify({ _tag: "Request", id: 1, tag: "Status", payload: { extra: 1 }, headers: [], ...fields })}\n`
+
+  it("keeps all of its query and its body", async () => {
+    await post("/api/CreateTopic?partitions=2&topic=007", '\ufeff{"configs":{"retention.ms":9007199254740993}}')
+    expect((await ask(node, "/api/Topic?topic=007&topic=007&_=1")).json).toMatchObject({
+      partitions: [{}, {}],
+      configs: { "retention.ms": "9007199254740993" }
+    })
+    await post(
+      "/api/Produce?topic=007",
+      '{"records":[{"partition":1,"value":"a"},{"partition":1,"value":"a?b=c +%","headers":{"__proto__":"x"}}]}'
+    )
+    const { text } = await ask(node, "/api/Records?topic=007&partitions=1&search=a?b=c+%2B%")
+    expect(JSON.parse(text)).toMatchObject({ offset: 1, headers: [{ name: "__proto__", value: "x" }] })
+    expect((await post("/rpc", `\ufeff{"_tag":"Eof"}\n${line({})}`)).text).toContain('"Success"')
+  })
+
+  it.each([
+    ["/api/Topics?search=%FF", "", "not valid UTF-8"],
+    ["/api/Topics?search=a&search=b", "", "more than once"],
+    ["/api/Topics?limit=1", '{"limit":2}', "more than once"],
+    ["/api/Topics?limit=", "", "limit"],
+    ["/api/Topics", Buffer.from('{"search":"é"}', "latin1"), "not valid UTF-8"],
+    ["/api/Events?kinds=problem,missed&follow=false", "", "no event kind"],
+    ["/api/ResetGroup", '{"group":"g","to":"latest","topics":[]}', "is empty"],
+    ["/api/Produce", '{"topic":"t","records":[{"value":"*","base64":["value"]}]}', "Record 1 has invalid base64"],
+    [
+      "/api/ProduceWithSchema",
+      '{"topic":"t","records":[{"value":"\\u0000"}],"valueSchema":{"subject":"s"}}',
+      "already encoded"
+    ],
+    ["/rpc", line({ headers: [1] }), "headers"],
+    ["/rpc", line({}).repeat(2), "the same id"]
+  ])("to %s is rejected with its cause (%#)", async (path, body, reason) => {
+    expect(await post(path, body)).toMatchObject({ status: 400, json: { message: expect.stringContaining(reason) } })
+  })
+
+  it.each([
+    ["GET", "/api/CreateTopic", 405, "POST"],
+    ["GET", "/rpc", 405, "POST"],
+    ["PUT", "/api/Status", 405, "GET, HEAD, POST"],
+    ["HEAD", "/api/Status", 200, undefined],
+    ["HEAD", "/api/Events", 200, undefined]
+  ])("%s %s gets status %d, and Allow: %s", async (method, path, status, allow) => {
+    const response = await ask(node, path, { method })
+    expect([response.status, response.headers.allow]).toEqual([status, allow])
   })
 })

@@ -25,7 +25,7 @@ export interface Response {
 export interface Asked {
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
-  readonly body?: string
+  readonly body?: string | Uint8Array
 }
 
 /** Avoids `fetch`, which does not let the caller choose `Host` and `Origin`. */
@@ -40,7 +40,7 @@ export const ask = (node: RunningNode, path: string, { method, headers, body }: 
       response.on("error", reject)
       response.on("end", () => {
         const isJson = response.headers["content-type"]?.startsWith("application/json")
-        const json: unknown = isJson === true ? JSON.parse(text) : undefined
+        const json: unknown = isJson === true && method !== "HEAD" ? JSON.parse(text) : undefined
         resolve({ status: response.statusCode ?? 0, headers: response.headers, text, json })
       })
     })

@@ -4,10 +4,12 @@ import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
 import { groupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import type { RunningNode } from "../../src/observe/StartReport.ts"
-import { type AdminRpcClient, ANY_PORT, ask, overRpc, startNode } from "./Node.ts"
+import { inputsOf } from "./ExtremeInputs.ts"
+import { type AdminRpcClient, ANY_PORT, ask, call, overRpc, startNode } from "./Node.ts"
 
 const ROOT = { user: "root", password: "root-password" }
 const log: Array<string> = []
@@ -29,6 +31,8 @@ beforeAll(async () => {
     listeners: [{ name: "CLIENT", host: "127.0.0.1", port: 0, protocol: "SASL_PLAINTEXT" }],
     broker: new Map([
       ["authorizer.class.name", "standard"],
+      ["schema.registry.enable", "true"],
+      ["schema.registry.port", "0"],
       ["super.users", "User:root"],
       ["delegation.token.secret.key", "the-key-of-all-tokens"]
     ])
@@ -153,4 +157,27 @@ it.each([
   "UpdateFeature"
 ])("does not serve %s for GET", async (tag) => {
   expect((await ask(node, `/api/${tag}`)).status).toBe(405)
+})
+
+it("meets no internal error with an extreme value in any field of any call", async () => {
+  const failures: Array<string> = []
+  // A tiny quota for all users would throttle the remaining calls.
+  const rpcs = [...AdminRpcs.requests.values()].sort(
+    (a, b) => Number(a._tag === "AlterQuotas") - Number(b._tag === "AlterQuotas")
+  )
+  // Two streams never end.
+  for (const { _tag, payloadSchema } of rpcs.filter((rpc) => !rpc._tag.startsWith("Follow"))) {
+    await call(node, "CreateTopic", { topic: "swept", partitions: 2 })
+    await call(node, "Produce", { topic: "swept", records: [{ partition: 0, value: "a" }] })
+    await call(node, "RegisterSchema", { subject: "swept", schema: '"string"' })
+    await call(node, "ResetGroup", { group: "swept", to: "earliest", topics: [{ topic: "swept" }] })
+    for (const input of inputsOf(payloadSchema.ast)) {
+      log.length = 0
+      const { status, text } = await call(node, _tag, Object.assign({}, input, { follow: false }))
+      const errors = log.filter((line) => /"level":"(error|fatal)"/i.test(line))
+      if (status < 500 && errors.length === 0 && !/"Defect"|a bug|UNKNOWN_SERVER_ERROR/.test(text)) continue
+      failures.push(`${_tag} ${JSON.stringify(input)}: ${text} ${errors}`.replace(/(.)\1{50,}/g, "$1…").slice(0, 500))
+    }
+  }
+  expect(failures).toEqual([])
 })

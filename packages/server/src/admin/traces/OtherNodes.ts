@@ -13,6 +13,14 @@ export type TraceCall =
   | { readonly _tag: "Traces"; readonly payload: Input<"Traces"> }
   | { readonly _tag: "ReplicaWrites"; readonly payload: Input<"ReplicaWrites"> }
   | { readonly _tag: "OwnInFlight"; readonly payload: Input<"InFlight"> }
+  | { readonly _tag: "NewTraces"; readonly payload: NewTracesAsked }
+
+export interface NewTracesAsked extends Input<"FollowTraces"> {
+  /** The `position` of the last response, or 0. */
+  readonly position: number
+  /** The time since the reader began to follow. Requests that ended before that are not new. */
+  readonly followedMs: number
+}
 
 /** One node's requests in flight. */
 export interface OwnInFlight {
@@ -25,6 +33,7 @@ interface Responses {
   readonly Traces: ReadonlyArray<Trace>
   readonly ReplicaWrites: ReadonlyArray<Omit<ReplicaPart, "node"> | null>
   readonly OwnInFlight: OwnInFlight
+  readonly NewTraces: { readonly traces: ReadonlyArray<Trace>; readonly position: number }
 }
 
 export class NoResponse extends Data.TaggedError("NoResponse")<{
@@ -53,7 +62,7 @@ const unreachable = (node: number, reason: string): NoResponse =>
 const unsupported = (node: number): NoResponse =>
   new NoResponse({
     state: "unsupported",
-    message: `Node ${node} rejected the call. It probably runs an older release.`
+    message: `Node ${node} rejected the call. It probably runs an older release, or has just stopped.`
   })
 
 export const makeCallNode: Effect.Effect<CallNode> = Effect.map(Effect.serviceOption(PeerTunnels), (tunnels) => {

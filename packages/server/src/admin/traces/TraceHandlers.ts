@@ -5,17 +5,18 @@
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
-import { latencyMs, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
+import { latencyMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { Effect, Stream } from "effect"
 import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Recorded, Recorder } from "../../observe/Recorder.ts"
-import { At, latencyMicros, startOf } from "../../observe/Rows.ts"
+import { At, endOf, latencyMicros, startOf } from "../../observe/Rows.ts"
 import { followLog } from "../Following.ts"
 import { keyOf } from "./ApiFilter.ts"
 import { inFlightHandlers } from "./InFlight.ts"
-import type { CallNode, TraceCall } from "./OtherNodes.ts"
-import { FOLLOWER_TIMEOUT_MS, replicaWrite, traceMaker } from "./TraceMaker.ts"
+import type { NewTracesAsked, TraceCall } from "./OtherNodes.ts"
+import { followNodes, tracesOfNode } from "./RemoteTraces.ts"
+import { replicaWrite, traceMaker } from "./TraceMaker.ts"
 
 const LIMIT = 10
 const LIMIT_MAX = 200
@@ -58,59 +59,97 @@ export const requestsOf = (
 /** Casts to a non-empty array: there is one trace per row. */
 const asNonEmpty = (traces: ReadonlyArray<Trace>) => traces as readonly [Trace, ...Array<Trace>]
 
-/**
- * Fetches the traces of another node. Only that node's traces are kept, because an address may lead back to this node.
- */
-const tracesOfNode = (callNode: CallNode, node: number, payload: TracesRequest): Effect.Effect<ReadonlyArray<Trace>> =>
-  // The other node calls its own followers, and may wait for one that is down.
-  callNode(node, { _tag: "Traces", payload }, 2 * FOLLOWER_TIMEOUT_MS).pipe(
-    Effect.map((found) => found.filter((trace) => trace.node === node).map(normalized)),
-    Effect.catchTag("NoResponse", (error) => Effect.as(Effect.logDebug("The traces of a node are missing", error), []))
-  )
-
 const sortTraces = (order: TracesRequest["order"], traces: ReadonlyArray<Trace>): ReadonlyArray<Trace> =>
   traces.toSorted(
     order === "last" || order === "failed" ? (a, b) => b.atMs - a.atMs : (a, b) => latencyMs(b) - latencyMs(a)
   )
 
-export const traceHandlers = Effect.gen(function* () {
-  const { image } = yield* MetadataStore
-  const { sources, tracesOf } = yield* traceMaker
-  const { recorder, callNode } = sources
-  const followed = {
+/** This node's own traces. */
+const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
+  const { recorder } = sources
+  const log = {
     listen: (listener: () => void) => recorder.listen(listener),
     next: () => recorder.count,
     from: (position: number) => recorder.last(Math.min(LIMIT_MAX, recorder.count - position)).toReversed()
   }
-  const isOf = (topic: string | undefined) => (one: Recorded) =>
-    topic === undefined || (one.row[At.logId]! >= 0 && sources.partitionOf(one.row[At.logId]!)?.topic === topic)
-  const others = () =>
-    [...image().brokers.values()].flatMap(({ nodeId, fenced }) => (nodeId === sources.node || fenced ? [] : [nodeId]))
-
+  const isOf = (topic: string | undefined, row: Float64Array) =>
+    topic === undefined || (row[At.logId]! >= 0 && sources.partitionOf(row[At.logId]!)?.topic === topic)
+  const filterOf = ({ slowerThanMs = 0, api, topic }: Input<"FollowTraces">) =>
+    Effect.map(
+      keyOf(api),
+      (key) => (row: Float64Array) =>
+        (key === undefined || row[At.apiKey] === key) && latencyMicros(row) >= slowerThanMs * 1_000 && isOf(topic, row)
+    )
   return {
-    Traces: ({ everywhere = false, ...request }: TracesRequest) =>
-      Effect.gen(function* () {
-        const { order, api, topic, sinceMs = Number.POSITIVE_INFINITY } = request
-        const limit = Math.min(LIMIT_MAX, Math.max(0, request.limit ?? LIMIT))
-        const rows = requestsOf(recorder, order, yield* keyOf(api), monotonicMicros() - sinceMs * 1_000)
-        const own = yield* tracesOf(rows.filter(isOf(topic)).slice(0, limit))
-        if (!everywhere) return own
-        const found = yield* Effect.forEach(others(), (node) => tracesOfNode(callNode, node, request), {
-          concurrency: "unbounded"
-        })
-        return sortTraces(order, [...own, ...found.flat()]).slice(0, limit)
-      }),
-    FollowTraces: ({ slowerThanMs = 0, api, topic }: Input<"FollowTraces">) =>
+    sources,
+    recent: Effect.fnUntraced(function* ({
+      order,
+      api,
+      topic,
+      sinceMs = Number.POSITIVE_INFINITY,
+      limit = LIMIT
+    }: TracesRequest) {
+      const rows = requestsOf(recorder, order, yield* keyOf(api), monotonicMicros() - sinceMs * 1_000)
+      return yield* tracesOf(
+        rows.filter(({ row }) => isOf(topic, row)).slice(0, Math.min(LIMIT_MAX, Math.max(0, limit)))
+      )
+    }),
+    follow: (filter: Input<"FollowTraces">) =>
       Stream.unwrap(
-        Effect.map(keyOf(api), (key) =>
-          followLog(followed, recorder.count).pipe(
-            Stream.filter((one) => key === undefined || one.row[At.apiKey] === key),
-            Stream.filter((one) => latencyMicros(one.row) >= slowerThanMs * 1_000),
-            Stream.filter(isOf(topic)),
+        Effect.map(filterOf(filter), (isWanted) =>
+          followLog(log, recorder.count).pipe(
+            Stream.filter(({ row }) => isWanted(row)),
             Stream.mapArrayEffect((rows) => Effect.map(tracesOf(rows), asNonEmpty))
           )
         )
       ),
+    since: Effect.fnUntraced(function* ({ position, followedMs, ...filter }: NewTracesAsked, receivedMicros: number) {
+      const isWanted = yield* filterOf(filter)
+      const { count } = recorder
+      // The count starts again when the node restarts.
+      const first = position > count ? 0 : position
+      const isNew = (row: Float64Array) =>
+        row[At.sequence]! >= first && endOf(row) >= receivedMicros - followedMs * 1_000 && isWanted(row)
+      // On a busy node, a slow request may have left the ring since the last call.
+      const rows = new Set([
+        ...recorder.kept("slow").filter(({ row }) => isNew(row)),
+        ...recorder.last(count - first, isNew)
+      ])
+      const ordered = [...rows].sort((a, b) => a.row[At.sequence]! - b.row[At.sequence]!)
+      return { traces: yield* tracesOf(ordered.slice(-LIMIT_MAX)), position: count }
+    })
+  }
+})
+
+export const traceHandlers = Effect.gen(function* () {
+  const { image } = yield* MetadataStore
+  const { sources, recent, follow } = yield* ownTraces
+  const { recorder, callNode } = sources
+  const others = () => [...image().brokers.keys()].filter((node) => node !== sources.node)
+  const withNodes = Effect.fnUntraced(function* (nodes: ReadonlyArray<number>, request: TracesRequest) {
+    const [own, found] = yield* Effect.all(
+      [
+        recent(request),
+        Effect.forEach(nodes, (node) => tracesOfNode(callNode, node, request), { concurrency: "unbounded" })
+      ],
+      { concurrency: "unbounded" }
+    )
+    const all = sortTraces(request.order, [...own, ...found.flatMap(({ traces }) => traces)])
+    return {
+      traces: all.slice(0, Math.max(0, request.limit ?? LIMIT)),
+      missing: found.flatMap(({ missing }) => missing)
+    }
+  })
+
+  return {
+    Traces: ({ everywhere = false, ...request }: TracesRequest) => {
+      if (!everywhere) return recent(request)
+      const live = others().filter((node) => image().brokers.get(node)?.fenced === false)
+      return Effect.map(withNodes(live, request), ({ traces }) => traces.slice(0, LIMIT_MAX))
+    },
+    FollowTraces: follow,
+    ClusterTraces: (request: Input<"ClusterTraces">) => withNodes(others(), request),
+    FollowClusterTraces: (filter: Input<"FollowTraces">) => followNodes(follow(filter), callNode, others, filter),
     ReplicaWrites: ({ node, writes }: Input<"ReplicaWrites">) =>
       node === sources.node
         ? Effect.succeed(writes.map((write) => replicaWrite(recorder, write)))
@@ -122,7 +161,8 @@ export const traceHandlers = Effect.gen(function* () {
 export const tunnelHandler = Effect.gen(function* () {
   const { Traces, ReplicaWrites } = yield* traceHandlers
   const { ownInFlight } = yield* inFlightHandlers
-  return (call: TraceCall): Effect.Effect<unknown, unknown> => {
+  const { since } = yield* ownTraces
+  return (call: TraceCall, receivedMicros: number): Effect.Effect<unknown, unknown> => {
     switch (call._tag) {
       case "Traces":
         return Traces(call.payload)
@@ -130,6 +170,8 @@ export const tunnelHandler = Effect.gen(function* () {
         return ReplicaWrites(call.payload)
       case "OwnInFlight":
         return ownInFlight(call.payload)
+      case "NewTraces":
+        return since(call.payload, receivedMicros)
       default:
         return Effect.fail(new NotFound({ message: "The call is from a newer release." }))
     }

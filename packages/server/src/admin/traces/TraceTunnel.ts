@@ -6,6 +6,7 @@
 import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import { Effect } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
+import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import type { TraceCall } from "./OtherNodes.ts"
 import type { tunnelHandler } from "./TraceHandlers.ts"
 
@@ -18,9 +19,10 @@ export const serveTraces = Effect.gen(function* () {
     )
   )
   const respond = Effect.fnUntraced(function* (request: Uint8Array) {
+    const receivedMicros = monotonicMicros()
     const handle = yield* load
     const call = JSON.parse(new TextDecoder().decode(request)) as TraceCall
-    return new TextEncoder().encode(JSON.stringify(yield* handle(call)))
+    return new TextEncoder().encode(JSON.stringify(yield* handle(call, receivedMicros)))
   })
   return ({ data, closed }: ClientSocketHandlers): ClientSocket => ({
     write: ([request]) =>
