@@ -84,5 +84,5 @@ export const instrument = async (
   const sources = Object.fromEntries(
     result.files.map(({ name, content }) => [resolve(name), withFastSwitches(content)])
   )
-  return { sources, mutants, idsEnd: result.mutants.length }
+  return { sources, mutants, idsEnd: Math.max(-1, ...result.mutants.map(({ id }) => Number(id))) + 1 }
 }
