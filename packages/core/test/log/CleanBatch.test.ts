@@ -365,6 +365,13 @@ describe("a transaction's marker", () => {
     expect(cleanBatch(marker, 0, by)._tag).toBe(expected)
   })
 
+  it("stays after its expiry until every replica has it", () => {
+    const { bytes } = cleanBatch(marker, 0, rules()) as Extract<CleanedBatch, { _tag: "Rewritten" }>
+    const transactions = new CleanTransactions(new ProducerState(), 1, true)
+    const clean = (heldByAll: number) => cleanBatch(bytes, 0, rules({ nowMillis: 60_000, transactions, heldByAll }))
+    expect([clean(0)._tag, clean(1)._tag]).toEqual(["Kept", "Gone"])
+  })
+
   it("is removed once it has expired, an earlier pass has covered it, and a batch has its epoch", () => {
     const { bytes } = cleanBatch(marker, 0, rules()) as Extract<CleanedBatch, { _tag: "Rewritten" }>
     const producers = new ProducerState()
@@ -377,4 +384,11 @@ describe("a transaction's marker", () => {
     producers.appended(data("k"), 0, 1, 0)
     expect(clean(60_000, 1)._tag).toBe("Gone")
   })
+})
+
+it("removes an expired tombstone, but not the values in its batch", () => {
+  const clean = (batch: Uint8Array, nowMillis: number) =>
+    (cleanBatch(batch, 0, rules({ nowMillis })) as Extract<CleanedBatch, { _tag: "Rewritten" }>).bytes
+  const batch = buildBatch([record("a", null), record("b", ""), record("c", "v")], {})
+  expect(recordsOf(clean(clean(batch, 50_000), 60_000)).map(({ offset }) => offset)).toEqual([1, 2])
 })

@@ -171,6 +171,16 @@ it.each<[string, ReadonlyArray<Edit>, object]>([
     [SAVE_ALL, { _tag: "ExtendFile", file: fileOf(4, 12), fromOffset: 8, direct: DIRECT }],
     { unsavedFrom: NEVER }
   ],
+  [
+    "a truncation between two files needs no new entry",
+    [truncate(4, 3)],
+    { endOffset: 4, highWatermark: 4, epochs: [3, 2], files: [{ endOffset: 4 }] }
+  ],
+  [
+    "a replacement leaves the other files",
+    [{ _tag: "ReplaceFiles", file: fileOf(4, 8, 9) }],
+    { files: [{ id: 0 }, { id: 9 }] }
+  ],
   ["a kept directory can be released", [{ _tag: "ReleaseKept" }], { kept: undefined, isDeleted: false }],
   ["a deleted log lists nothing", [{ _tag: "Delete" }], { firstOffset: 12, isDeleted: true }]
 ])("%s", (_, edits, expected) => {
@@ -195,6 +205,13 @@ it("an empty log takes a batch that straddles its start, but none that it still 
   expect([0, 20, 21, 22].map((offset) => log.continuesAt(offset))).toEqual([true, true, true, false])
   expect(exampleAfter(startAt(12)).continuesAt(10)).toBe(false)
   expect(exampleAfter({ _tag: "LoseBatches", offset: 12 }).continuesAt(10)).toBe(false)
+})
+
+it("the snapshot is outdated from the first batch that has a producer", () => {
+  const log = new LogManifest()
+  for (const offset of [0, 2, 4]) log.append(batchAt(offset, 0, offset > 0), 0, 512 * offset, 75)
+  log.apply(truncate(4))
+  expect(log.state.unsavedFrom).toBe(2)
 })
 
 it("a deleted log accepts nothing, and leaves the manifest", () => {

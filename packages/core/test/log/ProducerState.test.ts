@@ -284,3 +284,70 @@ describe("ProducerState", () => {
     expect(() => copy.decode(state.encode().subarray(0, 30))).toThrow("as many batches as its count says")
   })
 })
+
+const markerOf = (producerEpoch: number, producerId = PRODUCER) =>
+  buildMarkerBatch({ producerId, producerEpoch, committed: true, coordinatorEpoch: 4, timestamp: 1 })
+const unsequenced = (transactional: boolean) =>
+  buildBatch([{ timestamp: 1 }], { producerId: PRODUCER, producerEpoch: 0, baseSequence: -1, transactional })
+
+it("knows nothing about a producer that has not written", () => {
+  for (const state of [new ProducerState(), appendedTo(new ProducerState(), [[0, 0, 1]])]) {
+    expect([state.epochOf(8), state.lastBatchBelow(8, 9), state.isOnlyMarked(8, 0)]).toEqual([-1, -1, false])
+    expect(state.isEmpty).toBe(state.size === 0)
+  }
+})
+
+it("recognizes a retry of producer 0, however often its batches are replayed", () => {
+  const state = new ProducerState()
+  for (const offset of [0, 1, 0, 0, 0, 0, 0]) state.appended(batch(0, offset, 1, 0), 0, offset, 0)
+  expect(state.check(batch(0, 1, 1, 0), 0, 0).duplicate).toEqual({ baseOffset: 1, endOffset: 2 })
+  expect([0, 1, 2].map((end) => state.lastBatchBelow(0, end))).toEqual([-1, 0, 1])
+})
+
+it("expects sequence 0 after a marker with a new epoch, and a replay does not lower that epoch", () => {
+  const state = appendedTo(new ProducerState(), [[0, 0, 3]])
+  state.appended(markerOf(1), 0, 3, 0)
+  state.appended(batch(0, 0, 3), 0, 0, 0)
+  expect([0, 3].map((sequence) => state.check(batch(1, sequence, 1), 0, 0).errorCode)).toEqual([
+    ErrorCode.NONE,
+    ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+  ])
+  expect([...state.entries()]).toMatchObject([{ epoch: 1, lastSequence: -1 }])
+  expect([0, 1, 2].map((epoch) => state.isOnlyMarked(PRODUCER, epoch))).toEqual([false, true, false])
+})
+
+it("expires a producer and its marks, counting from its last append", () => {
+  const state = appendedTo(new ProducerState(() => 100), [[0, 0, 1]])
+  state.appended(markerOf(0), 0, 1, 50)
+  expect([149, 150].map((now) => [...state.active(now)].length)).toEqual([1, 0])
+  state.expire(150)
+  expect([state.memoryBytes, state.transactions.coordinatorEpochOf(PRODUCER), state.isEmpty]).toEqual([0, -1, false])
+})
+
+it.each([
+  [true, 1],
+  [false, 0]
+])("a batch without a sequence keeps its producer from expiring if it opens a transaction (%s)", (opens, size) => {
+  const state = new ProducerState(() => 100)
+  state.appended(unsequenced(opens), 0, 0, 0)
+  expect(state.lastBatchBelow(PRODUCER, 9)).toBe(-1)
+  state.expire(100)
+  expect(state.size).toBe(size)
+})
+
+it("decoding replaces all state, and counts as a rewind like a truncation", () => {
+  const state = new ProducerState()
+  state.appended(unsequenced(true), 0, 0, 0)
+  state.truncateTo(1)
+  state.decode(new ProducerState().encode())
+  expect([state.isEmpty, state.transactions.openCount, state.rewinds]).toEqual([true, 0, 2])
+})
+
+it("shrinks its table when most producers have expired, and keeps the others as they were", () => {
+  const [crowded, alone] = [new ProducerState(() => 100), new ProducerState(() => 100)]
+  for (let id = 100; id < 140; id++) crowded.appended(batch(0, 0, 1, id), 0, id, 0)
+  for (const state of [crowded, alone]) for (let i = 0; i < 7; i++) state.appended(batch(0, i, 1), 0, 200 + i, 50)
+  crowded.expire(100)
+  expect([crowded.encode(), crowded.memoryBytes]).toEqual([alone.encode(), alone.memoryBytes])
+  expect([crowded.truncateTo(205), crowded.truncateTo(202)]).toEqual([true, false])
+})

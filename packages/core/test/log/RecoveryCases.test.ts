@@ -6,6 +6,7 @@ import {
   EDIT_CASES,
   FILE_CASES,
   matchingRows,
+  sizeOf,
   type Table
 } from "../../src/log/RecoveryCases.ts"
 
@@ -89,4 +90,8 @@ it("decides nothing if no row or several rows match", () => {
     ]
   }
   for (const a of [true, false]) expect(() => decide(table, { a })).toThrow("exactly one recovery case must match")
+})
+
+it("compares a file's size with its listed size", () => {
+  expect([undefined, 4, 5, 6].map((found) => sizeOf(found, 5))).toEqual(["missing", "shorter", "equal", "longer"])
 })

@@ -43,3 +43,8 @@ describe("planRetention", () => {
     expect(planRetention(unknown, 0, 10, { retentionMs: 1, retentionBytes: -1 }, 1e12)).toBe(0)
   })
 })
+
+it("passes a segment below the log start, however new its records are", () => {
+  const reordered = segments.with(0, { ...segments[0]!, maxTimestamp: 9_000 })
+  expect(planRetention(reordered, 10, 40, { retentionMs: 0, retentionBytes: -1 }, 2_500)).toBe(20)
+})

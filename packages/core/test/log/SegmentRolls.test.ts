@@ -79,3 +79,16 @@ describe("SegmentRolls", () => {
     expect(rolls.endOffset).toBe(-1)
   })
 })
+
+it("counts the time that a test has skipped within a segment, also at large offsets", () => {
+  const base = 2 ** 40
+  const rolls = new SegmentRolls(1, (offset) => 500 + 60 * (offset - base))
+  for (const [i, timestamp] of [7, 9, 8].entries()) rolls.add(base + i, base + i + 1, 1, timestamp, LIMITS, 0)
+  expect(rolls.segments).toMatchObject([{ endOffset: base + 2, maxTimestamp: 9 }, { maxTimestamp: 8 }])
+})
+
+it("rolls before a relative offset exceeds 31 bits", () => {
+  const rolls = new SegmentRolls(1)
+  for (const end of [1, 2 ** 31, 2 ** 31 + 1]) rolls.add(Math.max(0, rolls.endOffset), end, 1, 0, LIMITS, 0)
+  expect(rolls.segments.map(({ baseOffset }) => baseOffset)).toEqual([0, 2 ** 31])
+})

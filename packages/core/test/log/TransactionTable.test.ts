@@ -152,3 +152,66 @@ test("notifies earlier readers that aborted transactions have been removed since
   seen.push(table.cleanings)
   expect(seen).toEqual([0, 0, 1, 2, 2, 3])
 })
+
+/** Applies a log such as "1 2 1a 2c": a batch of each producer, then an abort marker and a commit marker. */
+const tableOf = (log: string, table = new TransactionTable()): TransactionTable => {
+  for (const [offset, [id, kind]] of log.split(" ").entries()) {
+    const marker = { producerId: Number(id), producerEpoch: 0, coordinatorEpoch: offset, timestamp: 0 }
+    if (kind === undefined) table.onBatch(marker.producerId, offset)
+    else table.onMarker({ ...marker, committed: kind === "c" }, offset)
+  }
+  return table
+}
+
+test("finds the aborted records of nested transactions", () => {
+  const table = tableOf("1 2 2c 2 2a 1a 3a")
+  expect(table.aborted.map(({ lastStableOffset }) => lastStableOffset)).toEqual([0, 6])
+  expect([table.isAborted(1, 0), table.isAborted(2, 1), table.isAborted(2, 3)]).toEqual([true, false, true])
+  expect(table.abortedBetween(0, 9).map(brief)).toEqual(["1@0", "2@3"])
+  expect([5, 6].map((highWatermark) => table.firstUnstable(highWatermark))).toEqual([0, -1])
+})
+
+test("a replayed log changes nothing", () => {
+  const table = tableOf("1 1a 1", tableOf("1 1a 1"))
+  table.onUnsequencedBatch(2, 0, 2, true)
+  expect(table.encode()).toEqual(tableOf("1 1a 1").encode())
+})
+
+test.each([1, 2, 3, 4, 5])("a truncation to offset %i gives the table of the shorter log", (end) => {
+  const log = ["1", "2", "3", "2a", "1c", "4"]
+  const table = tableOf(log.join(" "))
+  table.truncateTo(end)
+  expect(table.encode()).toEqual(tableOf(log.slice(0, end).join(" ")).encode())
+})
+
+test("decoding replaces the whole table", () => {
+  const [source, table] = [tableOf("1 1a 2 2c 3"), tableOf("4 4a 5")]
+  source.firstUnstable(2)
+  table.decode(source.encode())
+  expect(table.encode()).toEqual(source.encode())
+  expect([table.isInOpen(3, 4), table.isInOpen(5, 4), table.firstUnstable(2), table.truncateTo(1)]).toEqual([
+    true,
+    false,
+    2,
+    false
+  ])
+})
+
+test("compaction closes open transactions only beyond the batches that the table has seen", () => {
+  const table = tableOf("1 2")
+  table.cleanedTo(2)
+  expect(table.openCount).toBe(2)
+  table.cleanedTo(3)
+  expect(table.openCount).toBe(0)
+})
+
+test("a marker adds a mark only if it raises the producer's epoch or comes from another coordinator", () => {
+  const { marks } = new TransactionTable()
+  marks.add(1, 0, 5, 7)
+  marks.add(1, 1, 5, 7)
+  expect(marks.markedFrom(1).size).toBe(0)
+  marks.add(1, 2, 4, 8)
+  expect([marks.epochOf(1), marks.coordinatorEpochOf(1)]).toEqual([5, 8])
+  marks.truncateTo(0)
+  expect(marks.markedFrom(0).size).toBe(0)
+})

@@ -127,6 +127,14 @@ describe("locks", () => {
     expect([response.text, a.fetch().text]).toEqual(["ok", "1-1#1"])
   })
 
+  test.each(["expiry", "disconnect"])("of a last attempt finish the record on %s", (end) => {
+    const { driver, a, log } = setUp([1], { deliveryCountMax: 1 })
+    a.fetch()
+    if (end === "expiry") driver.run(30_000)
+    else a.disconnect()
+    expect(log.stored).toMatchObject({ unfinished: [], discarded: 1 })
+  })
+
   test("of all members count toward the limit of unfinished records", () => {
     const { a, b } = setUp([5, UNFINISHED_MAX])
     a.take(5)

@@ -59,6 +59,12 @@ describe("reading", () => {
     expect(log.reads).toEqual([512, 40, 30, 10, MIB])
   })
 
+  test("starts behind the records that are locked", () => {
+    const { a, log } = setUp([1, 1])
+    a.fetch()
+    expect([a.fetch({ acks: [[1, 1, RELEASE]] }).text, log.batchesRead]).toEqual(["1-1#2", 3])
+  })
+
   test("does not touch a partition when the response is full or the lock limit is reached", () => {
     const { driver, a, log } = setUp([2, 2], { recordLocksMax: 2 })
     const other = driver.addLog(2)
