@@ -160,5 +160,11 @@ export const playScene = ({ nodes, sets, broker, play }: Play, trace?: Trace): S
     const scene = new Scene(nodes, trace, sets, broker)
     scene.begin()
     play(scene)
+    // A node may recover from a failed assertion, which would hide the bug from the scene.
+    for (const { errors } of scene.cluster.nodes) {
+      // A planted exception leaves half-changed state behind, so assertions may fail after it.
+      const first = errors.find((line) => /AssertionError|Error: planted/.test(line)) ?? ""
+      scene.must(`no assertion fails: ${first}`, !first.includes("AssertionError"))
+    }
     return scene
   })
