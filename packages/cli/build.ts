@@ -18,10 +18,9 @@
  * dist/LICENSES.txt the license notices of the bundled packages
  * ```
  * The output is CommonJS, because Jest and old TypeScript projects load nothing else without flags. Everything is
- * bundled, so the package has no dependencies; optional native addons are looked up at run time. The build fails if the
- * packed result exceeds the size limit, or if an import remains that is neither a Node module nor such an addon.
+ * bundled, so the package has no dependencies; optional native addons are looked up at run time. The build fails if an
+ * import remains that is neither a Node module nor such an addon. `npm run installed` checks the packed size.
  */
-import { execFileSync } from "node:child_process"
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { builtinModules } from "node:module"
 import { dirname, join, relative } from "node:path"
@@ -48,7 +47,6 @@ const REPOSITORY = join(ROOT, "../..")
 const DIST = join(ROOT, "dist")
 /** Written last, so its presence marks a complete build. */
 const STAMP = join(DIST, "LICENSES.txt")
-const PACKED_BYTES_MAX = 3_000_000
 /**
  * The modules of the `line` chunk: the command line and the few effect modules that it needs. A help page or `cluster
  * dev` loads nothing else.
@@ -138,17 +136,6 @@ function licenses(moduleIds: ReadonlyArray<string>): void {
   writeFileSync(STAMP, `chronik-effect bundles these packages.\n\n${notices.join("\n")}`)
 }
 
-function packedBytes(): number {
-  const [report] = JSON.parse(
-    execFileSync("npm", ["pack", "--dry-run", "--json", "--ignore-scripts"], {
-      cwd: REPOSITORY,
-      encoding: "utf8",
-      stdio: ["ignore", "pipe", "ignore"]
-    })
-  )
-  return report.size
-}
-
 /** Whether all build inputs are older than the last build's output. */
 function upToDate(): boolean {
   if (!existsSync(STAMP)) return false
@@ -179,7 +166,3 @@ for (const chunk of chunks) {
   const path = join(DIST, chunk.fileName)
   console.log(`${(statSync(path).size / 1_000).toFixed(1).padStart(8)} kB  ${relative(dirname(DIST), path)}`)
 }
-const packed = packedBytes()
-console.log(`${(packed / 1_000).toFixed(1).padStart(8)} kB  packed (limit ${PACKED_BYTES_MAX / 1_000} kB)`)
-if (packed > PACKED_BYTES_MAX)
-  throw new Error(`The packed package has ${packed} bytes, which exceeds the limit of ${PACKED_BYTES_MAX}.`)

@@ -104,7 +104,14 @@ export function buildTypes(out: string, entries: ReadonlyArray<TypedEntry>): voi
     write(out, textsOf(entries.filter(({ isDual }) => isDual)), "cjs")
     // Only a compiler finds the use of a global such as `Buffer`.
     const files = entries.flatMap(({ module, peer }) => (peer === undefined ? join(out, `${module}.d.ts`) : []))
-    const compilerOptions = { strict: true, noEmit: true, module: "nodenext", lib: ["es2020"], types: [] }
+    const compilerOptions = {
+      strict: true,
+      noEmit: true,
+      skipDefaultLibCheck: true,
+      module: "nodenext",
+      lib: ["es2020"],
+      types: []
+    }
     tsc(folder, { compilerOptions, files })
   } finally {
     rmSync(folder, { recursive: true, force: true })

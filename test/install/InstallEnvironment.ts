@@ -11,6 +11,13 @@ import { delimiter, join, resolve } from "node:path"
 export const REPOSITORY = resolve(import.meta.dirname, "../..")
 /** The time limit per command. A registry can be slow, but a hanging test must not use up all of CI's time. */
 const LIMIT_MS = 600_000
+/** These spare npm the requests whose results no check reads. */
+const NPM_SETTINGS = {
+  npm_config_audit: "false",
+  npm_config_fund: "false",
+  npm_config_update_notifier: "false",
+  npm_config_prefer_offline: "true"
+}
 
 export interface Platform {
   readonly folder: string
@@ -31,10 +38,11 @@ interface Place {
 export function run(
   program: string,
   args: ReadonlyArray<string>,
-  options: Place & { readonly stderr?: boolean }
+  options: Place & { readonly stderr?: boolean; readonly variables?: NodeJS.ProcessEnv }
 ): Promise<string> {
   return new Promise((settle, fail) => {
-    const settings = { cwd: options.cwd, env: environment(options.node), timeout: LIMIT_MS, maxBuffer: 1 << 26 }
+    const env = { ...environment(options.node), ...options.variables }
+    const settings = { cwd: options.cwd, env, timeout: LIMIT_MS, maxBuffer: 1 << 26 }
     execFile(program, args, settings, (error, stdout, stderr) => {
       if (error === null) settle(options.stderr === true ? stdout + stderr : stdout)
       else fail(new Error(`${program} ${args.join(" ")} in ${options.cwd}: ${error.message}\n${stdout}\n${stderr}`))
@@ -49,7 +57,11 @@ export function run(
 export function environment(node?: string): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env).filter(([name]) => !/^npm_|^NODE_ENV$|^INIT_CWD$/i.test(name))
   const path = (process.env.PATH ?? "").split(delimiter).filter((folder) => !folder.includes("node_modules"))
-  return { ...Object.fromEntries(entries), PATH: [...(node === undefined ? [] : [node]), ...path].join(delimiter) }
+  return {
+    ...Object.fromEntries(entries),
+    ...NPM_SETTINGS,
+    PATH: [...(node === undefined ? [] : [node]), ...path].join(delimiter)
+  }
 }
 
 export function emptyProject(folder: string): string {
@@ -59,7 +71,7 @@ export function emptyProject(folder: string): string {
 }
 
 export const npmInstall = (cwd: string, node: string | undefined, ...what: ReadonlyArray<string>): Promise<string> =>
-  run("npm", ["install", "--no-audit", "--no-fund", "--prefer-offline", ...what], { cwd, node })
+  run("npm", ["install", ...what], { cwd, node })
 
 /**
  * Installs Node 22 and 24 from npm, in addition to the repository's version. If npm has no build for this host, only

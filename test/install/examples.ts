@@ -6,7 +6,7 @@
  */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
-import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs"
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { basename, dirname, join } from "node:path"
 import { parseArgs } from "node:util"
@@ -37,7 +37,18 @@ async function succeeds(command: ReadonlyArray<string>, variables: NodeJS.Proces
   return code === 0
 }
 
+/** Moves the addon's code into one file. Most of the build time goes to Node's headers, which each file includes. */
+function mergeAddonSources(): void {
+  const sources = join(cwd, "node_modules/@confluentinc/kafka-javascript/src")
+  // This file specializes templates that the others use, so it must be first.
+  const names = new Set(["common.cc", ...readdirSync(sources).filter((name) => name.endsWith(".cc"))])
+  const files = Array.from(names, (name) => join(sources, name))
+  const code = files.map((file) => readFileSync(file, "utf8")).join("\n")
+  for (const file of files) writeFileSync(file, file === files[0] ? code : "")
+}
+
 async function buildConfluentAddon(prefix: string): Promise<void> {
+  mergeAddonSources()
   const nodeFolder = dirname(NODE)
   const built = await succeeds(["npm", "rebuild", "@confluentinc/kafka-javascript"], {
     BUILD_LIBRDKAFKA: "0",
@@ -60,9 +71,9 @@ async function install(): Promise<void> {
   await npmInstall(cwd, NODE, "--save-dev", join(folder, filename), ...(prefix ? ["--ignore-scripts"] : []))
   if (prefix) await buildConfluentAddon(prefix)
 
-  await run("python3", ["-m", "venv", ".venv"], { cwd })
+  await run("python3", ["-m", "venv", "--without-pip", ".venv"], { cwd })
   const packages = ["-r", "python/requirements.txt", ...(repeat > 1 ? ["pytest-repeat"] : [])]
-  await run(".venv/bin/pip", ["install", "--quiet", "--no-compile", ...packages], { cwd })
+  await run("python3", ["-m", "pip", "--python", ".venv", "install", "--quiet", "--no-compile", ...packages], { cwd })
 }
 
 const CHECKS = {

@@ -5,11 +5,12 @@
  * Nothing of the checkout is used but the packed file and the git repository itself, at the last commit. Exits with 1 when
  * anything is off. `npm run smoke` is the short form, without a registry.
  */
-import { deepStrictEqual, match } from "node:assert"
-import { cpSync, existsSync, readdirSync } from "node:fs"
-import { dirname, join } from "node:path"
+import { deepStrictEqual, match, ok } from "node:assert"
+import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs"
+import { delimiter, dirname, join } from "node:path"
 import {
   emptyProject,
+  environment,
   makeInstallEnvironment,
   npmInstall,
   type Platform,
@@ -23,6 +24,7 @@ import { runReadme } from "./readme.ts"
 
 const PROJECTS = join(import.meta.dirname, "projects")
 const OLDEST = "22"
+const PACKED_BYTES_MAX = 3_000_000
 
 let passed = 0
 const pass = (message: string, beganMs: number) => {
@@ -33,6 +35,7 @@ const pass = (message: string, beganMs: number) => {
 async function pack(setup: Platform): Promise<string> {
   const args = ["pack", "--json", "--ignore-scripts", "--pack-destination", setup.folder]
   const [packed] = JSON.parse(await run("npm", args, { cwd: REPOSITORY }))
+  ok(packed.size <= PACKED_BYTES_MAX, `The packed package has ${packed.size} bytes. The limit is ${PACKED_BYTES_MAX}.`)
   return join(setup.folder, packed.filename)
 }
 
@@ -123,11 +126,21 @@ async function projects(setup: Platform, packed: string): Promise<void> {
   const node = setup.nodes.get(OLDEST)
   cpSync(PROJECTS, cwd, { recursive: true })
   await npmInstall(cwd, node, packed)
-  const waiting = readdirSync(PROJECTS, { withFileTypes: true }).filter((entry) => entry.isDirectory())
+  const waiting = readdirSync(PROJECTS, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory())
+    .map(({ name }) => ({ name, scripts: JSON.parse(readFileSync(join(cwd, name, "package.json"), "utf8")).scripts }))
+  const compilingMs = performance.now()
+  const typed = waiting.filter(({ scripts }) => scripts.pretest === "tsc").map(({ name }) => name)
+  await run(process.execPath, ["compile.cjs", ...typed], { cwd })
+  pass(`the types of ${typed.join(", ")}`, compilingMs)
+  const variables = {
+    PATH: [join(cwd, "node_modules/.bin"), environment(node).PATH].join(delimiter),
+    NODE_COMPILE_CACHE: join(setup.folder, "compile-cache")
+  }
   const work = async (): Promise<void> => {
     for (let entry = waiting.shift(); entry !== undefined; entry = waiting.shift()) {
       const beganMs = performance.now()
-      await run("npm", ["test", "--silent"], { cwd: join(cwd, entry.name), node })
+      await run("sh", ["-c", entry.scripts.test], { cwd: join(cwd, entry.name), variables })
       pass(`project ${entry.name}`, beganMs)
     }
   }

@@ -9,8 +9,9 @@ import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { connect } from "node:net"
-import { join } from "node:path"
+import { basename, join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
+import { pathToFileURL } from "node:url"
 import { environment, REPOSITORY, run } from "./InstallEnvironment.ts"
 
 const TESTS = "npm ci && npm test"
@@ -38,6 +39,23 @@ const accepts = (): Promise<boolean> =>
     socket.once("error", () => settle(false))
   })
 
+/**
+ * Without these addresses in the lockfile, each installation reads the version history of every package. The versions and
+ * checksums stay the same, and npm replaces the host with the configured registry.
+ */
+async function addDownloadAddresses(cwd: string): Promise<void> {
+  const file = join(cwd, "package-lock.json")
+  const lock: { packages: Record<string, Record<string, string>> } = JSON.parse(readFileSync(file, "utf8"))
+  for (const [path, entry] of Object.entries(lock.packages)) {
+    if (entry.integrity === undefined) continue
+    const name = entry.name ?? path.split("node_modules/").at(-1)!
+    entry.resolved ??= `https://registry.npmjs.org/${name}/-/${basename(name)}-${entry.version}.tgz`
+  }
+  writeFileSync(file, JSON.stringify(lock))
+  const author = ["-c", "user.name=Test", "-c", "user.email=test@example.com"]
+  await run("git", [...author, "commit", "--no-gpg-sign", "--all", "--message", "Add download addresses"], { cwd })
+}
+
 /** Runs all blocks in `cwd`, with `node` first in the path, and returns their count. The package stays installed there. */
 export async function runReadme(cwd: string, node: string): Promise<number> {
   if (await accepts())
@@ -45,7 +63,8 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
   const home = join(cwd, "../home")
   const checkout = join(home, "chronik-effect")
   mkdirSync(home)
-  await run("git", ["clone", "--quiet", REPOSITORY, checkout], { cwd })
+  await run("git", ["clone", "--quiet", "--depth=1", pathToFileURL(REPOSITORY).href, checkout], { cwd })
+  await addDownloadAddresses(checkout)
   const cache = (await run("npm", ["config", "get", "cache"], { cwd })).trim()
   const env = { ...environment(node), HOME: home, npm_config_cache: cache }
   const blocks = blocksOf(readFileSync(join(REPOSITORY, "README.md"), "utf8"))

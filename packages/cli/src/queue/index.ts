@@ -17,6 +17,7 @@ import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
+import { checkNode } from "../embedding/NodeVersion.ts"
 import { QueueError } from "./Errors.ts"
 import { callback, QUEUE_OPTIONS, SEND_OPTIONS, STOP_OPTIONS, WORK_OPTIONS } from "./OptionChecks.ts"
 import { recordOf } from "./Records.ts"
@@ -133,6 +134,7 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
 
 /** Connects to a cluster. Rejects if no broker accepts the connection. An open queue keeps the process alive. */
 export async function connectQueue(options: QueueOptions): Promise<Queue> {
+  checkNode()
   checkArgument("connectQueue()", "options", options, QUEUE_OPTIONS)
   const scope = Scope.makeUnsafe()
   return run(

@@ -56,11 +56,14 @@ export const serveHttp = Effect.fnUntraced(function* (
     open.add(response)
     handle(response.req, response)
   })
+  const clock = yield* Effect.clockWith(Effect.succeed)
   const onRequest = (request: IncomingMessage, response: HttpResponse) => {
     const { connection, own } = connections.get(request.socket)!
     // Node parses all pipelined requests of a read, even if an earlier one has closed the connection.
     if (request.socket.destroyed) return
     connection.onRequest()
+    // Node would cache this header with a timer, which outlives the server and keeps a Jest test's modules alive.
+    response.setHeader("Date", new Date(clock.currentTimeMillisUnsafe()).toUTCString())
     own.add(response)
     response.on("close", () => own.delete(response) && open.delete(response))
     response.on("error", () => response.destroy())

@@ -53,7 +53,7 @@ export class LoopWatch implements PauseSource {
     this.#nodes = (this.#nodes ?? 0) + 1
   }
 
-  /** The probes end with the last node. They would keep all modules alive, which Jest loads anew for each test file. */
+  /** The probes end with the last node. They would keep all modules alive, which Jest loads again for each test file. */
   release(): void {
     assert(this.#nodes !== undefined && this.#nodes > 0, "each release follows a retain")
     if (--this.#nodes > 0) return
