@@ -6,15 +6,15 @@ describe("three nodes, one of which crashes, pauses or is isolated", () => {
     const report = await clusterRounds({
       seed: 20_261_218,
       rounds: 4,
-      minutes: Number.POSITIVE_INFINITY,
+      workloads: ["records"],
       partitions: 6,
       faults: ["kill", "sleep", "isolate"],
       durationMsMax: 1_500
     })
     // Each round waits for a record in every partition.
-    expect(report.acknowledged).toBeGreaterThanOrEqual(4 * 6)
-    expect(report.transactions).toBeGreaterThan(0)
-    expect(report.rounds).toBe(4)
-    expect(report.metadataEntries).toBeGreaterThan(10)
+    expect(report.records!.acknowledged).toBeGreaterThanOrEqual(4 * 6)
+    expect(report.records!.transactions).toBeGreaterThan(0)
+    expect(report.faults!.rounds).toBe(4)
+    expect(report.disks!.metadataEntries).toBeGreaterThan(10)
   }, 300_000)
 })

@@ -1,307 +1,209 @@
 /**
- * Injects faults into three nodes under load. Every acknowledged record must be in the log exactly once, in order and
- * at its offset. Reads and writes must resume, and at the end all nodes must hold the same data.
+ * Injects faults into real broker processes, while workloads (`workloads/`) check the results.
  *
- * Each round injects one fault, or sometimes two (`cluster/Faults`): kill -9, a lost disk, a paused node that wakes as
- * a stale leader, a graceful shutdown, a full or stalled disk, or cut and slow links. `cluster/Writer` measures each
- * partition's unavailability and checks each response. `cluster/Clients` runs producers and consumer groups as users
- * would, and `cluster/Bank` processes their records in transactions. At the end, when every replica is in sync, the
- * nodes are killed and `cluster/Disks` compares their disks byte for byte.
+ * Each round injects one fault, or sometimes two (`cluster/Faults`). Every chosen fault gets a round before any gets
+ * another. At the end, a cluster's nodes are killed and `cluster/Disks` compares their disks byte for byte.
  *
- *   npm run kill:cluster -- [--minutes 10 | --rounds N] [--seed N] [--faults kill,sleep] [--stands-ms 40000]
- *     [--partitions 12]
+ *   npm run kill:cluster -- [--workloads records,queue,schemas | producers,groups] [--minutes 10 | --rounds N]
+ *     [--seed N] [--faults kill,sleep] [--stands-ms 40000] [--light] [--partitions 12] [--large-every N]
+ *     [--recovery-ms 2000]
  */
-
+import assert from "node:assert/strict"
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { ACCOUNTS_TOPIC, Bank } from "./cluster/Bank.ts"
-import { CLIENTS_PARTITIONS, CLIENTS_TOPIC, Clients } from "./cluster/Clients.ts"
-import { ask, describeStatus, makeTopic, makeWriters, statusOf, untilHealthy } from "./cluster/Cluster.ts"
+import useBundle from "../support/bundleSetup.ts"
+import { ask, statusOf, untilHealthy, viewsOf } from "./cluster/Cluster.ts"
 import { QUICK_SCRUB } from "./cluster/Damage.ts"
 import { FAULTY_NODE, STALL_MS } from "./cluster/DiskFaults.ts"
-import { compareDisks } from "./cluster/Disks.ts"
-import { drawFaults, FAULTS, type Fault, type FaultName } from "./cluster/Faults.ts"
-import { ACCOUNTS_PARTITIONS } from "./cluster/Ledger.ts"
+import { drawFaults, FAULTS, type Fault, isFaultName, killAll } from "./cluster/Faults.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
-import { Outages } from "./cluster/Outages.ts"
 import { heldByAll } from "./cluster/Produced.ts"
-import { TOPIC } from "./cluster/Reassignments.ts"
-import { verify } from "./cluster/Verify.ts"
-import type { Writer } from "./cluster/Writer.ts"
+import { groups } from "./workloads/Groups.ts"
+import { producers } from "./workloads/Producers.ts"
+import { queue } from "./workloads/Queue.ts"
+import { records } from "./workloads/Records.ts"
+import { schemas } from "./workloads/Schemas.ts"
+import { type Load, type LoadOptions, type Run, type Totals, WAIT_MS_MAX, type Workload } from "./workloads/Workload.ts"
 
-/** Failed members time out after one second. The offsets topic has three replicas, like every topic here. */
-const BROKER = ["group.min.session.timeout.ms=1000", `default.replication.factor=${NODES}`, "min.insync.replicas=2"]
-/** The pause between two records of a partition. */
-const PACE_MS = 5
-const CALM_MS = 1_000
-/** After an outage this long, each node's view is added to the history. */
-const FLOWS_SOON_MS_MAX = 4_000
-/** How long the cluster may take to resume after a fault, on a busy host. */
-const FLOWS_AGAIN_MS_MAX = 30_000
-const WHOLE_MS_MAX = 120_000
-/** Allows for a coordinator failure, and for the old sessions of consumers that rejoin with a new member id. */
-const GROUPS_MS_MAX = 60_000
-/** A transaction is abandoned before one in this many faults. */
-const DESERTION_ROUNDS = 8
-const TEARDOWN_MS_MAX = 30_000
-
-export interface ClusterOptions {
-  readonly seed: number
-  /** The run ends after `rounds` faults or after `minutes`. */
-  readonly rounds: number
-  readonly minutes: number
-  readonly partitions: number
-  readonly faults: ReadonlyArray<FaultName>
-  readonly durationMsMax: number
-  readonly say?: (line: string) => void
-}
-
-export interface ClusterReport {
-  readonly rounds: number
-  readonly acknowledged: number
-  readonly commits: number
-  /** The number of committed bank transactions. */
-  readonly transactions: number
-  readonly leaderChangesInCalm: number
-  readonly metadataEntries: number
-  readonly silences: Outages
-}
-
-class FaultRun {
-  readonly silences = new Outages()
-  readonly history: Array<string> = []
-  rounds = 0
-  leaderChangesInCalm = 0
-  readonly #nodes: Nodes
-  readonly #writers: ReadonlyArray<Writer>
-  readonly #clients: Clients
-  readonly #random: Prng
-  readonly #options: ClusterOptions
-  readonly #startMs = performance.now()
-
-  constructor(nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Clients, options: ClusterOptions) {
-    this.#nodes = nodes
-    this.#writers = writers
-    this.#clients = clients
-    this.#options = options
-    this.#random = new Prng(options.seed)
-  }
-
-  note(line: string): void {
-    const text = `${((performance.now() - this.#startMs) / 1_000).toFixed(2).padStart(8)} s  ${line}`
-    this.history.push(text)
-    this.#options.say?.(text)
-  }
-
-  get goesOn(): boolean {
-    const { rounds, minutes } = this.#options
-    return this.rounds < rounds && performance.now() - this.#startMs < minutes * 60_000
-  }
-
-  async round(): Promise<void> {
-    this.rounds++
-    await this.#calm()
-    const { controller } = await statusOf(this.#nodes.bootstrap)
-    const faults = drawFaults(this.#options.faults, this.#nodes, this.#random, this.#options)
-    const hit = new Set(faults.flatMap((fault) => fault.hit))
-    const ledBefore = this.#writers.map(({ leader }) => leader)
-    const who = hit.has(controller - 1) ? "" : ", not the controller"
-    this.note(`round ${this.rounds}: ${faults.map(({ text }) => text).join("; ")}${who}`)
-    const kind = faults.map((fault) => fault.kind).join(" + ")
-    for (const writer of this.#writers) writer.mark()
-    await Promise.all(faults.map(({ strike }) => strike()))
-    const quorumLives = hit.size <= 1 || faults.length === 1
-    if (quorumLives) await this.#flows()
-    await pause(Math.max(...faults.map(({ durationMs }) => durationMs)))
-    if (quorumLives) this.#count(kind, ledBefore, hit)
-    this.note("over")
-    for (const writer of this.#writers) writer.mark()
-    const ledThen = this.#writers.map(({ leader }) => leader)
-    await Promise.all(faults.map((fault) => fault.end()))
-    await this.#flows()
-    // If the majority was down, the outage is not a failover time and does not count.
-    if (quorumLives) this.#count(`${kind}, ended`, ledThen, hit)
-    await this.#recovers(faults)
-  }
-
-  /** Measures a period without faults. Leaders may change only to return to their preferred replica. */
-  async #calm(): Promise<void> {
-    for (const writer of this.#writers) writer.mark()
-    const before = this.#leaderChanges()
-    await pause(this.#random.below(CALM_MS))
-    this.leaderChangesInCalm += this.#leaderChanges() - before
-    this.#count("nothing", [], new Set())
-  }
-
-  #leaderChanges(): number {
-    return this.#writers.reduce((sum, { leaderChanges }) => sum + leaderChanges, 0)
-  }
-
-  #count(kind: string, led: ReadonlyArray<number>, hit: ReadonlySet<number>): void {
-    for (const [i, { silentMs }] of this.#writers.entries()) this.silences.add(kind, hit.has(led[i] ?? -1), silentMs)
-  }
-
-  async #recovers(faults: ReadonlyArray<Fault>): Promise<void> {
-    const mustBeWhole = faults.some(({ wipes, isAlone }) => wipes || isAlone) || this.#random.chance(0.5)
-    if (mustBeWhole) await untilHealthy(this.#nodes.bootstrap, WHOLE_MS_MAX)
-    if (!this.#random.chance(0.3)) return
-    await this.#clients.flows(GROUPS_MS_MAX)
-    await this.#clients.checkCommits()
-  }
-
-  async #tellSilence(since: number): Promise<void> {
-    const silent = this.#writers.filter(({ lastMs }) => lastMs <= since)
-    this.note(`unavailable: ${silent.map(({ asked }) => asked).join("; ")}`)
-    for (const [i, view] of (await viewsOf(this.#nodes)).entries()) this.note(`node ${i + 1}: ${view}`)
-  }
-
-  /** Waits until each partition has acknowledged another record. */
-  async #flows(): Promise<void> {
-    const since = performance.now()
-    let told = false
-    while (this.#writers.some(({ lastMs }) => lastMs <= since)) {
-      if (!told && performance.now() - since > FLOWS_SOON_MS_MAX) {
-        told = true
-        await this.#tellSilence(since)
-      }
-      if (performance.now() - since > FLOWS_AGAIN_MS_MAX) {
-        const silent = this.#writers.filter(({ lastMs }) => lastMs <= since).map(({ target }) => target.partition)
-        throw new Error(`nothing was acknowledged in partitions ${silent.join(", ")} for ${FLOWS_AGAIN_MS_MAX} ms`)
-      }
-      await pause(5)
-    }
-  }
-}
-
-/** Returns each node's view of the cluster. */
-const viewsOf = (nodes: Nodes): Promise<ReadonlyArray<string>> =>
-  Promise.all(
-    nodes.bootstraps.map((bootstrap) =>
-      statusOf(bootstrap, 3_000).then(describeStatus, (failure: unknown) => `no response (${failure})`)
-    )
-  )
-
-const settled = async (nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Clients, bank: Bank) => {
-  const { clusterId } = await untilHealthy(nodes.bootstrap, WHOLE_MS_MAX)
-  for (const writer of writers) await verify(nodes.bootstrap, writer)
-  await clients.verify()
-  await bank.verify()
-  await clients.checkCommits()
-  // In sync does not mean up to date: the last transactions have only just ended.
-  const topics = [
-    [TOPIC, writers.length],
-    [CLIENTS_TOPIC, CLIENTS_PARTITIONS],
-    [ACCOUNTS_TOPIC, ACCOUNTS_PARTITIONS]
-  ] as const
-  for (const [topic, partitions] of topics) {
-    await ask(nodes.bootstrap, (client) => heldByAll(client, topic, partitions), WHOLE_MS_MAX)
-  }
-  // Leaders that move back write epoch start records, so wait for that to finish before comparing the disks.
-  await untilHealthy(nodes.bootstrap, WHOLE_MS_MAX)
-  await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))
-  return compareDisks(
-    nodes.processes.map(({ dataDir }) => dataDir),
-    clusterId
-  )
-}
-
-export const clusterRounds = async (options: ClusterOptions): Promise<ClusterReport> => {
-  const stall = options.faults.includes("stalledDisk") ? [`disk.stall.timeout.ms=${STALL_MS}`] : []
-  const args = [...BROKER, ...QUICK_SCRUB, ...stall].flatMap((setting) => ["--set", setting])
-  const nodes = await Nodes.make({ links: true, args, entry: FAULTY_NODE })
-  const stopped = new AbortController()
-  let hunt: FaultRun | undefined
-  let running: Promise<unknown> = Promise.resolve()
-  try {
-    await nodes.start()
-    await makeTopic(nodes, TOPIC, options.partitions)
-    await makeTopic(nodes, CLIENTS_TOPIC, CLIENTS_PARTITIONS)
-    const writers = await makeWriters(nodes, TOPIC, options.partitions, PACE_MS)
-    for (const writer of writers) writer.expectsDiskFaults = options.faults.some((fault) => fault.endsWith("Disk"))
-    const clients = new Clients(nodes.bootstraps)
-    await makeTopic(nodes, ACCOUNTS_TOPIC, ACCOUNTS_PARTITIONS)
-    const { seed } = options
-    const bank = new Bank({ bootstrap: nodes.bootstrap, input: CLIENTS_TOPIC, inputs: CLIENTS_PARTITIONS, seed })
-    running = Promise.all([...writers, clients, bank].map((one) => one.run(stopped.signal)))
-    hunt = new FaultRun(nodes, writers, clients, options)
-    const hunting = (async () => {
-      await clients.flows(GROUPS_MS_MAX)
-      while (hunt.goesOn) {
-        const desertion = hunt.rounds % DESERTION_ROUNDS === 0 ? await bank.abandonTransaction() : undefined
-        await hunt.round()
-        if (desertion === undefined) continue
-        await untilHealthy(nodes.bootstrap, WHOLE_MS_MAX)
-        hunt.note("whole")
-        hunt.note(
-          `consumers are past a transaction that was abandoned ${Math.round(await bank.getsPast(desertion))} ms ago`
-        )
-      }
-    })()
-    // The first violation ends the run.
-    await Promise.race([hunting, Promise.all([running, hunting])])
-    stopped.abort()
-    await running
-    const { metadataEntries } = await settled(nodes, writers, clients, bank)
-    return {
-      rounds: hunt.rounds,
-      acknowledged: writers.reduce((sum, { offsets }) => sum + offsets.length, clients.acknowledged),
-      commits: clients.commits,
-      transactions: bank.committed,
-      leaderChangesInCalm: hunt.leaderChangesInCalm,
-      metadataEntries,
-      silences: hunt.silences
-    }
-  } catch (error) {
-    throw new Error(await reportOf(error, options, nodes, hunt?.history ?? []), { cause: error })
-  } finally {
-    stopped.abort()
-    await nodes.dispose()
-    // A client that hangs must not block the failure report.
-    await Promise.race([running.catch(() => undefined), pause(TEARDOWN_MS_MAX)])
-  }
-}
-
+const WORKLOADS: Readonly<Record<string, Workload>> = { records, queue, schemas, producers, groups }
+const ALL_DOWN_MS_MAX = 3_000
 const HISTORY_LINES_MAX = 60
 const OUTPUT_CHARACTERS_MAX = 6_000
 
-const reportOf = async (
-  error: unknown,
-  { seed }: ClusterOptions,
-  nodes: Nodes,
-  history: ReadonlyArray<string>
-): Promise<string> => {
-  const views = await viewsOf(nodes)
-  const said = nodes.processes.map(
-    ({ output }, i) => `--- node ${i + 1}: ${views[i]}\n${output.slice(-OUTPUT_CHARACTERS_MAX)}`
-  )
-  return [`seed ${seed}: ${error}`, ...history.slice(-HISTORY_LINES_MAX), ...said].join("\n")
+export interface ClusterOptions extends LoadOptions {
+  readonly workloads: ReadonlyArray<string>
+  readonly seed: number
+  /** The run ends after `rounds` faults or after `minutes`. */
+  readonly rounds: number
+  readonly minutes?: number | undefined
+  readonly faults?: ReadonlyArray<string> | undefined
+  readonly durationMsMax?: number | undefined
+  readonly say?: (line: string) => void
 }
 
-const isFault = (name: string): name is FaultName => (FAULTS as ReadonlyArray<string>).includes(name)
+const makeNodes = (workloads: ReadonlyArray<Workload>, faults: ReadonlyArray<string>): Promise<Nodes> => {
+  const count = workloads[0]!.nodes
+  assert(
+    workloads.every(({ nodes }) => nodes === count),
+    "These workloads need different numbers of nodes."
+  )
+  const known = new Set([...(count === 1 ? [] : FAULTS), "killAll", ...workloads.flatMap((one) => one.faults)])
+  for (const name of faults) assert(known.has(name), `Unknown fault "${name}". Choose from ${[...known].join(", ")}.`)
+  const hasNodeFaults = faults.some(isFaultName)
+  const settings = [
+    `default.replication.factor=${count}`,
+    ...workloads.flatMap((one) => one.settings),
+    ...(hasNodeFaults ? QUICK_SCRUB : []),
+    ...(faults.includes("stalledDisk") ? [`disk.stall.timeout.ms=${STALL_MS}`] : [])
+  ]
+  return Nodes.make({
+    count,
+    links: hasNodeFaults,
+    registry: workloads.includes(schemas),
+    args: ["--admin-port", "0", ...settings.flatMap((setting) => ["--set", setting])],
+    entry: faults.some((name) => name.endsWith("Disk")) ? FAULTY_NODE : process.env.TEST_LAUNCHER
+  })
+}
+
+async function injectFaults(run: Run, loads: ReadonlyArray<Load>, options: ClusterOptions): Promise<Totals> {
+  const { nodes, random, note } = run
+  const { rounds, minutes = Infinity, durationMsMax = 40_000 } = options
+  const isCluster = nodes.processes.length === NODES
+  const draw = async (name: string): Promise<ReadonlyArray<Fault>> => {
+    if (name === "killAll") return [killAll(nodes, isCluster ? random.below(ALL_DOWN_MS_MAX) : 0)]
+    // A fork, because the numbers that a fault draws can depend on the files that it finds.
+    if (isFaultName(name))
+      return drawFaults(name, run.faults.filter(isFaultName), nodes, random.fork(), { durationMsMax })
+    return Promise.all(loads.flatMap(({ ownFaults }) => ownFaults?.[name]?.() ?? []))
+  }
+  const endMs = performance.now() + minutes * 60_000
+  const due: Array<string> = []
+  let [number, restartMsMax] = [0, 0]
+  while (number < rounds && performance.now() < endMs && !run.stopped.aborted) {
+    number++
+    if (due.length === 0) due.push(...random.shuffle([...run.faults]))
+    const name = due.pop()!
+    await Promise.all(loads.map((load) => load.beforeFault?.(number)))
+    const controller = isCluster ? ` (controller: node ${(await statusOf(nodes.bootstrap)).controller})` : ""
+    const faults = await draw(name)
+    assert(
+      nodes.processes.every(({ running }) => running),
+      "a node has exited by itself"
+    )
+    note(`round ${number}, ${name}: ${faults.map(({ text }) => text).join("; ")}${controller}`)
+    await Promise.all(faults.map((fault) => fault.strike()))
+    const lasting = faults.map(({ durationMs }) => pause(durationMs))
+    await Promise.all([...lasting, ...loads.map((load) => load.duringFault?.({ number, faults }))])
+    note("over")
+    await Promise.all(faults.map((fault) => fault.end()))
+    restartMsMax = Math.max(restartMsMax, ...nodes.processes.map(({ readyMs }) => Math.round(readyMs)))
+    await Promise.all(loads.map((load) => load.afterFault({ number, faults })))
+    const mustHeal = faults.some(({ wipes, isAlone }) => wipes || isAlone) || random.chance(0.5)
+    if (isCluster && mustHeal) await untilHealthy(nodes.bootstrap, WAIT_MS_MAX)
+  }
+  assert(number > 0, "no round was run")
+  return { rounds: number, restartMsMax }
+}
+
+async function compareNodes({ bootstrap, processes }: Nodes): Promise<Totals> {
+  // The import is costly, and a single node does not need it.
+  const { compareDisks } = await import("./cluster/Disks.ts")
+  const { clusterId, partitions } = await untilHealthy(bootstrap, WAIT_MS_MAX)
+  // In sync does not mean up to date: the last writes have only just ended.
+  for (const [topic, { length }] of Map.groupBy(partitions, (one) => one.topic)) {
+    if (!topic.startsWith("_")) await ask(bootstrap, (client) => heldByAll(client, topic, length), WAIT_MS_MAX)
+  }
+  // Leaders that move back write epoch start records, so wait for that to finish before comparing the disks.
+  await untilHealthy(bootstrap, WAIT_MS_MAX)
+  await Promise.all(processes.map((node) => node.end("SIGKILL")))
+  const { metadataEntries } = await compareDisks(
+    processes.map(({ dataDir }) => dataDir),
+    clusterId
+  )
+  return { metadataEntries }
+}
+
+/** Returns the totals of each workload, of the `faults` and of the `disks`. Rejects at the first violation. */
+export async function clusterRounds(options: ClusterOptions): Promise<Readonly<Record<string, Totals>>> {
+  const workloads = options.workloads.map(
+    (name) =>
+      WORKLOADS[name] ?? assert.fail(`Unknown workload "${name}". Choose from ${Object.keys(WORKLOADS).join(", ")}.`)
+  )
+  const faults = options.faults ?? [...new Set(workloads.flatMap((one) => one.faults))]
+  const nodes = await makeNodes(workloads, faults)
+  const stop = new AbortController()
+  const violated = Promise.withResolvers<never>()
+  const history: Array<string> = []
+  const loads: Array<Load> = []
+  const startMs = performance.now()
+  const note = (line: string): void => {
+    history.push(`${((performance.now() - startMs) / 1_000).toFixed(2).padStart(8)} s  ${line}`)
+    options.say?.(history.at(-1)!)
+  }
+  const watch: Run["watch"] = (work) => {
+    work.catch(violated.reject)
+    return work
+  }
+  const run: Run = { ...options, nodes, faults, random: new Prng(options.seed), stopped: stop.signal, note, watch }
+  const complete = async (): Promise<Record<string, Totals>> => {
+    const isCluster = nodes.processes.length === NODES
+    await nodes.start()
+    if (isCluster) await untilHealthy(nodes.bootstrap, WAIT_MS_MAX)
+    for (const { start } of workloads) loads.push(await start({ ...run, random: run.random.fork() }))
+    const report: Record<string, Totals> = { faults: await injectFaults(run, loads, options) }
+    stop.abort()
+    for (const [i, name] of options.workloads.entries()) {
+      note(`checking ${name}`)
+      report[name] = await loads[i]!.finish()
+    }
+    return isCluster ? { ...report, disks: await compareNodes(nodes) } : report
+  }
+  try {
+    return await Promise.race([complete(), violated.promise])
+  } catch (cause) {
+    const lines = [`seed ${options.seed}: ${cause}`, ...history.slice(-HISTORY_LINES_MAX)]
+    for (const [i, view] of (await viewsOf(nodes)).entries())
+      lines.push(`--- node ${i + 1}: ${view}`, nodes.processes[i]!.output.slice(-OUTPUT_CHARACTERS_MAX))
+    throw new Error(lines.join("\n"), { cause })
+  } finally {
+    stop.abort()
+    for (const load of loads) load.dispose?.()
+    await nodes.dispose()
+  }
+}
 
 if (import.meta.main) {
+  const text = { type: "string" } as const
   const { values } = parseArgs({
     options: {
-      minutes: { type: "string", default: "10" },
-      rounds: { type: "string", default: "1000000" },
-      seed: { type: "string", default: String(Date.now() % 1_000_000) },
-      faults: { type: "string", default: FAULTS.join(",") },
-      "stands-ms": { type: "string", default: "40000" },
-      partitions: { type: "string", default: "12" }
+      workloads: { ...text, default: "records" },
+      light: { type: "boolean" },
+      ...{ minutes: text, rounds: text, seed: text, faults: text, partitions: text },
+      ...{ "stands-ms": text, "large-every": text, "recovery-ms": text }
     }
   })
-  const say = (line: string): void => void process.stdout.write(`${line}\n`)
-  say(`seed ${values.seed}, ${NODES} nodes`)
-  const { silences, ...report } = await clusterRounds({
-    seed: Number(values.seed),
-    rounds: Number(values.rounds),
-    minutes: Number(values.minutes),
-    partitions: Number(values.partitions),
-    faults: values.faults.split(",").filter(isFault),
-    durationMsMax: Number(values["stands-ms"]),
-    say
+  const number = (name: keyof typeof values): number | undefined => {
+    assert(Number(values[name] ?? 0) >= 0, `--${name} must be a number, 0 or more.`)
+    return values[name] === undefined ? undefined : Number(values[name])
+  }
+  const seed = number("seed") ?? Date.now() % 1_000_000
+  console.log(`seed ${seed}`)
+  process.on("exit", useBundle())
+  const report = await clusterRounds({
+    seed,
+    workloads: values.workloads.split(","),
+    faults: values.faults?.split(","),
+    rounds: number("rounds") ?? Infinity,
+    minutes: number("minutes") ?? (values.rounds === undefined ? 10 : undefined),
+    durationMsMax: number("stands-ms"),
+    light: values.light,
+    partitions: number("partitions"),
+    largeEvery: number("large-every"),
+    recoveryMsMax: number("recovery-ms"),
+    say: console.log
   })
-  say(`${JSON.stringify(report)}\n${silences.table()}`)
+  console.log(JSON.stringify(report))
+  // A kafkajs consumer that crashes while it disconnects restarts itself and would keep the process running.
   process.exit(0)
 }

@@ -44,7 +44,13 @@ const nodes = await Nodes.make({
   entry: resolve(positionals[0]!, "packages/cli/bin/chronik-effect.js")
 })
 const clients = new Clients(nodes.bootstraps)
-const bank = new Bank({ bootstrap: nodes.bootstrap, input: CLIENTS_TOPIC, inputs: CLIENTS_PARTITIONS, seed: 1 })
+const bank = new Bank({
+  bootstrap: nodes.bootstrap,
+  input: CLIENTS_TOPIC,
+  inputs: CLIENTS_PARTITIONS,
+  seed: 1,
+  paceMs: 20
+})
 const load = new QueueLoad(nodes.bootstrap)
 const stopped = new AbortController()
 const isNew = ({ entry }: BrokerProcess): boolean => entry === PATHS.bundle

@@ -21,7 +21,6 @@ export const ACCOUNTS_TOPIC = "accounts"
 const GROUP = "bank"
 const ORDERS_MAX = 5
 const ABORTED = 0.1
-const PAUSE_MS = 20
 const LIFE_MS_MAX = 6_000
 /** Time for the abort record, its markers and the check, on a busy host. */
 const ENDING_MS_MAX = 5_000
@@ -35,6 +34,8 @@ export interface BankOptions {
   readonly input: string
   readonly inputs: number
   readonly seed: number
+  /** The pause between two polls. */
+  readonly paceMs: number
 }
 
 /** An abandoned transaction: when it was left open, and the partitions' end offsets at that time. */
@@ -102,10 +103,11 @@ export class Bank {
 
   /**
    * Checks on a healthy cluster that consumers get past an abandoned transaction by its timeout, or now if the timeout
-   * has passed. Returns the time since it was abandoned.
+   * has passed. Returns the time since it was abandoned. A restart of all nodes also restarts their cleanup interval.
    */
-  async getsPast({ atMs, ends }: AbandonedTransaction): Promise<number> {
-    const deadlineMs = Math.max(atMs + TRANSACTION_MS_MAX + CLEANUP_INTERVAL_MS, performance.now()) + ENDING_MS_MAX
+  async getsPast({ atMs, ends }: AbandonedTransaction, allRestarted: boolean): Promise<number> {
+    const earliestMs = performance.now() + (allRestarted ? CLEANUP_INTERVAL_MS : 0)
+    const deadlineMs = Math.max(atMs + TRANSACTION_MS_MAX + CLEANUP_INTERVAL_MS, earliestMs) + ENDING_MS_MAX
     for (const [partition, end] of ends.entries()) {
       while ((await this.#withClient((client) => lastStableOffset(client, ACCOUNTS_TOPIC, partition))) < end) {
         if (performance.now() > deadlineMs) {
@@ -114,7 +116,7 @@ export class Bank {
               "timeout"
           )
         }
-        await new Promise((next) => setTimeout(next, PAUSE_MS))
+        await new Promise((next) => setTimeout(next, this.#options.paceMs))
       }
     }
     return performance.now() - atMs
@@ -128,7 +130,7 @@ export class Bank {
       const end = yield* lastStableOffset(client, topic, input)
       const orders = yield* readPartition(client, topic, input, position, Math.min(end, position + ORDERS_MAX))
       if (orders.length === 0) {
-        yield* Effect.sleep(PAUSE_MS)
+        yield* Effect.sleep(this.#options.paceMs)
         continue
       }
       const isCommitted = !this.#random.chance(ABORTED)
@@ -145,7 +147,7 @@ export class Bank {
       await this.#withClient((client) => this.#readOn(client)).catch((error: unknown) => {
         if (error instanceof BankViolation) throw error
       })
-      await new Promise((next) => setTimeout(next, PAUSE_MS))
+      await new Promise((next) => setTimeout(next, this.#options.paceMs))
     }
   }
 

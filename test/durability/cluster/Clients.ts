@@ -9,6 +9,7 @@ import { groupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Producer, stringSerializers } from "@platformatic/kafka"
 import { Effect } from "effect"
+import { withinMs } from "../../support/Until.ts"
 import { CommitHistory, type FoundOffset, UnexplainedOffset } from "../CommitHistory.ts"
 import { type GroupMember, kafkaJsMember, type MemberEvents, platformaticMember } from "../GroupMembers.ts"
 import { readPartition } from "../readPartition.ts"
@@ -18,28 +19,20 @@ export const CLIENTS_TOPIC = "clients"
 export const CLIENTS_PARTITIONS = 3
 const GROUPS = { kafkajs: kafkaJsMember, platformatic: platformaticMember } as const
 const MEMBERS = 2
-/** The pause between two records of a producer. */
-const PACE_MS = 20
 
 /** The client waits as long for a paused node as for a busy one. After this time, a user would try another node. */
 const SEND_MS_MAX = 3_000
-
-const withinMs = async <A>(promise: Promise<A>, ms: number): Promise<A> => {
-  promise.catch(() => undefined)
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no response for ${ms} ms`)), ms)
-  })
-  return await Promise.race([promise, late]).finally(() => clearTimeout(timer))
-}
 
 export class Clients {
   /** The acknowledged values, by partition and offset. */
   readonly #acknowledged = Array.from({ length: CLIENTS_PARTITIONS }, () => new Map<number, string>())
   readonly #bootstraps: ReadonlyArray<string>
   readonly #groups: Groups
+  /** The pause between two records of a producer. */
+  readonly #paceMs: number
 
-  constructor(bootstraps: ReadonlyArray<string>) {
+  constructor(bootstraps: ReadonlyArray<string>, paceMs = 20) {
+    this.#paceMs = paceMs
     this.#bootstraps = bootstraps
     this.#groups = new Groups(bootstraps.join(","))
   }
@@ -111,11 +104,11 @@ export class Clients {
         while (!stopped.aborted) {
           const value = String(sent++)
           const sending = producer.send({ messages: [{ topic: CLIENTS_TOPIC, partition, value }], acks: -1 })
-          const result = await withinMs(sending, SEND_MS_MAX)
+          const result = await withinMs(sending, SEND_MS_MAX, "a send")
           const at = result.offsets?.[0]
           if (at === undefined) throw new Error("an acknowledgment without an offset")
           this.#acknowledged[partition]!.set(Number(at.offset), value)
-          await new Promise((next) => setTimeout(next, PACE_MS))
+          await new Promise((next) => setTimeout(next, this.#paceMs))
         }
       } catch {
         // The client gave up, so the record may or may not be in the log. A new producer continues with the next
@@ -149,7 +142,7 @@ class Groups implements MemberEvents {
   }
 
   async leave(): Promise<void> {
-    await Promise.allSettled(this.#members.map((member) => withinMs(member.stop(), 2 * SEND_MS_MAX)))
+    await Promise.allSettled(this.#members.map((member) => withinMs(member.stop(), 2 * SEND_MS_MAX, "leaving")))
   }
 
   readonly committing: MemberEvents["committing"] = async (groupId, partition, offset, commit) => {

@@ -100,3 +100,13 @@ export const describeStatus = ({ controller, nodes, partitions }: ClusterStatus)
   )
   return `nodes ${alive}, controller ${controller}; ${lines.length === 0 ? "all in sync" : lines.slice(0, 20).join("; ")}`
 }
+
+/** Waits until the cluster is healthy, and returns the index of a partition's leader. */
+export const leaderOf = async (nodes: Nodes, topic: string, partition: number, deadlineMs: number): Promise<number> => {
+  const { partitions } = await untilHealthy(nodes.bootstrap, deadlineMs)
+  return partitions.find((one) => one.topic === topic && one.partition === partition)!.leader - 1
+}
+
+/** Returns each node's view of the cluster. */
+export const viewsOf = ({ bootstraps }: Nodes): Promise<ReadonlyArray<string>> =>
+  Promise.all(bootstraps.map((one) => statusOf(one, 3_000).then(describeStatus, (error) => `no response (${error})`)))

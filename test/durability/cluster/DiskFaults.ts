@@ -4,11 +4,11 @@
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
-import { setTimeout as pause } from "node:timers/promises"
 import { createTopic, deleteTopic } from "@chronik-effect/client/Admin.ts"
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { Effect } from "effect"
 import type { BrokerProcess } from "../../support/BrokerProcess.ts"
+import { eventually } from "../../support/Until.ts"
 import { ask, untilHealthy } from "./Cluster.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
 
@@ -19,21 +19,12 @@ const BALLAST = "ballast"
 /** Small enough to go through the write-ahead log. */
 const BALLAST_RECORD = new Uint8Array(200_000)
 const WAIT_MS_MAX = 60_000
-const CHECK_MS = 10
-
-const until = async (what: string, holds: () => boolean): Promise<void> => {
-  const deadline = performance.now() + WAIT_MS_MAX
-  while (!holds()) {
-    if (performance.now() > deadline) throw new Error(`${what} takes more than ${WAIT_MS_MAX} ms`)
-    await pause(CHECK_MS)
-  }
-}
 
 const inject = async (node: BrokerProcess, fault: Readonly<Record<string, string>>): Promise<void> => {
   const order = join(node.dataDir, "fault.json")
   writeFileSync(order, JSON.stringify(fault))
   process.kill(node.pid, "SIGUSR2")
-  await until(`injecting ${JSON.stringify(fault)}`, () => !existsSync(order))
+  await eventually(`injecting ${JSON.stringify(fault)}`, () => !existsSync(order))
 }
 
 export const setDisk = (node: BrokerProcess, disk: "full" | "stalled" | "healthy"): Promise<void> =>
@@ -47,7 +38,7 @@ export const blockLoop = async (node: BrokerProcess): Promise<() => void> => {
 
 const logged = (node: BrokerProcess, kind: string): Promise<void> => {
   const from = node.output.length
-  return until(`the report of ${kind}`, () => node.output.includes(kind, from))
+  return eventually(`the report of ${kind}`, () => node.output.includes(kind, from))
 }
 
 /** Stalls the disk, and resolves when the node has reported it. */

@@ -2,6 +2,7 @@
  * Node and network faults. Each fault is injected, lasts for a while, and is then ended.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { withinMs } from "../../support/Until.ts"
 import { deleteFile, flipBit } from "./Damage.ts"
 import { fillDisk, freeDisk, setDisk, stallDisk } from "./DiskFaults.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
@@ -30,14 +31,6 @@ export interface Fault {
 /** The time limit for a graceful shutdown, including the leadership transfer. */
 const STOP_MS_MAX = 10_000
 
-const withinMs = async <A>(promise: Promise<A>, ms: number, what: string): Promise<A> => {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`${what} takes more than ${ms} ms`)), ms)
-  })
-  return await Promise.race([promise, late]).finally(() => clearTimeout(timer))
-}
-
 type Make = (
   nodes: Nodes,
   node: number,
@@ -56,14 +49,20 @@ const stands = (random: Prng, { durationMsMax }: Limits): number =>
 
 const name = (node: number): string => `node ${node + 1}`
 
-const kill: Make = (nodes, node) => ({
+export const killNodes = (nodes: Nodes, hit: ReadonlyArray<number>, durationMs: number): Fault => ({
   kind: "kill -9",
-  text: `kill -9 ${name(node)}`,
-  durationMs: 0,
+  text: `kill -9 ${hit.map(name).join(", ")}`,
+  hit,
+  durationMs,
   wipes: false,
-  strike: async () => void (await nodes.processes[node]!.end("SIGKILL")),
-  end: () => nodes.processes[node]!.start()
+  strike: async () => void (await Promise.all(hit.map((node) => nodes.processes[node]!.end("SIGKILL")))),
+  end: async () => void (await Promise.all(hit.map((node) => nodes.processes[node]!.start())))
 })
+
+export const killAll = (nodes: Nodes, durationMs: number): Fault =>
+  killNodes(nodes, [...nodes.processes.keys()], durationMs)
+
+const kill: Make = (nodes, node) => killNodes(nodes, [node], 0)
 
 const wipe: Make = (nodes, node, random, limits) => ({
   ...kill(nodes, node, random, limits),
@@ -76,17 +75,17 @@ const wipe: Make = (nodes, node, random, limits) => ({
   }
 })
 
-const sleep: Make = (nodes, node, random, limits) => {
-  const durationMs = stands(random, limits)
-  return {
-    kind: "SIGSTOP",
-    text: `${name(node)} is paused for ${durationMs} ms`,
-    durationMs,
-    wipes: false,
-    strike: async () => nodes.pause(node),
-    end: async () => nodes.resume(node)
-  }
-}
+export const pauseNode = (nodes: Nodes, node: number, durationMs: number): Fault => ({
+  kind: "SIGSTOP",
+  text: `${name(node)} is paused for ${durationMs} ms`,
+  hit: [node],
+  durationMs,
+  wipes: false,
+  strike: async () => nodes.pause(node),
+  end: async () => nodes.resume(node)
+})
+
+const sleep: Make = (nodes, node, random, limits) => pauseNode(nodes, node, stands(random, limits))
 
 const stop: Make = (nodes, node) => ({
   kind: "SIGTERM",
@@ -181,21 +180,23 @@ const MAKERS = {
 }
 export type FaultName = keyof typeof MAKERS
 export const FAULTS = Object.keys(MAKERS) as ReadonlyArray<FaultName>
+export const isFaultName = (name: string): name is FaultName => Object.hasOwn(MAKERS, name)
 
 const makeFault = (make: FaultName, nodes: Nodes, node: number, random: Prng, limits: Limits): Fault => ({
   hit: [node],
   ...MAKERS[make](nodes, node, random, limits)
 })
 
-/** Draws one fault, or occasionally two on different nodes. */
+/** Draws a node for the fault `chosen`, and occasionally adds one of `names` on another node. */
 export const drawFaults = (
+  chosen: FaultName,
   names: ReadonlyArray<FaultName>,
   nodes: Nodes,
   random: Prng,
   limits: Limits
 ): ReadonlyArray<Fault> => {
   const node = random.below(NODES)
-  const first = makeFault(names[random.below(names.length)]!, nodes, node, random, limits)
+  const first = makeFault(chosen, nodes, node, random, limits)
   if (!random.chance(0.2)) return [first]
   const next = (node + 1 + random.below(NODES - 1)) % NODES
   const second = makeFault(names[random.below(names.length)]!, nodes, next, random, limits)

@@ -13,7 +13,11 @@ export interface NodesOptions {
   /** Extra `serve` flags for every node. */
   readonly args?: ReadonlyArray<string>
   /** A program to run instead of the CLI. */
-  readonly entry?: string
+  readonly entry?: string | undefined
+  /** 1 starts a standalone node instead of a cluster. */
+  readonly count?: 1 | typeof NODES
+  /** Whether each node serves the schema registry. */
+  readonly registry?: boolean
 }
 
 /** Nodes are indexed from 0 here. A node's id is its index plus one. */
@@ -21,15 +25,17 @@ export class Nodes {
   readonly processes: ReadonlyArray<BrokerProcess>
   /** `links[from][to]`. */
   readonly links: ReadonlyArray<ReadonlyArray<Link | undefined>>
+  readonly registryUrls: ReadonlyArray<string>
 
-  private constructor(processes: ReadonlyArray<BrokerProcess>, links: ReadonlyArray<ReadonlyArray<Link | undefined>>) {
+  private constructor(processes: Nodes["processes"], links: Nodes["links"], registryPorts: ReadonlyArray<number>) {
+    this.registryUrls = registryPorts.map((port) => `http://127.0.0.1:${port}`)
     this.processes = processes
     this.links = links
   }
 
-  static async make({ links: linked, args = [], entry }: NodesOptions): Promise<Nodes> {
-    const ports = await Promise.all(Array.from({ length: 2 * NODES }, freePort))
-    const own = ports.slice(NODES)
+  static async make({ links: linked, args = [], entry, count = NODES, registry }: NodesOptions): Promise<Nodes> {
+    const freePorts = (): Promise<Array<number>> => Promise.all(Array.from({ length: count }, freePort))
+    const [ports, own, registryPorts] = [await freePorts(), await freePorts(), registry ? await freePorts() : []]
     const links = await Promise.all(
       own.map((_, from) =>
         Promise.all(own.map((port, to) => (linked && from !== to ? Link.to(port) : Promise.resolve(undefined))))
@@ -37,14 +43,15 @@ export class Nodes {
     )
     const processes = own.map((_, node) => {
       const peers = own.flatMap((port, peer) => ["--peer", `${peer + 1}@127.0.0.1:${links[node]![peer]?.port ?? port}`])
-      const identity = ["--node-id", String(node + 1), ...peers]
+      const identity = count === 1 ? [] : ["--node-id", String(node + 1), ...peers]
       const flags = [...identity, "--log-level", "warn", ...args]
+      if (registry) flags.push("--schema-registry", "--schema-registry-port", String(registryPorts[node]))
       const broker = new BrokerProcess(ports[node]!, temporaryDirectory(), flags, entry)
       // Three nodes start at once, and a node that starts alone waits for its links to heal.
       broker.readyMsMax *= NODES
       return broker
     })
-    return new Nodes(processes, links)
+    return new Nodes(processes, links, registryPorts)
   }
 
   get bootstraps(): ReadonlyArray<string> {
@@ -84,6 +91,8 @@ export class Nodes {
   }
 
   async dispose(): Promise<void> {
+    // A fault that is still in progress would otherwise start a node that nothing stops.
+    for (const node of this.processes) node.start = () => Promise.reject(new Error("the cluster is disposed"))
     for (const node of this.processes) if (node.running) process.kill(node.pid, "SIGCONT")
     await Promise.all(this.processes.map((node) => node.dispose()))
     for (const link of this.links.flat()) link?.close()

@@ -6,7 +6,6 @@ import { readPartition } from "../readPartition.ts"
 
 const CLIENTS_PER_NODE = 3
 const SUBJECTS = 200
-const PACE_MS_MAX = 30
 const PAGE = 10_000
 /** How long the cluster may take to serve a request, faults included. */
 const SERVED_MS_MAX = 90_000
@@ -30,6 +29,8 @@ const remember = <Key, Value>(map: Map<Key, Value>, key: Key, value: Value, what
 
 export class SchemaClients {
   readonly counts = { acknowledged: 0, repeated: 0, deleted: 0, readOnAnotherNode: 0, retried: 0 }
+  /** The longest pause between two registrations of a client. */
+  paceMsMax = 1
   readonly #urls: ReadonlyArray<string>
   readonly #random: Prng
   /** Includes the ids of deleted schemas. */
@@ -50,7 +51,7 @@ export class SchemaClients {
     const reads: Array<Promise<void>> = []
     const client = async (node: number): Promise<void> => {
       while (!stopped.aborted) {
-        await pause(this.#random.below(PACE_MS_MAX))
+        await pause(this.#random.below(this.paceMsMax))
         if (this.#random.chance(0.05)) await this.registerAndDelete(node)
         // The client does not wait for the read, so that a paused node finds many reads when it resumes.
         else reads.push(this.#readElsewhere(node, await this.#registerOne(node)).catch(reject))

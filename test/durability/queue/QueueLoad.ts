@@ -10,6 +10,7 @@ import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/mess
 import { Effect } from "effect"
 import { connectQueue } from "../../../packages/cli/src/queue/index.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { eventually } from "../../support/Until.ts"
 import { ask } from "../cluster/Cluster.ts"
 import { checkJobs, JOBS_GROUP, JOBS_TOPIC, type JobEvent } from "./Jobs.ts"
 
@@ -42,6 +43,13 @@ export class QueueLoad {
     const working = Array.from({ length: workers }, () => this.#work())
     await Promise.all([...working, this.#send(perSecond, stopped).then(() => this.#drain())])
     return { ...(await this.#check()), failedSends: this.#failedSends, workersKilled: this.workersKilled }
+  }
+
+  /** Waits until the broker has confirmed the acceptance of another job. */
+  flows(): Promise<void> {
+    const journal = (): Buffer => readFileSync(this.#journal, { flag: "a+" })
+    const from = journal().length
+    return eventually("an accepted job", () => journal().includes('"accept"', from), LOOK_MS)
   }
 
   kill(): void {

@@ -1,22 +1,22 @@
 /**
- * Repeatedly kills a broker that serves consumer groups. No member may hang, and no committed offset may be lost.
+ * Consumer groups on a single node that is killed. No member may hang, and no committed offset may be lost.
  *
  * Members of several groups (two unmodified clients and one consumer protocol client) join, leave and commit while a
  * producer writes to every partition. At a random moment, the broker is killed and restarted on its port. Then every
  * group must consume every partition again in time, the commits must explain the committed offsets (`CommitHistory`),
  * and leaving members must be gone within `LEAVING_MS_MAX`. In some rounds, all members leave right after the restart.
- *
- *   node test/durability/groupRounds.ts [--rounds 100] [--seed N] [--recovery-ms 2000]
  */
-import { parseArgs } from "node:util"
-import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { setTimeout as pause } from "node:timers/promises"
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { type Admin, Kafka, logLevel, type Producer } from "kafkajs"
-import { Peer } from "../badinput/Peer.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { CommitHistory, type FoundOffset } from "./CommitHistory.ts"
-import { consumerProtocolMember } from "./ConsumerProtocolMember.ts"
-import { type GroupMember, kafkaJsMember, type MemberEvents, platformaticMember } from "./GroupMembers.ts"
+import { Peer } from "../../badinput/Peer.ts"
+import type { BrokerProcess } from "../../support/BrokerProcess.ts"
+import { CommitHistory, type FoundOffset } from "../CommitHistory.ts"
+import { consumerProtocolMember } from "../ConsumerProtocolMember.ts"
+import { quantile } from "../cluster/Outages.ts"
+import { type GroupMember, kafkaJsMember, type MemberEvents, platformaticMember } from "../GroupMembers.ts"
+import type { Load, Round, Run, Totals, Workload } from "./Workload.ts"
 
 /**
  * Each group uses one client, because the clients have no assignor in common. delta uses the consumer protocol
@@ -54,29 +54,10 @@ const BROKER = [
   "group.consumer.assignment.interval.ms=100"
 ]
 
-interface Quantiles {
-  readonly median: number
-  readonly p90: number
-  readonly max: number
-}
-
-export interface GroupRoundsReport {
-  readonly rounds: number
-  readonly members: number
-  readonly commitsAcknowledged: number
-  readonly restartMsMax: number
-  /** The time from the broker's first response after a kill until the group has consumed every partition. */
-  readonly recoveryMs: Readonly<Record<GroupId, Quantiles>>
-  readonly recoveryMsMax: number
-  readonly leavingMsMedian: number
-  readonly leavingMsMax: number
-}
-
-class Rounds implements MemberEvents {
+class GroupLoad implements Load, MemberEvents {
   /** The recovery time of each round, by group. */
   readonly recoveries: Readonly<Record<GroupId, Array<number>>> = { alpha: [], beta: [], gamma: [], delta: [] }
   readonly leavings: Array<number> = []
-  readonly restarts: Array<number> = []
   readonly history = new CommitHistory()
   readonly #broker: BrokerProcess
   readonly #random: Prng
@@ -93,10 +74,11 @@ class Rounds implements MemberEvents {
   #onConsumed = (): void => {}
   made = 0
 
-  constructor(broker: BrokerProcess, seed: number, recoveryMsMax: number) {
+  constructor({ nodes, random, recoveryMsMax = 2_000 }: Run) {
+    const broker = nodes.processes[0]!
     this.#recoveryMsMax = recoveryMsMax
     this.#broker = broker
-    this.#random = new Prng(seed)
+    this.#random = random
     const retry = { initialRetryTime: 20, maxRetryTime: 100, retries: 100 }
     const kafka = new Kafka({ clientId: "rounds", brokers: [broker.bootstrap], retry, logLevel: logLevel.NOTHING })
     this.#admin = kafka.admin()
@@ -119,15 +101,18 @@ class Rounds implements MemberEvents {
     this.#onConsumed()
   }
 
-  async round(number: number): Promise<void> {
+  async beforeFault(): Promise<void> {
     this.#fill()
     await this.#load()
-    await this.#broker.end("SIGKILL")
+  }
+
+  async duringFault(): Promise<void> {
     this.history.brokerEnded()
     this.#kills++
     this.#consumed = nothingConsumed()
-    await this.#broker.start()
-    this.restarts.push(this.#broker.readyMs)
+  }
+
+  async afterFault({ number }: Round): Promise<void> {
     const ready = performance.now()
     if (number % EXODUS_EVERY === 0) for (const member of [...this.#members]) this.#leave(member)
     else await this.#recovered(ready)
@@ -136,20 +121,26 @@ class Rounds implements MemberEvents {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  async end(): Promise<void> {
+  async finish(): Promise<Totals> {
     for (const member of [...this.#members]) this.#leave(member)
     await this.#left()
     if (this.#failure !== undefined) throw this.#failure
+    const totals: Record<string, number> = { members: this.made, commits: this.history.acknowledged }
+    for (const [name, times] of Object.entries({ ...this.recoveries, leaving: this.leavings })) {
+      totals[`${name}MsMedian`] = Math.round(quantile(times, 0.5))
+      totals[`${name}MsMax`] = Math.round(quantile(times, 1))
+    }
+    return totals
   }
 
-  async dispose(): Promise<void> {
+  dispose(): void {
     clearTimeout(this.#produced)
-    await Promise.allSettled([this.#producer.disconnect(), this.#admin.disconnect()])
+    void Promise.allSettled([this.#producer.disconnect(), this.#admin.disconnect()])
   }
 
   /** Adds members up to a random total, with at least two in each group. */
   #fill(): void {
-    const wanted = this.#between(MEMBERS_MIN, MEMBERS_MAX)
+    const wanted = this.#random.between(MEMBERS_MIN, MEMBERS_MAX)
     for (const groupId of GROUPS) {
       while (this.#members.filter((member) => member.groupId === groupId).length < 2) this.#join(groupId)
     }
@@ -158,7 +149,7 @@ class Rounds implements MemberEvents {
   }
 
   async #load(): Promise<void> {
-    const loadMs = this.#between(LOAD_MS_MIN, LOAD_MS_MAX)
+    const loadMs = this.#random.between(LOAD_MS_MIN, LOAD_MS_MAX)
     const changes = this.#random.uint32() % 5
     const until = performance.now() + loadMs
     for (let i = 0; i < changes; i++) {
@@ -254,7 +245,7 @@ class Rounds implements MemberEvents {
   }
 
   #produce(): void {
-    const messages = range(PARTITIONS).map((partition) => ({ partition, value: "a record" }))
+    const messages = Array.from({ length: PARTITIONS }, (_, partition) => ({ partition, value: "a record" }))
     const next = () => {
       this.#produced = setTimeout(() => this.#produce(), PRODUCE_EVERY_MS)
     }
@@ -273,7 +264,6 @@ class Rounds implements MemberEvents {
     }
     lines.push(await this.#describeConsumerProtocol().catch((failure: unknown) => String(failure)))
     for (const { name, log } of members) lines.push(`==== ${name}`, ...log.slice(-LOG_TAIL))
-    lines.push("==== broker", this.#broker.output.slice(-4_000))
     return new Error(lines.join("\n"))
   }
 
@@ -291,51 +281,6 @@ class Rounds implements MemberEvents {
     ])
     return lines.join("\n")
   }
-
-  #between(min: number, max: number): number {
-    return min + (this.#random.uint32() % (max - min + 1))
-  }
-}
-
-/** Runs the rounds. `recoveryMsMax` limits the time from a restart until every group consumes every partition again. */
-export const groupRounds = async (rounds: number, seed: number, recoveryMsMax: number): Promise<GroupRoundsReport> => {
-  const settings = BROKER.flatMap((setting) => ["--set", setting])
-  const broker = new BrokerProcess(await freePort(), temporaryDirectory(), ["--log-level", "warn", ...settings])
-  const run = new Rounds(broker, seed, recoveryMsMax)
-  try {
-    await broker.start()
-    await run.begin()
-    for (let round = 1; round <= rounds; round++) {
-      await run.round(round)
-      if (rounds >= 10) process.stdout.write(`round ${round}: ${summary(run)}\n`)
-    }
-    await run.end()
-    return {
-      rounds,
-      members: run.made,
-      commitsAcknowledged: run.history.acknowledged,
-      restartMsMax: quantile(run.restarts, 1),
-      recoveryMs: {
-        alpha: quantiles(run.recoveries.alpha),
-        beta: quantiles(run.recoveries.beta),
-        gamma: quantiles(run.recoveries.gamma),
-        delta: quantiles(run.recoveries.delta)
-      },
-      recoveryMsMax: quantile(Object.values(run.recoveries).flat(), 1),
-      leavingMsMedian: quantile(run.leavings, 0.5),
-      leavingMsMax: quantile(run.leavings, 1)
-    }
-  } finally {
-    const disposed = run.dispose()
-    await broker.dispose()
-    await disposed
-  }
-}
-
-const summary = (run: Rounds): string => {
-  const last = GROUPS.map((group) => `${group} ${run.recoveries[group].at(-1)?.toFixed(0) ?? "-"}`).join(", ")
-  const slowest = quantile(run.leavings, 1).toFixed(0)
-  return `consuming after ${last} ms; ${run.leavings.length} left, the slowest in ${slowest} ms; ${run.history.acknowledged} commits`
 }
 
 const nothingConsumed = (): Record<GroupId, Set<number>> => ({
@@ -345,32 +290,13 @@ const nothingConsumed = (): Record<GroupId, Set<number>> => ({
   delta: new Set()
 })
 
-const quantiles = (values: ReadonlyArray<number>): Quantiles => ({
-  median: quantile(values, 0.5),
-  p90: quantile(values, 0.9),
-  max: quantile(values, 1)
-})
-
-const quantile = (values: ReadonlyArray<number>, part: number): number => {
-  const sorted = [...values].sort((a, b) => a - b)
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? Number.NaN
-}
-
-const range = (count: number): ReadonlyArray<number> => Array.from({ length: count }, (_, i) => i)
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
-
-if (import.meta.main) {
-  const { values } = parseArgs({
-    options: {
-      rounds: { type: "string", default: "100" },
-      seed: { type: "string", default: String(Date.now() % 1_000_000) },
-      "recovery-ms": { type: "string", default: "2000" }
-    }
-  })
-  process.stdout.write(`seed ${values.seed}\n`)
-  const report = await groupRounds(Number(values.rounds), Number(values.seed), Number(values["recovery-ms"]))
-  process.stdout.write(`${JSON.stringify(report)}\n`)
-  // A kafkajs consumer that crashes while it disconnects restarts itself and would keep the process running.
-  process.exit(0)
+export const groups: Workload = {
+  nodes: 1,
+  settings: BROKER,
+  faults: ["killAll"],
+  async start(run) {
+    const load = new GroupLoad(run)
+    await load.begin()
+    return load
+  }
 }

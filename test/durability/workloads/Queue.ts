@@ -1,0 +1,73 @@
+/**
+ * Worker processes on the queue library. Some jobs throw, hang, are rejected or crash their worker. Every record must
+ * end accepted or in the dead-letter topic, and none may be delivered after its acknowledgement was confirmed
+ * (`queue/Jobs`).
+ */
+import { rmSync } from "node:fs"
+import { setTimeout as pause } from "node:timers/promises"
+import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
+import { leaderOf, makeTopic } from "../cluster/Cluster.ts"
+import { type Fault, killNodes } from "../cluster/Faults.ts"
+import { JOBS_GROUP, JOBS_TOPIC, LOCK_MS } from "../queue/Jobs.ts"
+import { JOBS_PARTITIONS, QueueLoad } from "../queue/QueueLoad.ts"
+import { WAIT_MS_MAX, type Workload } from "./Workload.ts"
+
+const OFFSETS_PARTITIONS = 3
+const FULL = { workers: 20, perKill: 3, perSecond: 50, calmMsMax: 6_000 }
+const LIGHT = { workers: 3, perKill: 2, perSecond: 10, calmMsMax: 1_000 }
+const DOWN_MS_MAX = 3_000
+
+export const queue: Workload<"killWorkers" | "killJobsLeader" | "killCoordinator"> = {
+  nodes: 3,
+  settings: [
+    `offsets.topic.num.partitions=${OFFSETS_PARTITIONS}`,
+    `group.share.min.record.lock.duration.ms=${LOCK_MS}`,
+    `group.share.record.lock.duration.ms=${LOCK_MS}`,
+    // The delivery state is compacted during the run.
+    "offsets.topic.segment.bytes=1048576"
+  ],
+  faults: ["killWorkers", "killJobsLeader", "killCoordinator", "killAll"],
+  async start({ nodes, random, faults, light, stopped, note, watch }) {
+    const { workers, perKill, perSecond, calmMsMax } = light ? LIGHT : FULL
+    await makeTopic(nodes, JOBS_TOPIC, JOBS_PARTITIONS)
+    const load = new QueueLoad(nodes.bootstrap)
+    note(`the workers' journal and errors are in ${load.directory}`)
+    const running = watch(load.run(workers, perSecond, stopped))
+    const killLeader = async (topic: string, partition: number): Promise<Fault> =>
+      killNodes(nodes, [await leaderOf(nodes, topic, partition, WAIT_MS_MAX)], random.below(DOWN_MS_MAX))
+    const checkLogs = async (): Promise<void> => {
+      // Other faults, such as a damaged file, are rightly logged as errors.
+      if (!faults.every((name) => name.startsWith("kill"))) return
+      const [line] = /^.*\bERROR\b.*$/m.exec(nodes.processes.map(({ output }) => output).join("\n")) ?? []
+      if (line !== undefined) throw new Error(`a node logged an error: ${line}`)
+    }
+    return {
+      ownFaults: {
+        killJobsLeader: () => killLeader(JOBS_TOPIC, random.below(JOBS_PARTITIONS)),
+        killCoordinator: () => killLeader("__consumer_offsets", coordinatorPartition(JOBS_GROUP, OFFSETS_PARTITIONS)),
+        killWorkers: async () => ({
+          ...killNodes(nodes, [], 0),
+          kind: "workers killed",
+          text: `kill -9 ${perKill} workers`,
+          strike: async () => {
+            for (const worker of random
+              .fork()
+              .shuffle([...load.workers])
+              .slice(0, perKill))
+              worker.kill("SIGKILL")
+          }
+        })
+      },
+      beforeFault: () => pause(random.below(calmMsMax)).then(() => load.flows()),
+      duringFault: checkLogs,
+      afterFault: () => load.flows(),
+      async finish() {
+        const totals = await running
+        await checkLogs()
+        rmSync(load.directory, { recursive: true })
+        return totals
+      },
+      dispose: () => load.kill()
+    }
+  }
+}

@@ -1,0 +1,59 @@
+/** The contract between `clusterRounds.ts`, which injects faults, and the workloads, which check the results. */
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { Fault, FaultName } from "../cluster/Faults.ts"
+import type { Nodes } from "../cluster/Nodes.ts"
+
+/** Only catches hangs. */
+export const WAIT_MS_MAX = 120_000
+
+export interface LoadOptions {
+  /** Slows down `records`, `queue` and `schemas`, so that they fit on a small host together. */
+  readonly light?: boolean | undefined
+  /** The number of partitions whose outages `records` measures. */
+  readonly partitions?: number | undefined
+  /** One in this many records of `producers` is large. */
+  readonly largeEvery?: number | undefined
+  /** The time in which `groups` must consume again after a restart. */
+  readonly recoveryMsMax?: number | undefined
+}
+
+export interface Run extends LoadOptions {
+  readonly nodes: Nodes
+  readonly random: Prng
+  /** The names of all faults of the run. */
+  readonly faults: ReadonlyArray<string>
+  /** Aborted after the last round, or at the first violation. */
+  readonly stopped: AbortSignal
+  /** Adds a line to the history. */
+  readonly note: (line: string) => void
+  /** Ends the run as soon as `work` rejects. Returns `work`. */
+  readonly watch: <A>(work: Promise<A>) => Promise<A>
+}
+
+export interface Round {
+  /** Starts at 1. */
+  readonly number: number
+  readonly faults: ReadonlyArray<Fault>
+}
+
+export type Totals = Readonly<Record<string, number>>
+
+/** A running workload. Each call rejects at a violation, and the lack of progress is a violation. */
+export interface Load<Own extends string = string> {
+  readonly ownFaults?: Readonly<Record<Own, () => Promise<Fault>>>
+  beforeFault?(round: number): Promise<void>
+  /** Called when the faults are in effect. They last at least until the call resolves. */
+  duringFault?(round: Round): Promise<void>
+  afterFault(round: Round): Promise<void>
+  /** Waits for the stopped load, and checks the final state. */
+  finish(): Promise<Totals>
+  dispose?(): void
+}
+
+export interface Workload<Own extends string = string> {
+  readonly nodes: 1 | 3
+  readonly settings: ReadonlyArray<string>
+  /** The default faults. */
+  readonly faults: ReadonlyArray<FaultName | "killAll" | Own>
+  readonly start: (run: Run) => Promise<Load<Own>>
+}
