@@ -185,7 +185,7 @@ it.effect.each(STATES.flatMap((state) => ["records", "topic"].map((deleted) => (
       disk.onOperation = () => {
         disk.capacityBytes = disk.usedBytes
       }
-      disk.onOperation()
+      disk.onOperation("write", "")
       disk.reject = () => undefined
       const small = () => makeBatch({ records: 1, bytes: 3_000 })
       yield* until("the WAL is full", () => {
