@@ -1,12 +1,13 @@
 /**
  * The folder of a test file decides its project. `npm test` runs unit, unit-isolated and smoke, which need only Node.
- * `npm run test:all` adds simulation and process.
+ * `npm run test:all` adds the others. The files of a project share workers, which load and optimize the sources once.
  */
+import { globSync, readFileSync } from "node:fs"
 import { defineConfig } from "vitest/config"
 import ClustersFirst from "./test/support/ClustersFirst.ts"
 import ClosingLine from "./test/support/closingLine.ts"
 
-/** Tests that open no socket, start no process and change no global state. They share a worker, which loads the sources once. */
+/** Tests that open no socket, start no process and change no global state. */
 const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,storage}/**/*.test.ts",
@@ -29,6 +30,13 @@ const SIMULATION = ["test/simulation/**/*.test.ts", "test/durability/*Everywhere
 const PROCESS = ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"]
 /** Sample projects for other test runners, which `npm run installed` runs. */
 const NO_TESTS = ["**/node_modules/**", "test/install/projects/**"]
+const NOT_PROCESS = [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...SIMULATION, ...NO_TESTS]
+/** A test kit or process test gets a process of its own if it changes or measures that process, or has the comment `@isolated`. */
+const PROCESS_WIDE =
+  /@isolated|stubEnv|stubGlobal|useFakeTimers|process\.(env\S* = |chdir|memoryUsage|getActive)|\/proc\/self|setFlagsFrom/
+const ISOLATED = globSync(PROCESS, { cwd: import.meta.dirname, exclude: NOT_PROCESS }).filter((file) =>
+  PROCESS_WIDE.test(readFileSync(`${import.meta.dirname}/${file}`, "utf8"))
+)
 
 const shared = {
   // These limits only catch hangs. No test may depend on the speed of the host.
@@ -39,6 +47,7 @@ const shared = {
 }
 /** Node loads the sources itself. Vite's module runner, which `vi.mock` needs, turns every use of an import into a getter call. */
 const native = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } }
+const bundled = { ...native, testTimeout: 240_000, globalSetup: "test/support/bundleSetup.ts" }
 
 export default defineConfig({
   test: {
@@ -49,19 +58,19 @@ export default defineConfig({
       { test: { ...native, name: "unit", include: UNIT, exclude: UNIT_ISOLATED, isolate: false } },
       { test: { ...shared, name: "unit-isolated", include: UNIT_ISOLATED } },
       { test: { ...native, name: "smoke", include: SMOKE } },
-      { test: { ...native, name: "testkit", include: TEST_KIT } },
-      // The longest of these tests computes for about a minute. A shared worker optimizes the server's code only once.
+      { test: { ...native, name: "testkit", include: TEST_KIT, exclude: ISOLATED, isolate: false } },
+      // The longest of these tests computes for about a minute.
       { test: { ...native, name: "simulation", include: SIMULATION, isolate: false, testTimeout: 600_000 } },
       {
         test: {
-          ...native,
+          ...bundled,
           name: "process",
           include: PROCESS,
-          testTimeout: 240_000,
-          exclude: [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...TEST_KIT, ...SIMULATION, ...NO_TESTS],
-          globalSetup: "test/support/bundleSetup.ts"
+          exclude: [...NOT_PROCESS, ...TEST_KIT, ...ISOLATED],
+          isolate: false
         }
-      }
+      },
+      { test: { ...bundled, name: "isolated", include: ISOLATED } }
     ]
   }
 })

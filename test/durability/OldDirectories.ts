@@ -26,11 +26,15 @@ export const NO_EXPIRATION = ["offsets.retention.minutes=100000000", "producer.i
   (setting) => ["--set", setting]
 )
 
-/** Makes child processes run on the day of the recording, because no setting keeps a producer id for over 25 days. */
+/** Makes child processes run on the day of the recording, because no setting keeps a producer id for over 25 days. Returns the undo. */
 export const setClockBack = () => {
   const shiftMs = Date.now() - Date.UTC(2026, 11, 28, 12)
   const source = `const { now } = Date; Date.now = () => now() - (${shiftMs})`
+  const before = process.env.NODE_OPTIONS ?? ""
   process.env.NODE_OPTIONS = `--import data:text/javascript,${encodeURIComponent(source)}`
+  return () => {
+    process.env.NODE_OPTIONS = before
+  }
 }
 
 export const archiveOf = (format: number) => join(import.meta.dirname, "testdata", `format-${format}.tar.br`)

@@ -71,7 +71,7 @@ export class BrokerProcess {
       throw new Error(`the broker exited with ${code} before it was ready:\n${this.output}`)
     })
     exited.catch(() => {})
-    await Promise.race([this.#responds(performance.now() + this.readyMsMax), exited])
+    await Promise.race([this.#responds(started), exited])
     this.readyMs = performance.now() - started
   }
 
@@ -100,11 +100,12 @@ export class BrokerProcess {
     rmSync(this.dataDir, { recursive: true, force: true })
   }
 
-  async #responds(deadline: number): Promise<void> {
+  async #responds(started: number): Promise<void> {
     while (!(await responds(this.port))) {
-      if (performance.now() > deadline) throw new Error(`no response within ${this.readyMsMax} ms:\n${this.output}`)
+      if (performance.now() > started + this.readyMsMax)
+        throw new Error(`no response within ${this.readyMsMax} ms:\n${this.output}`)
       // A refused connection fails immediately. The pause leaves the core to the starting broker.
-      await new Promise((next) => setTimeout(next, 2))
+      await new Promise((next) => setTimeout(next, Math.max(2, (performance.now() - started) / 50)))
     }
   }
 }

@@ -1,6 +1,7 @@
 /**
  * A child process of a fuzz run, which runs jobs and reports each result. Its first argument is the simulation module.
  */
+import "../../support/assertionSetup.ts"
 import "../../support/cachedResolution.ts"
 import { isMutated } from "../mutation/mutated.ts"
 import { loadWorld, runJob } from "./Jobs.ts"

@@ -2,9 +2,9 @@
  * Applies each mutation and checks that the simulator detects it. Fails if a mutation is not detected within its seeds, or if its
  * text no longer matches the source.
  *
- *   npm run simulate:mutations -- [--server] [--only name] [--quarter 0..3] [--processes 2]
+ *   npm run simulate:mutations -- [--server] [--only name] [--eighth 0..7] [--processes 2]
  *
- * A mutation's name decides its quarter, so adding or removing one does not change which others CI runs.
+ * A mutation's name decides its eighth, so adding or removing one does not change which others CI runs.
  */
 import { availableParallelism } from "node:os"
 import { parseArgs } from "node:util"
@@ -14,13 +14,11 @@ import { isGood, renderResult, tryMutations } from "./Harness.ts"
 import { SERVER_MUTATIONS } from "./mutations/server.ts"
 import { MUTATIONS } from "./mutations.ts"
 
-const QUARTERS = 4
-
 const { values } = parseArgs({
   options: {
     server: { type: "boolean", default: false },
     only: { type: "string" },
-    quarter: { type: "string" },
+    eighth: { type: "string" },
     processes: { type: "string", default: String(availableParallelism()) }
   }
 })
@@ -29,10 +27,10 @@ const all = values.server ? SERVER_MUTATIONS : MUTATIONS
 const chosen = all.filter(
   (mutation) =>
     (values.only === undefined || mutation.name === values.only) &&
-    (values.quarter === undefined || crc32(mutation.name) % QUARTERS === Number(values.quarter))
+    (values.eighth === undefined || crc32(mutation.name) % 8 === Number(values.eighth))
 )
 if (chosen.length === 0) {
-  console.error("No mutation matches. --only takes the exact name of a mutation, and --quarter a number from 0 to 3.")
+  console.error("No mutation matches. --only takes the exact name of a mutation, and --eighth a number from 0 to 7.")
   process.exit(2)
 }
 
