@@ -33,7 +33,7 @@ const NO_TESTS = ["**/node_modules/**", "test/install/projects/**"]
 const NOT_PROCESS = [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...SIMULATION, ...NO_TESTS]
 /** A test kit or process test gets a process of its own if it changes or measures that process, or has the comment `@isolated`. */
 const PROCESS_WIDE =
-  /@isolated|stubEnv|stubGlobal|useFakeTimers|process\.(env\S* = |chdir|memoryUsage|getActive)|\/proc\/self|setFlagsFrom/
+  /@isolated|stubEnv|stubGlobal|useFakeTimers|process\.(env\S* = |chdir|memoryUsage|getActive)|\/proc\/self|setFlagsFrom|"worker"/
 const ISOLATED = globSync(PROCESS, { cwd: import.meta.dirname, exclude: NOT_PROCESS }).filter((file) =>
   PROCESS_WIDE.test(readFileSync(`${import.meta.dirname}/${file}`, "utf8"))
 )
@@ -43,7 +43,7 @@ const shared = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
   expect: { poll: { timeout: 30_000 } },
-  setupFiles: ["test/support/compileCacheSetup.ts", "test/support/seedSetup.ts", "test/support/assertionSetup.ts"]
+  setupFiles: ["compileCache", "seed", "assertion", "file"].map((name) => `test/support/${name}Setup.ts`)
 }
 /** Node loads the sources itself. Vite's module runner, which `vi.mock` needs, turns every use of an import into a getter call. */
 const native = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } }

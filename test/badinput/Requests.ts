@@ -1,6 +1,7 @@
 /**
  * Shorthands for the requests that these tests send often.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -10,6 +11,7 @@ import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_Creat
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { type BatchOptions, buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { NOW } from "../support/Now.ts"
 import type { Peer } from "./Peer.ts"
 
 export interface Topic {
@@ -51,7 +53,7 @@ export const deleteTopic = async (peer: Peer, { topicId }: Topic): Promise<void>
   if (errorCode !== ErrorCode.NONE) throw new Error(`deleting ${topicId}: ${errorCode}`)
 }
 
-export const NOW = Date.now()
+export { NOW }
 
 /** Builds a batch with one record per value, each with the key "k". */
 export const batchOf = (values: ReadonlyArray<string>, options: BatchOptions = {}): Uint8Array =>

@@ -1,4 +1,6 @@
 /** Faults and the request log, seen through exact requests. */
+// @isolated: the kit prints each warning once per process.
+
 import { gzipSync } from "node:zlib"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

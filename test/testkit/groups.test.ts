@@ -1,3 +1,5 @@
+// @isolated: the kit prints each warning once per process.
+
 import { spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { createInterface } from "node:readline"

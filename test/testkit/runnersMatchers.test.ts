@@ -1,4 +1,6 @@
 /** The matchers, under Vitest. `test/install/projects` runs them under Jest. */
+// @isolated: the kit prints each warning once per process.
+
 import { inspect, stripVTControlCharacters } from "node:util"
 import { runInNewContext } from "node:vm"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

@@ -1,4 +1,6 @@
 /** Share groups as an operator sees them: in the test kit, the admin API, the metrics and the command line. */
+// @isolated: the kit prints each warning once per process.
+
 import { mkdtempDisposableSync, readFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"

@@ -1,3 +1,5 @@
+// @isolated: a process remembers the first directory that it could not sync.
+
 import fs from "node:fs"
 import { syncBuiltinESMExports } from "node:module"
 import * as os from "node:os"

@@ -1,3 +1,5 @@
+// @isolated: it expects unused CRC memory.
+
 import { isCrcMemory } from "@chronik-effect/core/base/Crc32c.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { expect, it } from "vitest"
