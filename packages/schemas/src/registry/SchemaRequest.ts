@@ -38,7 +38,8 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
   if (typeof schema === "string" && !schema.isWellFormed()) invalid("The schema is not valid Unicode.")
   return {
     schemaType,
-    schema: typeof schema === "string" ? checkSize(schema.replace(/^\ufeff/, "")) : undefined,
+    schema:
+      typeof schema === "string" ? withLineFeeds(schemaType, checkSize(schema.replace(/^\ufeff/, ""))) : undefined,
     references: referencesOf(body.references ?? []),
     metadata,
     ruleSet,
@@ -46,6 +47,13 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
     version: positive(body, "version")
   }
 }
+
+/**
+ * Only a line feed ends a Protobuf comment, which would swallow the rest of a text whose lines end with CR alone. The
+ * parser does not convert them, because a stored schema must keep its meaning.
+ */
+const withLineFeeds = (type: SchemaType, text: string): string =>
+  type === "PROTOBUF" && text.includes("//") && !text.trim().includes("\n") ? text.replaceAll("\r", "\n") : text
 
 /** Clients send 0 or -1 for a number that they leave to the registry. */
 const positive = (body: JsonObject, name: string): number | undefined => {

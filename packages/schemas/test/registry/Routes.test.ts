@@ -34,6 +34,13 @@ describe("registering", () => {
     expect(registry.text("GET /subjects/a%2Fb/versions/1/schema")).toBe('"string"')
   })
 
+  it("reads Protobuf text whose lines end with CR alone", () => {
+    const lines = ["// Orders", 'syntax = "proto3";', "message A {} // first", "message B {}"]
+    const [lf, cr] = [lines.join("\n"), lines.join("\r")]
+    const texts = [lf, cr, `${cr}\n`, `// one\rcomment\n${lf}`]
+    expect(texts.map((text, i) => register(`p${i}`, text, { schemaType: "PROTOBUF" }))).toEqual([1, 1, 1, 1])
+  })
+
   it("gives Protobuf text and its descriptor the same id", () => {
     const type = { schemaType: "PROTOBUF" }
     expect(register("p", 'syntax = "proto3"; message A { map<string, int32> a = 1; }', type)).toBe(1)
