@@ -1,6 +1,8 @@
 /** Avro's `decimal` logical type: a big-endian two's complement integer, which counts units of 10^-scale. */
+
+import { NUMBER_CHARACTERS_MAX } from "../model/JsonParser.ts"
 import type { AvroType } from "./AvroType.ts"
-import { isInteger, type Json, JsonNumber, NUMBER_CHARACTERS_MAX } from "./ExactJson.ts"
+import { isInteger, type Json, JsonNumber } from "./ExactJson.ts"
 
 export interface Decimal {
   readonly precision: number

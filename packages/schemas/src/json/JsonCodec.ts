@@ -28,7 +28,8 @@ export const makeJsonCodec: MakeCodec = (source) => {
   }
 }
 
-const notJson = (reason: string): InvalidData => new InvalidData(`The record is not valid JSON: ${reason}.`)
+const notJson = (reason: string, position: string): InvalidData =>
+  new InvalidData(`The record is not valid JSON: ${reason} at ${position}.`)
 
 function checkLength(characters: number): void {
   if (characters > DECODED_CHARACTERS_MAX)

@@ -95,7 +95,7 @@ class SchemaParser {
   /** Reads the schema itself, which has no name, or a reference. */
   document(name: string | undefined, text: string): Json {
     const subject = name === undefined ? "The schema" : `The reference ${quote(name)}`
-    const json = parseJson(text, (reason) => new InvalidSchema(`${subject} is not valid JSON: ${reason}.`))
+    const json = parseJson(text, (reason, at) => new InvalidSchema(`${subject} is not valid JSON: ${reason} at ${at}.`))
     const [address] = splitFragment(name ?? "")
     const place = `${address}#`
     const uri = absolute(address, this.documents[0]?.uri ?? BASE_URI)

@@ -20,6 +20,7 @@ describe("the stored text", () => {
       '{"type":"fixed","name":"my-db.2024.F","size":1}',
       '{"type":"fixed","name":"F","namespace":"my-db.2024","size":1}'
     ],
+    ["allows control characters at the end", '"int"\0\x1a', '"int"'],
     ["allows comments", '/* a */ [ // b\n"int"]\n', '["int"]'],
     [
       "keeps the order of properties and the digits of integers",
@@ -81,9 +82,9 @@ describe("the stored text", () => {
 describe("an invalid schema", () => {
   it.each([
     ["", "line 1, column 1: expected a value"],
-    ['{\n  "type": "int",\n}', "line 3, column 1: expected a key"],
+    ['{\n  "type": "int",\n}', "line 3, column 1: expected a property name"],
     ['"int" "int"', "expected the end"],
-    ['"int', "the string does not end"],
+    ['"int', "expected a closing quote"],
     ['"\\x"', "invalid escape"],
     ["/* open", "the comment does not end"],
     ["[01]", 'expected "," or "]"']
@@ -130,6 +131,6 @@ describe("limits", () => {
 
   it("limits the length of names and numbers", () => {
     rejects(source({ ...record("R"), namespace: "n".repeat(100_000) }), "more than 1000 characters")
-    rejects(raw(`{"type":"int","p":${"1".repeat(100_000)}}`), "over 1000 characters")
+    rejects(raw(`{"type":"int","p":${"1".repeat(100_000)}}`), "a number of more than 1000 characters")
   })
 })

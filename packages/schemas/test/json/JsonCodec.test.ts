@@ -17,6 +17,7 @@ describe("decode", () => {
 
   test.each([
     [bytes(""), "expected a value"],
+    [bytes("/* a */ 1"), "expected a value"],
     [bytes('{"a":1'), 'expected "," or "}" at line 1, column 7'],
     [bytes('"a\nb"'), "expected a closing quote"],
     [Uint8Array.of(0x22, 0xff, 0x22), "its bytes are not UTF-8"]
