@@ -1,7 +1,7 @@
 /**
  * The guarantees of three real nodes as they start, accept records, crash and restart.
  *
- * `test/simulation/server/latency.test.ts` checks their latency in virtual time; `npm run bench:failover` measures it.
+ * `test/simulation/server/latency.test.ts` checks their latency in virtual time; `npm run bench -- failover` measures it.
  */
 import { listTopics, topicConfigs } from "@chronik-effect/client/Admin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"

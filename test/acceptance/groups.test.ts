@@ -3,41 +3,56 @@
  * rolling upgrade.
  */
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
+import { Consumer } from "@platformatic/kafka"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
 import { ConsumerClient } from "../badinput/ConsumerClient.ts"
 import { findCoordinator } from "../badinput/GroupClient.ts"
 import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
 import { Peer } from "../badinput/Peer.ts"
-import { createTopic } from "../badinput/Requests.ts"
-import { firstRecord, prepare, type Target } from "../benchmark/GroupLoads.ts"
+import { batchOf, createTopic, produce } from "../badinput/Requests.ts"
 
 const IN_TIME = { timeout: 30_000, interval: 50 }
 
 let node: OpenNode
-let target: Target
 
 beforeAll(async () => {
   node = await openNode({
     "group.consumer.min.assignment.interval.ms": "0",
     "group.consumer.assignment.interval.ms": "0"
   })
-  target = { host: "127.0.0.1", port: node.port, pid: undefined }
-  await prepare(target)
+  using peer = await Peer.connect(node.port)
+  await findCoordinator(peer)
+  await produce(peer, await createTopic(peer, "first"), batchOf(["the first record"]))
 })
 afterAll(() => node[Symbol.asyncDispose]())
 
-test.each(["kafkajs", "platformatic", "platformatic, consumer protocol"] as const)(
-  "the first record after subscribe: %s with its default settings",
-  async (client) => {
-    // NaN means that the stream ended without a record.
-    expect(await firstRecord(target, client, 1)).not.toContain(Number.NaN)
+test("the first record after subscribe: kafkajs with its default settings", async () => {
+  const kafka = new Kafka({ brokers: [`127.0.0.1:${node.port}`], logLevel: logLevel.NOTHING })
+  const consumer = kafka.consumer({ groupId: "kafkajs" })
+  const first = Promise.withResolvers<string>()
+  await consumer.connect()
+  await consumer.subscribe({ topic: "first", fromBeginning: true })
+  await consumer.run({ eachMessage: async ({ message }) => first.resolve(String(message.value)) })
+  expect(await first.promise).toBe("the first record")
+  await consumer.disconnect()
+})
+
+test.each(["classic", "consumer"])("the first record after subscribe: platformatic, %s protocol", async (protocol) => {
+  const options = { clientId: "first", bootstrapBrokers: [`127.0.0.1:${node.port}`], groupId: protocol }
+  const consumer = new Consumer(protocol === "classic" ? options : { ...options, groupProtocol: "consumer" })
+  const stream = await consumer.consume({ topics: ["first"], mode: "committed", fallbackMode: "earliest" })
+  let first: string | undefined
+  for await (const { value } of stream) {
+    first = String(value)
+    break
   }
-)
+  await consumer.close(true)
+  expect(first).toBe("the first record")
+})
 
 test("a group changes to the consumer protocol and back while it consumes", async () => {
   using peer = await Peer.connect(node.port)
-  await findCoordinator(peer)
   const topic = "migrating"
   const groupId = "migrating-group"
   await createTopic(peer, topic, {}, 4)

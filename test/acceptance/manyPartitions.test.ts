@@ -1,4 +1,4 @@
-/** 10,000 partitions on one node: restarts and memory. `npm run bench:budgets` measures restart time and idle CPU. */
+/** 10,000 partitions on one node: restarts and memory. `npm run bench -- budgets` measures restart time and idle CPU. */
 import { readFileSync } from "node:fs"
 import { createTopic } from "@chronik-effect/client/Admin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"

@@ -1,4 +1,4 @@
-/** Consumers that lag or stop reading: producers continue, and memory stays bounded. `npm run bench:budgets` measures the latency. */
+/** Consumers that lag or stop reading: producers continue, and memory stays bounded. `npm run bench -- budgets` measures the latency. */
 import { readFileSync, rmSync } from "node:fs"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"

@@ -1,4 +1,4 @@
-/** A node in a container with 256 MiB. `npm run bench:slow-readers` tries every port, with more readers. */
+/** A node in a container with 256 MiB. `npm run bench -- slow-readers` tries every port, with more readers. */
 import { readFileSync } from "node:fs"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { expect, onTestFinished, test, vi } from "vitest"

@@ -1,5 +1,5 @@
 /**
- * The method that all rows of `npm run bench:peers` share: which brokers run, how they warm up, and how rounds take turns.
+ * The method that all rows of `npm run bench -- peers` share: which brokers run, how they warm up, and how rounds take turns.
  */
 import { mkdtempSync } from "node:fs"
 import { join } from "node:path"

@@ -1,5 +1,5 @@
 /**
- * The command line of `npm run bench:peers`. The options are described in `peers.ts`.
+ * The command line of `npm run bench -- peers`. The options are described in `peers.ts`.
  */
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"

@@ -1,5 +1,5 @@
 /**
- * Formats the results of `npm run bench:peers`: as text while it runs, and as one Markdown table at the end.
+ * Formats the results of `npm run bench -- peers`: as text while it runs, and as one Markdown table at the end.
  */
 import { KAFKA_VERSION } from "../kafka/Jars.ts"
 import { BASELINE, BEFORE, KAFKA, KAFKA_FSYNC, OURS } from "./Candidates.ts"

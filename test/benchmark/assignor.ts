@@ -2,7 +2,7 @@
  * Measures the `uniform` assignor, which runs synchronously in the heartbeat that triggers it. The cases are a new
  * group, one more member, half as many members and twice as many. All members have the same subscription.
  *
- *   node test/benchmark/assignor.ts
+ *   npm run bench -- assignor
  */
 import { uniformAssignor } from "@chronik-effect/core/group/assignor/UniformAssignor.ts"
 import type { Partitions } from "@chronik-effect/core/group/consumer/ConsumerRecord.ts"

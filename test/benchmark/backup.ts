@@ -1,7 +1,7 @@
 /**
  * Backs up and restores a large topic with the real commands, and compares every record.
  *
- *   npm run bench:backup -- [--megabytes 2000] [--interrupt]
+ *   npm run bench -- backup [--megabytes 2000] [--interrupt]
  *
  * The records have binary keys, values and headers. They are written in transactions, and every tenth transaction is
  * aborted. With `--interrupt`, each command is stopped by SIGKILL and by SIGINT, and then resumed. The run needs free

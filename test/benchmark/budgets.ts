@@ -1,5 +1,5 @@
 /**
- * Checks promises about real time, which tests do not assert: `npm run bench:budgets`. Run it on an idle Linux host.
+ * Checks promises about real time, which tests do not assert: `npm run bench -- budgets`. Run it on an idle Linux host.
  *
  * Prints each measurement beside its budget, and exits with 1 if one is over.
  */

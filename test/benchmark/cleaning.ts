@@ -2,7 +2,7 @@
  * Measures the speed of compaction and its effect on producers: the latency of single records to one topic, first alone
  * and then while the broker compacts another topic with many keys.
  *
- *   node test/benchmark/cleaning.ts [--keys 20000] [--times 50] [--value-bytes 100] [--batch 500] [--codec 0..4]
+ *   npm run bench -- cleaning [--keys 20000] [--times 50] [--value-bytes 100] [--batch 500] [--codec 0..4]
  *     [--dedupe-bytes 134217728] [--seconds 10]
  *
  * Each key is written `times` times, in rotation. The output is one line of JSON. `longestTurnMs` is the CPU time of

@@ -1,6 +1,6 @@
 /**
  * Measures how long a group coordinator takes to load, before and after its log is compacted:
- * `npm run bench:group-restart -- [--commits 1000000] [--partitions 100]`.
+ * `npm run bench -- group-restart [--commits 1000000] [--partitions 100]`.
  *
  * One group repeatedly commits offsets for a few partitions, so almost all of its log is obsolete. The broker is
  * restarted, and the time from its readiness until it serves the group is measured. Then the cleaner compacts the log,

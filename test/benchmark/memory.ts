@@ -1,5 +1,5 @@
 /**
- * Measures a broker's memory after many records: `node test/benchmark/memory.ts [millions of records, default 10]
+ * Measures a broker's memory after many records: `npm run bench -- memory [millions of records, default 10]
  * [launcher]`.
  *
  * A durable broker in its own process accepts records of 100 bytes in batches of 1,000. Its resident memory is printed

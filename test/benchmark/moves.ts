@@ -1,10 +1,10 @@
 /**
- * `npm run bench:moves`: how long the reassignment of a partition takes under load, and how long its producers wait.
+ * `npm run bench -- moves`: how long the reassignment of a partition takes under load, and how long its producers wait.
  *
  * The cluster has three nodes, and one partition with two replicas. Each round replaces the leader's replica: the third
  * node gets a copy, the leadership moves, and the old leader is removed.
  *
- *   npm run bench:moves -- [--rounds 50] [--record-size 1000] [--batch 100]
+ *   npm run bench -- moves [--rounds 50] [--record-size 1000] [--batch 100]
  */
 import { parseArgs } from "node:util"
 import { brokerError } from "@chronik-effect/client/ClientError.ts"

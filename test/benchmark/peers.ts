@@ -1,5 +1,5 @@
 /**
- * `npm run bench:peers`: compares chronik-effect with Apache Kafka and a baseline server on this host, in one run.
+ * `npm run bench -- peers`: compares chronik-effect with Apache Kafka and a baseline server on this host, in one run.
  *
  * Each round of a row measures every candidate once, in alternating order, so that changes in the host's speed affect all
  * of them alike. The run ends with a Markdown table.

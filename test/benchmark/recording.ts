@@ -1,5 +1,5 @@
 /**
- * `npm run bench:recording`: the overhead of tracing and metrics per request.
+ * `npm run bench -- recording`: the overhead of tracing and metrics per request.
  *
  * One broker runs under a steady load of small durable produces. Every 250 ms, its flight recorder and its metrics are
  * turned off or on. The benchmark compares the broker's CPU time per request, which a busy host disturbs less than the

@@ -1,5 +1,5 @@
 /**
- * Measures what a large cluster costs each of its nodes: `npm run bench:scale -- --nodes 100 --partitions 100000`.
+ * Measures what a large cluster costs each of its nodes: `npm run bench -- scale --nodes 100 --partitions 100000`.
  *
  * The metadata, the controller and one node with its replicas run in one process, without disk, network or records.
  * Node 1 fails, the controller elects new leaders, and node 2 applies the changes. Times are CPU time. "longest" is the

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:schemas [-- --schemas 50000]`: the start time, lookup latency and memory of a broker whose data directory
+ * `npm run bench -- schemas [--schemas 50000]`: the start time, lookup latency and memory of a broker whose data directory
  * has many schemas, and the time that the registry adds to `startBroker`. It measures the built package with a warm page
  * cache and compile cache. CPU time is printed too, because it varies less on a busy host.
  *

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:share`: compares share groups in chronik-effect and Apache Kafka, with the same Java program.
+ * `npm run bench -- share`: compares share groups in chronik-effect and Apache Kafka, with the same Java program.
  *
  * In each round, a producer writes a backlog of 100-byte records, and KafkaShareConsumers then accept all of them. Only the
  * consuming is measured. A record counts when the broker has confirmed its acknowledgement. Both brokers use their defaults.

@@ -1,5 +1,5 @@
 /**
- * Measures the memory of a node with slow readers: `npm run bench:slow-readers -- [--mib 256] [--readers 300]
+ * Measures the memory of a node with slow readers: `npm run bench -- slow-readers [--mib 256] [--readers 300]
  * [--seconds 8] [KIND...]`.
  *
  * For each kind of reader, a new node is told that its container has this much memory. No real limit is set, so that an

@@ -1,8 +1,8 @@
 /**
- * `npm run bench:sustained`: runs each bulk load for a minute on a new broker. Results are shown per interval, so that
+ * `npm run bench -- sustained`: runs each bulk load for a minute on a new broker. Results are shown per interval, so that
  * a falling rate is visible.
  *
- *   npm run bench:sustained -- [--seconds 60] [--match TEXT] [--keep] [--kafka] [--dir FOLDER]
+ *   npm run bench -- sustained [--seconds 60] [--match TEXT] [--keep] [--kafka] [--dir FOLDER]
  *
  * `--keep` turns retention off; a load then ends early if the disk would fill up. `--kafka` measures Apache Kafka
  * instead.

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:testkit [-- --before CHECKOUT] [--no-kafka]`: what a test pays for its broker, measured with the built
+ * `npm run bench -- testkit [--before CHECKOUT] [--no-kafka]`: what a test pays for its broker, measured with the built
  * package on a warm process. The same test runs against Apache Kafka.
  *
  * `--before` names another built checkout, and compares the start time and memory of a broker that does not use the kit.

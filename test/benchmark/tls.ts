@@ -2,7 +2,7 @@
  * Measures the cost of TLS for produce requests, in chronik-effect and in Apache Kafka. Each broker has a plaintext and
  * a TLS listener, and the rounds of the four are interleaved.
  *
- *   npm run bench:tls -- [--rounds 5] [--seconds 1] [--warm-up 3]
+ *   npm run bench -- tls [--rounds 5] [--seconds 1] [--warm-up 3]
  *
  * Both brokers use the same certificate and the same TLS 1.3 cipher suite. Each connection has one request with
  * acks=all in flight. chronik-effect responds after an fsync, and Kafka without one. Each figure is the median of the

@@ -1,5 +1,5 @@
 /**
- * Measures what `log.verify.recent.reads` costs: `npm run bench:verifying -- [rounds, default 5]`.
+ * Measures what `log.verify.recent.reads` costs: `npm run bench -- verifying [rounds, default 5]`.
  *
  * Two brokers, one with each value, hold the same recently written records. Eight consumers read them repeatedly, in
  * rounds of one second that alternate between the brokers. The result is the broker's CPU time per fetch.

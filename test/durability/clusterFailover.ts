@@ -1,12 +1,11 @@
 /**
- * Measures how long partitions are unavailable when a node crashes, shuts down gracefully or is paused: `npm run
- * bench:failover`.
+ * Measures how long partitions are unavailable when a node crashes, shuts down gracefully or is paused.
  *
  * Three real nodes connect directly, and each partition has a writer that adds no delay of its own (`cluster/Writer`).
  * The benchmark repeatedly signals one node (the controller every other time), brings it back, and waits until the
  * cluster is healthy. The row "nothing" measures the same time without a fault, which shows the host's own noise.
  *
- *   npm run bench:failover -- [--signal SIGKILL,SIGTERM,SIGSTOP] [--times 20] [--partitions 12] [--pace-ms 5]
+ *   npm run bench -- failover [--signal SIGKILL,SIGTERM,SIGSTOP] [--times 20] [--partitions 12] [--pace-ms 5]
  */
 
 import { setTimeout as pause } from "node:timers/promises"

@@ -1,6 +1,6 @@
 /**
  * Measures thousands of partitions on three real nodes: their idle cost, and how long a crashed node's partitions have
- * no leader. Run `npm run bench:many -- [--topics 100] [--partitions 100] [--controller]`.
+ * no leader. Run `npm run bench -- many [--topics 100] [--partitions 100] [--controller]`.
  *
  * The times are valid only on a dedicated host, because the three nodes and the client share its CPUs.
  */

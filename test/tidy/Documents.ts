@@ -4,6 +4,7 @@ import { dirname, join, resolve } from "node:path"
 import { commandsOf, parse } from "../../packages/cli/src/args/Command.ts"
 import { CliFailure } from "../../packages/cli/src/CliFailure.ts"
 import { ROOT as CLI } from "../../packages/cli/src/Commands.ts"
+import { BENCHMARKS } from "../benchmark/bench.ts"
 import { listFiles } from "./Source.ts"
 
 export const REPOSITORY = resolve(import.meta.dirname, "../..")
@@ -69,6 +70,8 @@ const FLAGS = new Set([...commandsOf(CLI)].flatMap(([, { flags }]) => flags.map(
 
 function commandProblem(words: ReadonlyArray<string>, isComplete: boolean): string | undefined {
   if (words[0] === "npm" && words[1] === "run" && words[2] !== undefined) {
+    const benchmark = /^npm run bench -- ([a-z]\S*)/.exec(words.join(" "))?.[1]
+    if (benchmark !== undefined && !BENCHMARKS.has(benchmark)) return `there is no benchmark "${benchmark}"`
     return SCRIPTS.includes(words[2]) ? undefined : `package.json has no script "${words[2]}"`
   }
   const program = words.findIndex((word) => word !== "npx" && word !== "$" && !/^\w+=/.test(word))

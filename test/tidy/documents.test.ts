@@ -72,6 +72,7 @@ describe("the checks", () => {
 
   it.each([
     "`npm run nothing`",
+    "`npm run bench -- nothing`",
     "`topic destroy`",
     "`serve --nothing`",
     "```sh\nnpx chronik-effect topic create\n```",

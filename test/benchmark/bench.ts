@@ -1,0 +1,43 @@
+/** `npm run bench -- NAME [OPTIONS]` runs a benchmark. Without a name, it runs `chronik-effect bench`. */
+import { spawn } from "node:child_process"
+import { join } from "node:path"
+
+export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
+  ["accepting", "accepting.ts"],
+  ["assignor", "assignor.ts"],
+  ["backup", "backup.ts"],
+  ["budgets", "budgets.ts"],
+  ["cleaning", "cleaning.ts"],
+  ["memory", "memory.ts"],
+  ["moves", "moves.ts"],
+  ["peers", "peers.ts"],
+  ["recording", "recording.ts"],
+  ["scale", "scale.ts"],
+  ["schemas", "schemas.ts"],
+  ["share", "share.ts"],
+  ["sustained", "sustained.ts"],
+  ["testkit", "testkit.ts"],
+  ["tls", "tls.ts"],
+  ["verifying", "verifying.ts"],
+  ["failover", "../durability/clusterFailover.ts"],
+  ["group-restart", "groupRestart.ts"],
+  ["many", "../durability/clusterMany.ts"],
+  ["slow-readers", "slowReaders.ts"]
+])
+
+if (import.meta.main) {
+  const args = process.argv.slice(2)
+  const [name, ...options] = args
+  const [file, ...rest] =
+    name === undefined || name.startsWith("-")
+      ? ["../../packages/cli/bin/chronik-effect.js", "bench", ...args]
+      : [BENCHMARKS.get(name), ...options]
+  if (file === undefined) {
+    console.error(`Unknown benchmark "${name}". Choose from ${[...BENCHMARKS.keys()].sort().join(", ")}.`)
+    process.exit(2)
+  }
+  const child = spawn(process.execPath, [join(import.meta.dirname, file), ...rest], { stdio: "inherit" })
+  // The terminal also sends SIGINT to the benchmark, which needs time to stop its brokers.
+  process.on("SIGINT", () => {}).on("SIGTERM", () => child.kill())
+  child.on("exit", (code) => process.exit(code ?? 1))
+}
