@@ -294,14 +294,15 @@ export const connect = Effect.fnUntraced(function* (
   const closed = (reason: string) =>
     connection.close(clientError("closed", `The connection to ${connection.address} is closed: ${reason}.`))
   const openMs = Math.min(options.openMs ?? options.timeoutMs, options.timeoutMs)
-  const socket = yield* Effect.acquireRelease(
+  yield* Effect.acquireRelease(
     (options.connect ?? connectSocket)({ ...options, timeoutMs: openMs }, { data, closed }).pipe(
+      // Attach it here, because a caller that was interrupted meanwhile runs nothing but the release.
+      Effect.map((socket) => connection.attach(socket)),
       Effect.mapError((error) => clientError(kindOf(error), error.message))
     ),
     () => Effect.sync(() => closed("the client closed it")),
     { interruptible: options.connect === undefined }
   )
-  connection.attach(socket)
   yield* (yield* ConnectionWatch)(connection)
   const giveUp = () => {
     const error = timeoutError(connection)

@@ -6,8 +6,8 @@ import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_Sasl
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
-import { Clock, Effect } from "effect"
-import { expect, it } from "vitest"
+import { Clock, Effect, Fiber, Latch } from "effect"
+import { expect, it, vi } from "vitest"
 import { deleteAcls } from "../src/AclAdmin.ts"
 import { Connection, connect } from "../src/Connection.ts"
 import { makeKafkaClient } from "../src/KafkaClient.ts"
@@ -32,6 +32,17 @@ it("releases a request that has its response while later requests are in flight"
   collectGarbage()
   expect(requests.map((request) => request.deref() !== undefined)).toEqual([false, true])
   expect(connection.inFlight).toBe(1)
+})
+
+it("closes a socket that opens after its caller was interrupted", async () => {
+  const opened = Latch.makeUnsafe()
+  const socket = { write: () => {}, bufferedBytes: () => 0, close: vi.fn() }
+  const options = { host: "127.0.0.1", port: 1, clientId: "test", timeoutMs: 60_000 }
+  const caller = Effect.runFork(Effect.scoped(connect({ ...options, connect: () => Effect.as(opened.await, socket) })))
+  caller.interruptUnsafe()
+  opened.openUnsafe()
+  await Effect.runPromise(Fiber.await(caller))
+  expect(socket.close).toHaveBeenCalledOnce()
 })
 
 it("sends no SCRAM proof with too few iterations", async () => {
