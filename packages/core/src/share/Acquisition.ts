@@ -62,7 +62,7 @@ export class Acquisition {
       const isLast = deliveryCount >= this.#deliveryCountMax - 1
       if (this.#count > 0 && (isLast || this.#suspectsMax === undefined)) return this.#admit(offered, 0)
       if (isLast && !this.#isFirst) return this.#admit(offered, 0)
-      this.#isAlone = isLast
+      this.#isAlone ||= isLast
       this.#suspectsMax ??= isLast ? 1 : Math.max(1, width >> (deliveryCount - suspectFrom + 1))
     }
     return this.#admit(offered, this.#suspectsMax === undefined ? offered : this.#suspectsMax - this.#count)

@@ -75,6 +75,15 @@ describe("acquiring", () => {
     expect(a.fetch({ acks: [[0, 1, RELEASE]] }).text).toBe("p1:0-0#5")
   })
 
+  test("a last attempt stays alone if the next record has also failed repeatedly", () => {
+    const { driver, a, log } = setUp([2])
+    driver.logs.push(new MemoryLog())
+    driver.logs[1]!.append(2)
+    const unfinished = [4, 3].map((deliveryCount, at) => ({ firstOffset: at, lastOffset: at, deliveryCount }))
+    log.stored = { ...stateStartingAt(2), unfinished }
+    expect(a.fetch().text).toBe("0-0#5")
+  })
+
   test("a stalled write uses up neither attempts nor lock time", () => {
     const { driver, a, b } = setUp([1])
     b.take(0)
