@@ -10,7 +10,7 @@ import type { Socket } from "node:net"
 import type { TLSSocket } from "node:tls"
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
 import * as NodeHttpServerRequest from "@effect/platform-node/NodeHttpServerRequest"
-import { Context, Effect, type Scope } from "effect"
+import { Context, Effect, Scope } from "effect"
 import type * as HttpServerRequest from "effect/http/HttpServerRequest"
 import type * as HttpServerResponse from "effect/http/HttpServerResponse"
 import { HEADERS_MS_MAX, type HttpConnection, type ServeHttp } from "./HttpPort.ts"
@@ -47,7 +47,14 @@ export const serveHttp = Effect.fnUntraced(function* (
   const unsent = new UnsentResponses(unsentBytesMax)
   const open = new Set<HttpResponse>()
   const inProgress = () => [...open].filter(({ isComplete }) => !isComplete)
-  const handle = yield* NodeHttpServer.makeHandler(Effect.interruptible(app), { scope: yield* Effect.scope }).pipe(
+  const scope = yield* Scope.fork(yield* Effect.scope)
+  // A fiber that sends a large body cannot be interrupted, so a slow client would hold up the shutdown.
+  yield* Effect.addFinalizer(() =>
+    Effect.sync(() => {
+      for (const response of open) if (response.isComplete && !response.writableFinished) response.disconnect()
+    })
+  )
+  const handle = yield* NodeHttpServer.makeHandler(Effect.interruptible(app), { scope }).pipe(
     Effect.provideService(RequestsInProgress, () => inProgress().length)
   )
   const connections = new WeakMap<Socket, { readonly connection: HttpConnection; readonly own: Set<HttpResponse> }>()

@@ -52,6 +52,19 @@ it("disconnects a client that stops reading, and ends its stream", () =>
     })
   ))
 
+it("closes without waiting for a client to read a large response", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
+  onTestFinished(() => void vi.useRealTimers())
+  const body = new Uint8Array(24 * 1024 * 1024)
+  const socket = await request(Effect.succeed(HttpServerResponse.uint8Array(body))).pipe(
+    Effect.tap((client) => Effect.promise(() => once(client, "readable"))),
+    Effect.scoped,
+    Effect.runPromise
+  )
+  await once(socket.resume(), "close")
+  expect(socket.bytesRead).toBeLessThan(body.length)
+})
+
 it("closes the client that has not read for the longest time when responses exceed their memory", () =>
   run(
     Effect.gen(function* () {
