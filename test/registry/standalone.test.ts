@@ -1,7 +1,7 @@
 /** The registry of one node: its topic, its port and its limits. */
 
 import { mkdtempSync, rmSync } from "node:fs"
-import { tmpdir } from "node:os"
+import { hostname, tmpdir } from "node:os"
 import { join } from "node:path"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
@@ -185,11 +185,19 @@ it("takes the address of an external registry without a scheme", async () => {
   expect((await broker.adminClient.subjects({})).subjects).toEqual([{ subject: "a" }])
 })
 
-it("checks the host name, the query and the method of a request", async () => {
+it("checks the host name, the query, the method and the body of a request", async () => {
   await using broker = await startBroker({ schemaRegistry: true })
   const url = broker.schemaRegistryUrl
   const bodyFor = async (host: string) => (await restAt(url, { headers: { host } }).send("GET /subjects")).body
-  for (const host of ["LOCALHOST.:1", "[::1]:1", "10.0.0.1", "schema-registry:8081", "host.docker.internal:1"]) {
+  for (const host of [
+    "LOCALHOST.:1",
+    "[::1]:1",
+    "10.0.0.1",
+    "schema-registry:8081",
+    "host.docker.internal:1",
+    "pc.home.arpa",
+    `${hostname()}.local`
+  ]) {
     expect(await bodyFor(host), host).toBe("[]")
   }
   for (const host of ["page.example:1", "localhost.page.example", "127.0.0.1.page.example."]) {
@@ -197,4 +205,11 @@ it("checks the host name, the query and the method of a request", async () => {
   }
   expect((await restAt(url).send("GET /subjects?subjectPrefix=%E9")).body).toContain("not valid UTF-8")
   expect((await fetch(`${url}/subjects`, { method: "DELETE" })).headers.get("allow")).toBe("GET, HEAD")
+  const body = '{"compatibility":"FULL","compatibility":"NONE"}'
+  const repeated = await fetch(`${url}/config`, {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body
+  })
+  expect(await repeated.text()).toContain("more than once")
 })

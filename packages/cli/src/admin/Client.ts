@@ -5,9 +5,13 @@
  * and a typed error for every way in which a call can fail. Each call builds its own `RpcClient` in its own scope. The client
  * therefore needs no closing, and a protocol error in one call cannot fail another.
  */
+
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { inputProblem } from "@chronik-effect/core/admin/Inputs.ts"
+import type { RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
+import { withRowScope } from "@chronik-effect/core/admin/RowScope.ts"
+import { withTruncatedAt } from "@chronik-effect/core/admin/TruncatedValues.ts"
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
@@ -75,7 +79,7 @@ const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<
   if (problem !== undefined) return Effect.fail(new InvalidInput({ message: problem }))
   if (SchemaAST.isVoid(rpc.payloadSchema.ast)) return Effect.void
   return Effect.mapError(
-    Schema.decodeUnknownEffect(Schema.toType(rpc.payloadSchema))(withFiniteLimit(request)),
+    Schema.decodeUnknownEffect(Schema.toType(rpc.payloadSchema))(withRowScope(rpc._tag, withFiniteLimit(request))),
     ({ message }) => new InvalidInput({ message })
   )
 }
@@ -109,6 +113,7 @@ const stream = (
     const target = yield* transport
     return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload)).pipe(
       Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc))),
+      Stream.map((item) => (rpc._tag === "Records" ? withTruncatedAt(item as typeof RecordView.Type) : item)),
       (sent) => (target.isInProcess ? sent : queuedStream(target.name, ms, sent))
     )
   }).pipe(Stream.unwrap, Stream.mapError(named))

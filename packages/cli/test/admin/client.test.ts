@@ -383,3 +383,50 @@ describe("the queue", () => {
     ])
   })
 })
+
+it.each(["client", "json"])("changes only the partition of a row (%s)", async (topic) => {
+  const headers = { "content-type": "application/json" }
+  const send = async (name: "reassign" | "resetGroup", input: object): Promise<unknown> => {
+    if (topic === "client") return admin[name](input as never)
+    const url = `http://${broker.admin}/api/R${name.slice(1)}`
+    return (await fetch(url, { method: "POST", headers, body: JSON.stringify(input) })).json()
+  }
+  await admin.createTopic({ topic, partitions: 3 })
+  const row = { ...(await admin.topic({ topic })).partitions[1], topic }
+  expect(await send("reassign", { ...row, replicas: [99] })).toMatchObject([{ partition: 1 }])
+  const reset = { group: topic, to: "earliest" } as const
+  await admin.resetGroup({ ...reset, topics: [{ topic }] })
+  const { positions } = await admin.group(reset)
+  expect(await send("resetGroup", { ...positions[1], ...reset })).toMatchObject([{ partition: 1 }])
+  expect(await send("resetGroup", { ...reset, topics: positions.slice(1) })).toMatchObject([
+    { partition: 1 },
+    { partition: 2 }
+  ])
+  await admin.produce({
+    topic,
+    records: [
+      { value: "a", partition: 1 },
+      { value: "b", partition: 1 }
+    ]
+  })
+  const [, record] = await all(admin.records({ topic }))
+  expect(await send("resetGroup", { ...reset, topics: [record], to: record })).toMatchObject([{ partition: 1, to: 1 }])
+})
+
+it("marks the values that an older node has truncated", async () => {
+  await admin.createTopic({ topic: "older" })
+  await admin.produce({ topic: "older", records: [{ value: "éé" }, { value: "ééé" }, { value: null }] })
+  const address = await serve(async (request, response) => {
+    const body = Buffer.concat(await request.toArray())
+    const text = await (
+      await fetch(`http://${broker.admin}/rpc`, {
+        method: "POST",
+        headers: { "content-type": "application/ndjson" },
+        body
+      })
+    ).text()
+    response.end(text.replaceAll("truncatedAt", "omitted"))
+  })
+  const rows = await all(connectAdmin({ address }).records({ topic: "older", valueBytesMax: 5 }))
+  expect(rows.map(({ truncatedAt }) => truncatedAt)).toEqual([undefined, 4, undefined])
+})

@@ -1,6 +1,6 @@
 /**
  * Keeps `Produce` from storing the truncated value of a row from `Records`. A program may also replace a row's value,
- * so a value counts as truncated only while it has the size at which it was cut.
+ * so a value counts as truncated only while it has about the size at which it was cut.
  */
 import * as Option from "effect/Option"
 import * as Predicate from "effect/Predicate"
@@ -22,12 +22,31 @@ const SPLIT_BYTES_MAX = 3
 
 const decodeBytes = Schema.decodeUnknownOption(Schema.Union([Schema.Uint8Array, Schema.Uint8ArrayFromBase64]))
 
+/** A value whose size is within this share of the truncated size was most likely computed from the truncated value. */
+const EDITED_SHARE_MAX = 0.1
+
+const bytesOf = ({ value, base64 }: Row): Uint8Array | undefined =>
+  typeof value === "string" && base64?.includes("value") !== true
+    ? new TextEncoder().encode(value)
+    : Option.getOrUndefined(decodeBytes(value))
+
+/** Marks a truncated row of an older node, as a newer node does. */
+export const withTruncatedAt = (row: Row & { readonly valueBytes: number }): Row => {
+  if (row.truncatedAt !== undefined) return row
+  const size = bytesOf(row)?.length ?? row.valueBytes
+  return size < row.valueBytes ? { ...row, truncatedAt: size } : row
+}
+
 /** Returns the value to store, or undefined if it is truncated and the row lacks the rest. */
-export const wholeValueOf = ({ value, base64, valueBytes, truncatedAt, bytes }: Row): Value | undefined => {
+export const wholeValueOf = (row: Row): Value | undefined => {
+  const { value, valueBytes, truncatedAt, bytes } = row
   if (value === null || typeof valueBytes !== "number") return value
-  const isText = typeof value === "string" && base64?.includes("value") !== true
-  const start = isText ? new TextEncoder().encode(value) : Option.getOrUndefined(decodeBytes(value))
+  const start = bytesOf(row)
   if (start === undefined || start.length >= valueBytes) return value
+  // With `bytes`, the program may have computed the value from the whole one.
+  const isEdited =
+    typeof truncatedAt === "number" && Math.abs(start.length - truncatedAt) <= truncatedAt * EDITED_SHARE_MAX
+  if (isEdited && bytes === undefined) return undefined
   // An older node does not say where it has cut.
   const isCutByDefault =
     valueBytes > VALUE_BYTES_MAX && start.length <= VALUE_BYTES_MAX && start.length >= VALUE_BYTES_MAX - SPLIT_BYTES_MAX
@@ -39,5 +58,5 @@ export const wholeValueOf = ({ value, base64, valueBytes, truncatedAt, bytes }: 
 export const truncationProblem = (row: Row): string | undefined =>
   wholeValueOf(row) === undefined
     ? `The value is truncated: the original has ${row.valueBytes} bytes. Read it with "bytes: true", or with a larger ` +
-      '"valueBytesMax". Nothing was written.'
+      '"valueBytesMax". If you have replaced the value, remove "valueBytes". Nothing was written.'
     : undefined

@@ -7,6 +7,7 @@ import type * as SchemaAST from "effect/SchemaAST"
 import { nearMiss } from "../base/Suggest.ts"
 import { type AdminRpc, AdminRpcs, AdminViews } from "./AdminRpcs.ts"
 
+const PARTITIONS = /partition(s|_?(ids?|index(es)?|list|numbers?))?$/i
 const ACL_FIELDS = { permission: /permission|deny/i, patternType: /pattern|prefix/i }
 
 /**
@@ -14,26 +15,36 @@ const ACL_FIELDS = { permission: /permission|deny/i, patternType: /pattern|prefi
  * than the caller asked for, or something else. Some of the calls do not have the field at all.
  */
 const SYNONYMS: Readonly<Record<string, Readonly<Record<string, RegExp>> | undefined>> = {
-  AlterConfigs: { set: /^config/i, reset: /^(unset|delete|remove)$/i },
+  AlterConfigs: { set: /^config(s|_?entries|uration)?$/i, reset: /^(unset|delete|remove)$/i },
   CreateAcls: ACL_FIELDS,
   DeleteAcls: ACL_FIELDS,
   CreateTopic: { partitions: /^(num_?partitions|partition_?count)$/i, configs: /^config_?entries$/i },
-  DeleteOffsets: { partitions: /partition/i },
-  DeleteRecords: { offset: /offset|before|below|until|older|^(up_?)?to$/i },
+  DeleteOffsets: { partitions: PARTITIONS },
+  DeleteRecords: { offset: /offset|before|below|until|^older|^(up_?)?to$/i },
   ElectPreferred: { topic: /^(topic|partition)s?$/i },
   Produce: { key: /^key_?base64$/i, valueSchema: /^(key|value)_?schema$/i },
-  Reassign: { partitions: /partition/i },
-  ResetGroup: { topic: /topic/i, partitions: /partition/i },
+  Reassign: { partitions: PARTITIONS },
+  ResetGroup: { topic: /topic(s|_?(names?|list|partitions))?$/i, partitions: PARTITIONS },
   SpreadReplicas: { topic: /^topics?$/i }
 } satisfies { [Tag in AdminRpc["_tag"]]?: unknown }
 
 /** These are mistakes even in a whole row, because the call would delete more than the row describes. */
 const NARROWER_ROWS = ["DeleteOffsets.partition", "DeleteSubject.version"]
 
-const asksForDryRun = (name: string, value: unknown): boolean =>
-  value === false || value === "false"
-    ? name === "execute"
-    : /dry.?run|^(dry|preview|simulate)$/i.test(name) || nearMiss(name, ["dryRun", "validateOnly"]) !== undefined
+const OFF: ReadonlyArray<unknown> = [false, "false", null, 0, "0"]
+
+/** Inside a record or an ACL, a word such as `preview` is the program's own data. */
+const asksForDryRun = (path: string, name: string, value: unknown): boolean => {
+  if (OFF.includes(value)) return path === "" && name === "execute"
+  if (path === "" && /^(dry|preview|simulate)$/i.test(name)) return true
+  return /dry.?run/i.test(name) || nearMiss(name, ["dryRun", "validateOnly"]) !== undefined
+}
+
+/** Whether a synonym asks for what the call does without it. */
+const isDefault = (call: string, value: unknown): boolean =>
+  value === null ||
+  value === false ||
+  (call.endsWith("Acls") && typeof value === "string" && /^(allow|literal)$/i.test(value))
 
 const structsIn = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Objects> => {
   if (ast._tag === "Union") return ast.types.flatMap(structsIn)
@@ -45,7 +56,8 @@ const structsIn = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Objects> => {
 export const ROWS = Array.from(AdminRpcs.requests.values(), ({ successSchema }) => successSchema)
   .flatMap((result) => structsIn((RpcSchema.isStreamSchema(result) ? result.success : result).ast))
   .map(({ propertySignatures }) => propertySignatures)
-const ROW_FIELDS = new Set(ROWS.flat().map(({ name }) => name))
+/** Beside the field that they resemble, such as `node`, these names are no misspellings. */
+const WORDS = new Set([...ROWS.flat().map(({ name }) => name), "code", "mode", "note"])
 
 /** An input that shares this many fields with a row comes from that row, even if the program has removed others. */
 const SHARED_FIELDS = 4
@@ -75,15 +87,16 @@ export const isMistake = ({ call, path, name, value, known, given }: UnknownFiel
   if (name === "_") return false
   // An ignored filter of a testing call would let a test pass, and the nested fields of a quota are settings.
   if (!AdminRpcs.requests.has(call) || (call === "AlterQuotas" && path !== "")) return true
-  if (!AdminViews.requests.has(call) && asksForDryRun(name, value)) return true
+  if (!AdminViews.requests.has(call) && asksForDryRun(path, name, value)) return true
   if (NARROWER_ROWS.includes(`${call}.${name}`) && !given.includes("partitions")) return true
   const isAbsent = (field: string) => !known.some((one) => one.startsWith(field) && given.includes(one))
   // A query may try to reach into a field, as in `from[offset]`.
   const meant = nearMiss(name, known) ?? known.find((one) => one === name.split(/[.[]/, 1)[0])
   const isSuspect =
     meant === undefined
-      ? Object.entries(SYNONYMS[call] ?? {}).some(([field, names]) => names.test(name) && isAbsent(field))
-      : isAbsent(meant) || !ROW_FIELDS.has(name)
+      ? !isDefault(call, value) &&
+        Object.entries(SYNONYMS[call] ?? {}).some(([field, names]) => names.test(name) && isAbsent(field))
+      : isAbsent(meant) || !WORDS.has(name)
   // In the scope of a reset, a small row such as `{ topic, partitions }` is more likely a misplaced filter.
   return isSuspect && !isFromRow(name, given, call === "ResetGroup" && path !== "to" ? 3 : 2)
 }

@@ -29,6 +29,13 @@ it("accepts every row in every call, unless the call would change more than the 
 })
 
 it.each([
+  ["ForgetNode", { node: 1, note: "retired", dryRun: null }],
+  ["Produce", { topic: "t", records: [{ value: "abc", preview: "a", execute: false }] }],
+  ["CreateAcls", { acls: [{ principal: "User:a", permissionType: "ALLOW", prefixed: false }] }],
+  ["Reassign", { topic: "t", replicas: [1], partitionCount: 3 }],
+  ["ResetGroup", { group: "g", to: "latest", topicCount: 2 }],
+  ["DeleteRecords", { topic: "t", partition: 0, folder: "a" }],
+  ["AlterConfigs", { kind: "topic", name: "t", reset: ["a"], configuredBy: "me" }],
   ["Status", { _: 1, verbose: true }],
   ["DeleteTopic", { topic: "t", partitions: 3, owner: "me", dryRun: false }],
   ["Reassign", { topic: "t", partition: 0, partitions: [0], replicas: [1] }],
@@ -63,4 +70,10 @@ it("recognizes a value that an older node has truncated, and does not complete a
   const row = { valueBytes: 3, truncatedAt: 2, bytes: { value: "YWJj" } }
   expect(wholeValueOf({ ...row, value: "ab" })).toEqual(Uint8Array.of(97, 98, 99))
   expect(wholeValueOf({ ...row, value: "AB" })).toBeUndefined()
+})
+
+it("rejects a value that was computed from a truncated one, but not a replacement", () => {
+  const row = { valueBytes: 200, truncatedAt: 100 }
+  expect(wholeValueOf({ ...row, value: `v2:${"x".repeat(100)}` })).toBeUndefined()
+  expect(wholeValueOf({ ...row, value: "redacted" })).toBe("redacted")
 })

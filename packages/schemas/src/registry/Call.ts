@@ -1,4 +1,5 @@
 /** One request to the REST API: its parameters, and the permissions of its client. */
+import { repeatedKeyProblem } from "@chronik-effect/core/base/JsonKeys.ts"
 import { isObject, type JsonObject } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
 import { qualify } from "./Subject.ts"
@@ -77,6 +78,8 @@ export class Call {
     } catch (error) {
       fail(Code.BAD_REQUEST, `The request's body is not JSON: ${(error as Error).message}`)
     }
+    const problem = repeatedKeyProblem(this.#body ?? "")
+    if (problem !== undefined) fail(Code.BAD_REQUEST, problem)
     return isObject(value) ? value : fail(Code.BAD_REQUEST, "The request's body must be a JSON object.")
   }
 }

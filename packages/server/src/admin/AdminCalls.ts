@@ -8,7 +8,7 @@ import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect, type Layer, Option, Queue, type Scope } from "effect"
 import { type Rpc, type RpcGroup, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
 import { type HandlerServices, handlers } from "./AdminHandlers.ts"
-import { rejectionOf, withoutUnusedInput } from "./InvalidCalls.ts"
+import { rejectionOf, withEffectiveInput } from "./InvalidCalls.ts"
 import type { Fault } from "./Responses.ts"
 
 export interface Caller {
@@ -73,7 +73,7 @@ export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rp
       const handle = (message: RpcMessage.FromClientEncoded) => {
         const rejection = rejectionOf(group.requests, message)
         return rejection === undefined
-          ? receive(id, withoutUnusedInput(group.requests, message))
+          ? receive(id, withEffectiveInput(group.requests, message))
           : caller.respond(rejection)
       }
       run(Effect.forEach([...messages, { _tag: "Eof" } as const], handle, { discard: true }))

@@ -2,7 +2,9 @@
  * Rejects a call with invalid input as a typed `InvalidInput`, before the RPC server sees it. The server would ignore a
  * misspelled field, and report a value of the wrong type as a defect.
  */
+
 import { inputProblem } from "@chronik-effect/core/admin/Inputs.ts"
+import { withRowScope } from "@chronik-effect/core/admin/RowScope.ts"
 import { Result, Schema, SchemaAST } from "effect"
 import type { Rpc, RpcMessage } from "effect/rpc"
 
@@ -16,7 +18,7 @@ const problemOf = (rpcs: Rpcs, { tag, payload }: RpcMessage.RequestEncoded): str
   if (rpc === undefined) return undefined
   const problem = inputProblem(rpc, payload)
   if (problem !== undefined || SchemaAST.isVoid(rpc.payloadSchema.ast)) return problem
-  const decoded = Schema.decodeUnknownResult(Schema.toCodecJson(payloadCodecOf(rpc)))(payload)
+  const decoded = Schema.decodeUnknownResult(Schema.toCodecJson(payloadCodecOf(rpc)))(withRowScope(rpc._tag, payload))
   return Result.isFailure(decoded) ? decoded.failure.message : undefined
 }
 
@@ -32,8 +34,9 @@ export const rejectionOf = (
   return { _tag: "Exit", requestId: message.id, exit: { _tag: "Failure", cause: [{ _tag: "Fail", error }] } }
 }
 
-/** Drops the fields that were passed to a call without input. The RPC server accepts only null there. */
-export const withoutUnusedInput = (rpcs: Rpcs, message: RpcMessage.FromClientEncoded): RpcMessage.FromClientEncoded =>
-  message._tag === "Request" && rpcs.get(message.tag)?.payloadSchema.ast._tag === "Void"
-    ? { ...message, payload: null }
-    : message
+/** Applies the scope of a row. For a call without input, drops all fields, because the RPC server accepts only null. */
+export const withEffectiveInput = (rpcs: Rpcs, message: RpcMessage.FromClientEncoded): RpcMessage.FromClientEncoded => {
+  if (message._tag !== "Request") return message
+  const hasInput = rpcs.get(message.tag)?.payloadSchema.ast._tag !== "Void"
+  return { ...message, payload: hasInput ? withRowScope(message.tag, message.payload) : null }
+}

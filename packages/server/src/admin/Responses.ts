@@ -1,4 +1,5 @@
 /** The request bodies and the plain JSON responses of the admin port. */
+import { repeatedKeyProblem } from "@chronik-effect/core/base/JsonKeys.ts"
 import { ByteSize, Effect, Stream } from "effect"
 import { MaxBodySize } from "effect/http/HttpIncomingMessage"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
@@ -55,7 +56,12 @@ export const jsonOf = (text: string): Effect.Effect<unknown, Fault> => {
     try: (): unknown => JSON.parse(text, reviver),
     catch: (error) =>
       fault(400, "InvalidInput", `The payload is not valid JSON: ${error instanceof Error ? error.message : error}`)
-  })
+  }).pipe(
+    Effect.tap(() => {
+      const problem = repeatedKeyProblem(text)
+      return problem === undefined ? Effect.void : Effect.fail(fault(400, "InvalidInput", problem))
+    })
+  )
 }
 
 export const json = (value: unknown): string => `${JSON.stringify(value)}\n`

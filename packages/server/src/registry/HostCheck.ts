@@ -4,7 +4,7 @@
  */
 
 /** IP addresses, names without a dot, and domains that nobody can register, as in `host.docker.internal`. */
-const PRIVATE_NAME = /^(\[.*\]|[\d.]+|[^.]*|.*\.(localhost|localdomain|internal|svc|cluster\.local))$/
+const PRIVATE_NAME = /^(\[.*\]|[\d.]+|[^.]*|.*\.(localhost|localdomain|internal|home\.arpa|svc|cluster\.local))$/
 
 /** `ownNames` are the names that the node has been given. */
 export const isForeignHost = (header: string, ownNames: ReadonlyArray<string>): boolean => {

@@ -27,6 +27,7 @@ const Running = Context.Reference<Running | undefined>("chronik/RunningRegistry"
 
 const hostNamesOf = ({ listeners, broker }: NodeConfig["Service"]): ReadonlyArray<string> => [
   hostName(),
+  `${hostName()}.local`,
   ...listeners.flatMap(({ host, advertised }) => [host, advertised?.host ?? host]),
   ...(broker.text("schema.registry.url") ?? "").split(",").flatMap((url) => URL.parse(url)?.hostname ?? [])
 ]

@@ -182,6 +182,11 @@ describe("a request", () => {
   const line = (fields: object) =>
     `${JSON.stringify({ _tag: "Request", id: 1, tag: "Status", payload: { extra: 1 }, headers: [], ...fields })}\n`
 
+  it("may repeat a key with the same value, in another object, or as a comment", async () => {
+    const body = '{"limit":1,"x":[{"limit":2},{"limit":3}],"//":"a","//":"b","limit": 1 }'
+    expect((await post("/api/Topics", body)).status).toBe(200)
+  })
+
   it("keeps all of its query and its body", async () => {
     await post("/api/CreateTopic?partitions=2&topic=007", '\ufeff{"configs":{"retention.ms":9007199254740993}}')
     expect((await ask(node, "/api/Topic?topic=007&topic=007&_=1")).json).toMatchObject({
@@ -201,6 +206,8 @@ describe("a request", () => {
     ["/api/Topics?search=%FF", "", "not valid UTF-8"],
     ["/api/Topics?search=a&search=b", "", "more than once"],
     ["/api/Topics?limit=1", '{"limit":2}', "more than once"],
+    ["/api/Topics", '{"search":"a\\"}","x":[{}],"s\\u0065arch" :"b"}', '"search" is given more than once'],
+    ["/api/Produce", '{"topic":"t","records":[{"value":"","headers":{"a":"1","a":"2"}}]}', '"a" is given more'],
     ["/api/Topics?limit=", "", "limit"],
     ["/api/Topics", Buffer.from('{"search":"é"}', "latin1"), "not valid UTF-8"],
     ["/api/Events?kinds=problem,missed&follow=false", "", "no event kind"],
