@@ -61,7 +61,8 @@ export const GROUP_ROWS: ReadonlyArray<KafkaRow> = [
     given: committed,
     request: (f) => ({ groupId: f.group, topics: [{ name: f.topic, partitions: [{}] }] })
   }),
-  // Since Kafka 4.0, the heartbeats and descriptions of both new protocols also need DESCRIBE on the topics.
+  // Since Kafka 4.0, the heartbeats and descriptions of both new protocols also need DESCRIBE on the topics: the
+  // subscribed ones for a heartbeat, and the assigned ones for a description.
   changes("ConsumerGroupHeartbeat", ["READ group", "DESCRIBE topic"], {
     given: ["topic"],
     request: (f) => f.consumerSubscription

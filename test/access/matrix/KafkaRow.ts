@@ -1,6 +1,7 @@
 /**
  * A row of the permission tables for Kafka's APIs. The needs come from the table "Operations and Resources on Protocols"
- * in Kafka's documentation. A comment gives the source where that table is incomplete or out of date.
+ * in Kafka's documentation. A comment gives the source where that table is incomplete or out of date. The needs and
+ * the errors of denials are those of Apache Kafka 4.3.1 with its StandardAuthorizer.
  */
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Fixture, Step } from "./Fixture.ts"

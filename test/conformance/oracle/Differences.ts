@@ -102,6 +102,16 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "about the group, so the group disappears."
   },
   {
+    what: "A Fetch request has the replica id of a broker that is not a replica.",
+    reason:
+      "Kafka returns `NOT_LEADER_OR_FOLLOWER`. chronik-effect does not replicate through Fetch, and returns the " +
+      "records that a consumer would get. Both require `CLUSTER_ACTION` on the cluster."
+  },
+  {
+    what: "An unauthorized DescribeUserScramCredentials request has a null list of users.",
+    reason: "Kafka 4.3.1 never responds. chronik-effect returns `CLUSTER_AUTHORIZATION_FAILED`."
+  },
+  {
     what: "A Fetch or Metadata request has an all-zero topic id.",
     reason:
       "Kafka throws an exception and fails the whole request with `UNKNOWN_SERVER_ERROR`. chronik-effect " +
