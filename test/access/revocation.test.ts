@@ -178,7 +178,10 @@ it("a change reports its true result, even if it revokes its own permission", as
   await expectDenied(remove(), "cluster")
 })
 
-it("a registry write that waits behind another is withdrawn", async () => {
+it.each([
+  ["a deleted ACL", revoke],
+  ["a new DENY", deny]
+])("a registry write that waits behind another is withdrawn by %s", async (_, withdraw) => {
   const f = await prepare(node, ["schema"])
   await grant(f, "DELETE subject")
   const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
@@ -187,17 +190,18 @@ it("a registry write that waits behind another is withdrawn", async () => {
     return released.promise
   })
   const root = node.registryAs("root")
-  const first = root.register("first", SCHEMA)
+  const first = root.register(`${f.subject}first`, SCHEMA)
   await held.promise
   const checks = vi.spyOn(Context.get(node.services, AccessControl).authorizer!, "explain")
+  onTestFinished(() => checks.mockRestore())
   const response = node.registryAs("guest").send(`DELETE /subjects/${f.subject}`)
   await vi.waitFor(
     () => expect(checks.mock.calls.some(([{ principal }]) => principal.name === "guest")).toBe(true),
     IN_TIME
   )
-  await revoke(f, "DELETE subject")
+  await withdraw(f, "DELETE subject")
   released.resolve()
   expect(await response).toEqual({ status: 403, body: expect.stringContaining("revoked during this request") })
-  await Promise.all([first, root.register("last", SCHEMA)])
+  await Promise.all([first, root.register(`${f.subject}last`, SCHEMA)])
   expect(await root.call(`GET /subjects/${f.subject}/versions`)).toEqual([1])
 })

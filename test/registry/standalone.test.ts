@@ -9,6 +9,7 @@ import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { Peer } from "../badinput/Peer.ts"
+import { freePort } from "../support/Ports.ts"
 import { avro, restAt } from "./Rest.ts"
 
 const threadNames: Array<string | null> = []
@@ -212,4 +213,22 @@ it("checks the host name, the query, the method and the body of a request", asyn
     body
   })
   expect(await repeated.text()).toContain("more than once")
+})
+
+it("accepts the host names in its own configs", async () => {
+  const port = await freePort()
+  await using _broker = await startEmbedded({
+    schemaRegistry: true,
+    config: {
+      listeners: "LOCAL://127.0.0.1:0,PROXIED://127.0.0.1:0",
+      "listener.security.protocol.map": "LOCAL:PLAINTEXT,PROXIED:PLAINTEXT",
+      "advertised.listeners": "PROXIED://Broker.example:9092",
+      "schema.registry.url": "http://registry.example",
+      "schema.registry.port": port
+    }
+  })
+  const bodyFor = async (host: string) =>
+    (await restAt(`http://127.0.0.1:${port}`, { headers: { host } }).send("GET /subjects")).body
+  for (const host of ["broker.example:1", "registry.example"]) expect(await bodyFor(host), host).toBe("[]")
+  expect(await bodyFor("page.broker.example")).toContain("The Host header is")
 })

@@ -238,6 +238,19 @@ describe("lag and waitUntilCaughtUp", () => {
     await expect(broker.group(topic).waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow("while it was joining")
   })
 
+  test("a group that starts after an aborted transaction has skipped nothing", async () => {
+    const topic = `topic${topics++}`
+    const producer = kafkaOf().producer({ transactionalId: topic, createPartitioner: Partitioners.DefaultPartitioner })
+    onTestFinished(() => producer.disconnect())
+    await producer.connect()
+    const transaction = await producer.transaction()
+    await transaction.send({ topic, messages: [{ value: "aborted" }] })
+    await transaction.abort()
+    await kafkajs(topic, topic, ignore)
+    await broker.group(topic).waitUntilReady()
+    await expect(broker.group(topic).waitUntilCaughtUp()).resolves.toBeUndefined()
+  })
+
   test.for(["reset", "deleted", "forked", "seek"])("old records are not skipped by mistake: %s", async (how) => {
     const topic = await oldTopic()
     await using fork = how === "forked" ? await broker.fork() : undefined

@@ -125,6 +125,14 @@ it("reads a --command-config file as Kafka's clients do", async () => {
   })
 })
 
+it.each([
+  ["", false],
+  ["ssl.endpoint.identification.algorithm=https", false],
+  ["ssl.endpoint.identification.algorithm=", true]
+])("skips the check of the broker's host name only on request: %j", (line, anyName) => {
+  expect(readCommandConfig(file(`security.protocol=SSL\n${line}`)).tls).toEqual({ anyName })
+})
+
 describe("every command", () => {
   const FORGED = "a\u001b[2J\u009b\u202e\nforged"
   const VALUES = ["", "-1", "2147483648", "x".repeat(32_768), folder, FORGED]
