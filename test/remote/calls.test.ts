@@ -290,9 +290,13 @@ describe("the commands", () => {
         statSync(`${directory}/${name}`).mtimeMs
       ])
     const before = files()
-    const copy = await serve("--testing", "--from", directory)
+    const copy = await serve("--testing", "--strict", "--from", directory)
     onTestFinished(async () => void (await copy.stop()))
     const { produce, reset, topic } = await connectBroker(copy.admin)
+    // Only --strict rejects a timestamp that is a day ahead.
+    const early = { value: "lamp", timestamp: Date.now() + 86_400_000 }
+    await broker.produce("orders", early)
+    await expect(produce("orders", early)).rejects.toThrow(/INVALID_TIMESTAMP|timestamp.*out of/i)
     await produce("orders", { value: "pen" })
     await reset()
     expect(await topic("orders").records()).toMatchObject([{ value: "book" }])

@@ -5,7 +5,7 @@ import { once } from "node:events"
 import { createInterface } from "node:readline"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { Consumer, stringDeserializers } from "@platformatic/kafka"
-import { Kafka, logLevel, type PartitionAssigner, PartitionAssigners, Partitioners } from "kafkajs"
+import { AssignerProtocol, Kafka, logLevel, type PartitionAssigner, PartitionAssigners, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest"
 import { type Broker, clientSettings, startBroker } from "../../packages/cli/src/testing.ts"
 import { connectTo } from "./FaultWire.ts"
@@ -131,6 +131,32 @@ describe("waitUntilReady", () => {
     expect(await all).toEqual(["new", "new"])
   })
 
+  test("waits while a revoked partition has no new owner, as between the rounds of a cooperative rebalance", async () => {
+    const topic = await oldTopic()
+    const first = await kafkajs(topic, topic, ignore)
+    await broker.group(topic).waitUntilReady()
+    await first.stop()
+    const memberAssignment = AssignerProtocol.MemberAssignment.encode({
+      version: 0,
+      assignment: { [topic]: [0] },
+      userData: Buffer.alloc(0)
+    })
+    const revoking: PartitionAssigner = (config) => ({
+      ...PartitionAssigners.roundRobin(config),
+      assign: async ({ members }) => members.map(({ memberId }) => ({ memberId, memberAssignment }))
+    })
+    const consumer = kafkaOf(topic).consumer({
+      ...clientSettings.kafkajs.consumer,
+      groupId: topic,
+      partitionAssigners: [revoking]
+    })
+    onTestFinished(() => consumer.disconnect())
+    await consumer.subscribe({ topic })
+    await consumer.run({ eachMessage: async () => {} })
+    await broker.waitForRequest({ api: "Fetch", clientId: topic })
+    await expect(broker.group(topic).waitUntilReady({ timeout: 0 })).rejects.toThrow(`${topic}-1 has no new owner`)
+  })
+
   test("does not take another group's Fetches with the same client id for the group's own", async () => {
     const topic = await oldTopic()
     await kafkajs("first", topic, ignore)
@@ -251,6 +277,30 @@ describe("lag and waitUntilCaughtUp", () => {
     await expect(broker.group(topic).waitUntilCaughtUp()).resolves.toBeUndefined()
   })
 
+  test.for(["member", "stopped", "reset"])("a restart before the first commit skips a record: %s", async (how) => {
+    const topic = `topic${topics++}`
+    const group = broker.group(topic)
+    await broker.adminClient.createTopic({ topic, partitions: 1 })
+    const first = kafkaOf().consumer({ ...clientSettings.kafkajs.consumer, groupId: topic })
+    onTestFinished(() => first.disconnect())
+    await first.subscribe({ topic })
+    await first.run({ eachBatchAutoResolve: false, eachBatch: async () => {} })
+    await group.waitUntilReady()
+    if (how !== "stopped") await broker.produce(topic, { value: "lost" })
+    await first.disconnect()
+    if (how === "stopped") await broker.produce(topic, { value: "lost" })
+    if (how === "reset") await broker.adminClient.resetGroup({ group: topic, to: "latest", topics: [{ topic }] })
+    await kafkajs(topic, topic, ignore)
+    await group.waitUntilReady()
+    await broker.produce(topic, { value: "read" })
+    await broker.waitForRequest({ api: "OffsetCommit", topic, offset: 2 })
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
+    const reason = `${topic}-0@0, because it rejoined before its first commit`
+    if (how === "member") await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow(reason)
+    else await group.waitUntilCaughtUp()
+    expect(warned.mock.calls).toEqual(how === "stopped" ? [[expect.stringContaining(reason)]] : [])
+  })
+
   test.for(["reset", "deleted", "forked", "seek"])("old records are not skipped by mistake: %s", async (how) => {
     const topic = await oldTopic()
     await using fork = how === "forked" ? await broker.fork() : undefined
@@ -270,6 +320,19 @@ describe("lag and waitUntilCaughtUp", () => {
     await expect(
       caughtUp.finally(() => Promise.all([consumer.disconnect(), admin.disconnect()]))
     ).resolves.toBeUndefined()
+  })
+
+  test("a consumer that seeks to its own stored offsets is caught up, with a warning", async () => {
+    const topic = await oldTopic()
+    const consumer = kafkaOf().consumer({ ...clientSettings.kafkajs.consumer, groupId: topic })
+    onTestFinished(() => consumer.disconnect())
+    await consumer.subscribe({ topic, fromBeginning: true })
+    const running = consumer.run({ autoCommit: false, eachMessage: async () => {} })
+    for (const partition of [0, 1]) consumer.seek({ topic, partition, offset: "1" })
+    await running
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
+    await broker.group(topic).waitUntilCaughtUp()
+    expect(warned).toHaveBeenCalledWith(expect.stringContaining("written before it joined"))
   })
 
   test("a commit beyond the end is no lag of 0, and goes with its topic", async () => {

@@ -244,9 +244,13 @@ test("input that a correct test may also have gets a warning", async ({ broker }
   expect(broker.requests({ topic: undefined as never })).toHaveLength(1)
   for (const topic of ["ordres", "orders-2", "refunds"]) expect(broker.requests({ topic })).toEqual([])
   await expect(broker.topic("orders")).not.toContainRecord({ value: "b" }, { timeout: "1 hour" })
+  await broker.produce("orders", { value: { id: 1, item: "book" }, partition: 1 })
+  await expect(broker.topic("orders")).not.toContainRecord({ value: { id: 2 } })
+  expect(warned).toHaveBeenCalledTimes(3)
+  await expect(broker.topic("orders")).not.toContainRecord({ value: { id: 1 } })
   expect(warned.mock.calls.flat()).toEqual(
-    ["filter.topic is undefined", '"ordres". Did you mean "orders"?', "does not wait"].map((text) =>
-      expect.stringContaining(text)
+    ["filter.topic is undefined", '"ordres". Did you mean "orders"?', "does not wait", "has the listed fields"].map(
+      (text) => expect.stringContaining(text)
     )
   )
 })

@@ -37,6 +37,20 @@ interface Member {
   readonly claims: Map<string, Claim>
 }
 
+/** The offsets from `from` up to `end` (exclusive). */
+export interface Gap {
+  readonly from: number
+  readonly end: number
+}
+
+/** What the Fetches that may be a group's have covered in one partition. */
+interface Coverage {
+  lowest: number
+  highest: number
+  hasCommit: boolean
+  gap: Gap | undefined
+}
+
 /** Members that never leave are forgotten, oldest first. */
 const MEMBERS_MAX = 2_000
 const STARTS_MAX = 100_000
@@ -55,7 +69,7 @@ export class Claims {
   /** By client id and partition, and then by group. */
   readonly #claims = new Map<string, Map<string, Claim>>()
   readonly #starts = new Map<string, number>()
-  readonly #lowestFetches = new Map<string, number>()
+  readonly #coverage = new Map<string, Coverage>()
 
   /** Returns the ids of the groups that have a known member. */
   groups(): ReadonlySet<string> {
@@ -97,12 +111,33 @@ export class Claims {
     if (byGroup?.size === 0) this.#claims.delete(key)
   }
 
+  #cover({ group, firstOffsets }: Claim, { topicId, partition, offset }: Fetch): void {
+    const key = startKey(group, topicId, partition)
+    const known = this.#coverage.get(key) ?? { lowest: offset, highest: offset, hasCommit: false, gap: undefined }
+    const { gap, highest, hasCommit } = known
+    if (gap !== undefined) known.gap = offset <= gap.from ? undefined : { ...gap, end: Math.min(gap.end, offset) }
+    else if (firstOffsets.size === 0 && offset > highest && !hasCommit) known.gap = { from: highest, end: offset }
+    known.lowest = Math.min(known.lowest, offset)
+    known.highest = Math.max(highest, offset)
+    this.#coverage.set(key, known)
+    if (this.#coverage.size > STARTS_MAX) this.#coverage.delete(this.#coverage.keys().next().value!)
+  }
+
+  /** Records that a group has a committed offset, so that any later jump is deliberate. */
+  committed(group: string, topicId: string, partition: number): void {
+    const known = this.#coverage.get(startKey(group, topicId, partition))
+    if (known !== undefined) known.hasCommit = true
+  }
+
+  /** Returns the first offsets that a group jumped over because it rejoined without a committed offset. */
+  gap(group: string, topicId: string, partition: number): Gap | undefined {
+    return this.#coverage.get(startKey(group, topicId, partition))?.gap
+  }
+
   fetched(fetch: Fetch): void {
     const claims = [...(this.#claims.get(claimKey(fetch.clientId, fetch))?.values() ?? [])]
     const owner = claims.find(({ connection }) => connection === fetch.connection)
-    for (const { group } of owner === undefined ? claims : [owner]) {
-      keepLowest(this.#lowestFetches, startKey(group, fetch.topicId, fetch.partition), fetch.offset)
-    }
+    for (const claim of owner === undefined ? claims : [owner]) this.#cover(claim, fetch)
     if (owner !== undefined) return
     const open = claims.filter(({ isConfirmed }) => !isConfirmed)
     // One of the members has reconnected, and nothing tells which.
@@ -142,11 +177,11 @@ export class Claims {
 
   /** Returns the lowest offset of all Fetches that may be the group's. After a seek, it can be below `start`. */
   lowestFetch(group: string, topicId: string, partition: number): number | undefined {
-    return this.#lowestFetches.get(startKey(group, topicId, partition))
+    return this.#coverage.get(startKey(group, topicId, partition))?.lowest
   }
 
   clear(): void {
-    this.#lowestFetches.clear()
+    this.#coverage.clear()
     this.#members.clear()
     this.#claims.clear()
     this.#starts.clear()

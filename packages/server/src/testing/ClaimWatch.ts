@@ -7,7 +7,7 @@ import { Context } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Harness } from "./Harness.ts"
-import { beginHistory, HISTORY_APIS, noteHistory, noteJoin } from "./ReadHistory.ts"
+import { beginHistory, HISTORY_APIS, noteHistory, noteJoin, noteLeave } from "./ReadHistory.ts"
 import type { LogEntry } from "./RequestLog.ts"
 
 const MEMBERSHIP_APIS: ReadonlySet<string> = new Set(["JoinGroup", "SyncGroup", "LeaveGroup", "ConsumerGroupHeartbeat"])
@@ -57,14 +57,17 @@ function noteMembership(harness: Harness, logged: LoggedRequest): void {
   }
   if (logged.api === "LeaveGroup" && logged.response?.errorCode === ErrorCode.NONE) {
     for (const { memberId } of [logged.request, ...logged.request.members]) claims.left(group, memberId)
+    noteLeave(harness, group)
   }
   if (logged.api !== "ConsumerGroupHeartbeat") return
   const { request, response } = logged
   if (outcome === "pending" && request.memberEpoch === 0) claims.joining(group, request.memberId)
   if (response?.errorCode !== ErrorCode.NONE) return
   const services = servicesOf(harness, logged.node)
-  if (request.memberEpoch < 0) claims.left(group, request.memberId)
-  else if (response.assignment !== null && services !== undefined) {
+  if (request.memberEpoch < 0) {
+    claims.left(group, request.memberId)
+    noteLeave(harness, group)
+  } else if (response.assignment !== null && services !== undefined) {
     const image = Context.get(services, MetadataStore).image()
     const assigned = response.assignment.topicPartitions.flatMap(({ topicId, partitions }) =>
       partitions.map((partition) => ({ topic: image.topicById(topicId)?.name ?? topicId, partition }))

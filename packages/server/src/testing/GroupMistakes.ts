@@ -38,7 +38,7 @@ function lowestRead(harness: Harness, id: string, topicId: string, position: Pos
 
 /**
  * Finds records that were written since the harness started, and that the group began after. That is a mistake if the
- * group has read nothing, or if they were written while it was joining.
+ * group began at the latest offset and has read nothing, or if they were written while it was joining.
  */
 export const skippedRecords = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -49,6 +49,7 @@ export const skippedRecords = Effect.fnUntraced(function* (
   const skipped: Array<string> = []
   let hasRead = false
   let hasRaced = false
+  let isSeek = group.type !== "share"
   for (const [topic, places] of Map.groupBy(positions, (one) => one.topic)) {
     const { topicId = "" } = (yield* lookUpTopic(client, topic)) ?? {}
     for (const place of places) {
@@ -63,6 +64,7 @@ export const skippedRecords = Effect.fnUntraced(function* (
       const range = { topic, partition, from, end, committedOnly: true }
       if ((yield* countRecords(client, range)) === 0) continue
       skipped.push(`${topic}-${partition}`)
+      isSeek &&= recall(harness, ["asked for latest", topic, partition]) === undefined
       const joined = Math.max(from, recall(harness, ["joined at", id, topicId, partition]) ?? 0)
       hasRaced ||= (yield* countRecords(client, { ...range, from: joined })) > 0
     }
@@ -75,7 +77,34 @@ export const skippedRecords = Effect.fnUntraced(function* (
     `${hasRaced ? "while it was joining" : "before it joined"}. To read them, call waitUntilReady() before you ` +
     `produce, or start at the earliest offset (${earliest}). To skip them on purpose, first set the group's offsets ` +
     "with adminClient.resetGroup()."
-  return { message, isMistake: hasRaced || !hasRead }
+  return { message, isMistake: hasRaced || (!hasRead && !isSeek) }
+})
+
+/** Finds records that a group lost by rejoining before its first commit. It may mean to skip those of its downtime. */
+export const lostRecords = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  harness: Harness,
+  { group: { groupId: id }, positions }: GroupView
+): Effect.fn.Return<Skip | undefined, ClientError> {
+  const lost: Array<string> = []
+  let isMistake = false
+  for (const [topic, places] of Map.groupBy(positions, (one) => one.topic)) {
+    const { topicId = "" } = (yield* lookUpTopic(client, topic)) ?? {}
+    for (const { partition } of places) {
+      const gap = harness.claims.gap(id, topicId, partition)
+      if (gap === undefined || recall(harness, ["asked for latest", topic, partition]) === undefined) continue
+      const range = { topic, partition, ...gap, committedOnly: true }
+      if ((yield* countRecords(client, range)) === 0) continue
+      lost.push(`${topic}-${partition}@${gap.from}`)
+      const end = Math.min(gap.end, recall(harness, ["left at", id, topicId, partition]) ?? gap.end)
+      isMistake ||= (yield* countRecords(client, { ...range, end })) > 0
+    }
+  }
+  if (lost.length === 0) return undefined
+  const message =
+    `Group "${id}" skipped the records at ${atMost(5, lost).join(", ")}, because it rejoined before its first commit ` +
+    "and began at the latest offset again. Start at the earliest offset (fromBeginning, or auto.offset.reset=earliest)."
+  return { message, isMistake }
 })
 
 /** The group reads an empty, auto-created topic, and no client reads the records in a topic of almost that name. */

@@ -1,16 +1,17 @@
 /** Waits until a group is ready for records, or has processed them. */
 
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { type DescribedGroup, lookUpGroup } from "@chronik-effect/client/GroupAdmin.ts"
+import { type DescribedGroup, lookUpGroup, membersOf } from "@chronik-effect/client/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Deliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { Claims } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
-import { commitBeyondEnd, misspelledTopic, skippedRecords } from "./GroupMistakes.ts"
+import { commitBeyondEnd, lostRecords, misspelledTopic, skippedRecords } from "./GroupMistakes.ts"
 import { noSuchGroup, sharePositions, totalDeliveries, totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"
 import { withClient } from "./KitClient.ts"
 import { afterProducing } from "./Producing.ts"
+import { partitionsOf } from "./Ranges.ts"
 import { atMost, counted } from "./Text.ts"
 import { lookUpTopic } from "./Topics.ts"
 import { waitFor } from "./Wait.ts"
@@ -50,7 +51,9 @@ export const waitUntilReady = (harness: Harness, id: string, members?: number, t
         return `The group is Stable, but no member is assigned topic "${topic}". Create it before the consumer starts.`
       }
       if (group.type === "share") return yield* missingStarts(client, harness, group)
-      return yield* missingFetches(client, harness.claims, group)
+      return (
+        (yield* missingOwner(client, harness.claims, group)) ?? (yield* missingFetches(client, harness.claims, group))
+      )
     })
   )
 
@@ -77,6 +80,22 @@ const missingStarts = Effect.fnUntraced(function* (client: KafkaClient, harness:
     .map(({ topic, partition }) => `${topic}-${partition}`)
   if (names.length === 0) return undefined
   return `The group is Stable, but has not fetched ${atMost(5, names).join(", ")}. Is the consumer running?`
+})
+
+/** Between the two rounds of a cooperative rebalance, the group is Stable, but a partition that moves has no owner. */
+const missingOwner = Effect.fnUntraced(function* (client: KafkaClient, claims: Claims, group: DescribedGroup) {
+  const membersAt = membersOf(group)
+  for (const topic of group.subscribed) {
+    const metadata = yield* lookUpTopic(client, topic)
+    if (metadata === undefined) continue
+    for (const partition of partitionsOf(metadata)) {
+      // A custom assignor may leave a partition out for good.
+      if (claims.lowestFetch(group.groupId, metadata.topicId, partition) === undefined) continue
+      if (membersAt({ topic, partition }).length === 0)
+        return `The group is Stable, but ${topic}-${partition} has no new owner yet.`
+    }
+  }
+  return undefined
 })
 
 const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims: Claims, group: DescribedGroup) {
@@ -140,12 +159,14 @@ export async function waitUntilCaughtUp(
       // The wait goes on, because a consumer of a recreated topic replaces its old offset.
       const beyond = commitBeyondEnd(view)
       if (beyond !== undefined) return beyond
+      const lost = yield* lostRecords(client, harness, view)
+      if (lost?.isMistake) return lost.message
       const lag = totalLag(view)
       const hint =
         group.type !== "share" && positions.every(({ committed }) => committed === null)
           ? " The group has not committed any offset. If it commits on a timer, shorten that with clientSettings."
           : ""
-      if (lag > 0) return `Its lag is ${counted(lag, "record")}.${hint}`
+      if (lag > 0) return `Its lag is ${counted(lag, "record")}.${lost === undefined ? hint : ` ${lost.message}`}`
       const pending = group.type === "share" ? totalDeliveries(view).deadLettersPending : 0
       if (pending > 0) {
         return (
@@ -157,7 +178,7 @@ export async function waitUntilCaughtUp(
       if (group.state !== "Stable" && group.state !== "Empty") return `The group is ${group.state}.`
       if (positions.length === 0) return NO_PARTITIONS
       const skip = yield* skippedRecords(client, harness, view)
-      warning = skip?.message
+      warning = (lost ?? skip)?.message
       return skip?.isMistake ? skip.message : yield* misspelledTopic(client, harness, view)
     })
   )

@@ -2,6 +2,7 @@
  * Remembers what offsets cannot show: whether a group reached the end of a partition by reading, or by skipping. It
  * outlives restarts and `clearRequests()`.
  */
+import { LATEST } from "@chronik-effect/client/Admin.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { LoggedRequest } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { Context } from "effect"
@@ -16,10 +17,14 @@ type Fact =
   | readonly ["resumed at", group: string, topicId: string, partition: number]
   /** The end of a partition when a member last joined, before the group's first Fetch of it. */
   | readonly ["joined at", group: string, topicId: string, partition: number]
+  /** The end of a partition when a member last left, before the group's first gap in it. */
+  | readonly ["left at", group: string, topicId: string, partition: number]
   /** The lowest offset that a share group has acquired. */
   | readonly ["share acquired", group: string, topicId: string, partition: number]
   | readonly ["share fetched", group: string, topic: string]
   | readonly ["share reset", group: string]
+  /** A client has looked up the end of a partition. Otherwise only a seek can have skipped records. */
+  | readonly ["asked for latest", topic: string, partition: number]
   | readonly ["auto-created", topic: string]
 
 /** The oldest facts are forgotten first. */
@@ -57,12 +62,32 @@ export function noteJoin(harness: Harness, group: string): void {
   }
 }
 
-export const HISTORY_APIS: ReadonlySet<string> = new Set(["Metadata", "OffsetFetch", "ShareFetch"])
+export function noteLeave(harness: Harness, group: string): void {
+  for (const { topicId, partition, logEndOffset } of replicasOf(harness)) {
+    const place = [group, topicId, partition] as const
+    if (harness.claims.lowestFetch(...place) === undefined || harness.claims.gap(...place) !== undefined) continue
+    remember(harness, ["left at", ...place], logEndOffset)
+  }
+}
+
+export const HISTORY_APIS: ReadonlySet<string> = new Set([
+  "Metadata",
+  "ListOffsets",
+  "OffsetCommit",
+  "TxnOffsetCommit",
+  "OffsetFetch",
+  "ShareFetch"
+])
 
 export function noteHistory(harness: Harness, image: MetadataImage, logged: LoggedRequest): void {
   const { group = "" } = logged
   if (logged.api === "Metadata" && logged.request.allowAutoTopicCreation) {
     for (const topic of logged.topics) if (image.topic(topic) === undefined) remember(harness, ["auto-created", topic])
+  }
+  for (const { name, partitions } of logged.api === "ListOffsets" ? logged.request.topics : []) {
+    for (const { partitionIndex, timestamp } of partitions) {
+      if (timestamp === LATEST) remember(harness, ["asked for latest", name, partitionIndex])
+    }
   }
   if (logged.api === "ShareFetch") {
     for (const topic of logged.topics) remember(harness, ["share fetched", group, topic])
@@ -74,11 +99,17 @@ export function noteHistory(harness: Harness, image: MetadataImage, logged: Logg
       }
     }
   }
+  if (logged.api.endsWith("OffsetCommit") && logged.response !== undefined && logged.errors.length === 0) {
+    for (const { topic, partition } of logged.partitions) {
+      harness.claims.committed(group, image.topic(topic)?.topicId ?? "", partition)
+    }
+  }
   if (logged.api !== "OffsetFetch" || logged.response === undefined) return
   for (const { groupId, topics } of [{ groupId: group, ...logged.response }, ...logged.response.groups]) {
     for (const topic of topics) {
       const topicId = image.topic(topic.name)?.topicId ?? ("topicId" in topic ? topic.topicId : "")
       for (const { partitionIndex, committedOffset } of topic.partitions) {
+        if (committedOffset >= 0) harness.claims.committed(groupId, topicId, partitionIndex)
         if (harness.claims.start(groupId, topicId, partitionIndex) !== undefined) continue
         remember(harness, ["resumed at", groupId, topicId, partitionIndex], committedOffset)
       }

@@ -24,7 +24,7 @@ import type {
 } from "../../testing.ts"
 import { warn } from "../Warnings.ts"
 import { alignRecords, type Comparer, candidatesAmong, recordLike } from "./ExpectedRecords.ts"
-import { comparable, type ExpectedRecord } from "./ExpectedValues.ts"
+import { classOf, comparable, type ExpectedRecord, isMatcher } from "./ExpectedValues.ts"
 import { originalOf } from "./Original.ts"
 
 export interface HaveRecordsOptions extends WaitForRecordsOptions {
@@ -135,6 +135,22 @@ async function toHaveRecords(
   return { pass: report === "" && this.equals(actual, expected), message }
 }
 
+/** Warns if `.not` passes only because a record's JSON has more fields than the test lists. */
+function warnOfPartialMatch(how: Comparer, expected: ExpectedRecord, records: ReadonlyArray<TopicRecord>): void {
+  const names = Object.keys(Object(expected.value))
+  const found = records.find((record) => {
+    const like = recordLike(expected, record, how)
+    const value = Object.fromEntries(names.map((name) => [name, Object(like.value)[name]]))
+    return names.length > 0 && how.equals({ ...like, value }, expected) && !how.equals(like, expected)
+  })
+  if (found === undefined) return
+  warn(
+    ".not.toContainRecord()",
+    `The value at ${found.topic}-${found.partition}@${found.offset} has the listed fields, but does not count because ` +
+      "it also has others. To compare only those fields, use expect.objectContaining()."
+  )
+}
+
 async function toContainRecord(
   this: MatcherContext,
   received: Topic,
@@ -150,6 +166,14 @@ async function toContainRecord(
   const like = (record: TopicRecord) => recordLike(expected, record, this)
   const where = (record: TopicRecord) => this.equals(like(record), expected) && fitsWhere(options.where, record)
   const { records, report } = await awaitRecords(this, topic, 1, { ...options, where })
+  if (
+    this.isNot === true &&
+    records.length === 0 &&
+    classOf(expected.value) === "Object" &&
+    !isMatcher(expected.value)
+  ) {
+    warnOfPartialMatch(this, expected, await topic.records(selectionOf(options)))
+  }
   if (report === "") {
     const message = () => `Expected topic "${topic.name}" to have no such record, but it has:${listed(records)}`
     return { pass: records.length > 0, message }
