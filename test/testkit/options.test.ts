@@ -14,7 +14,7 @@ import { readOptions } from "../../packages/cli/src/embedding/OptionReading.ts"
 import * as Chronik from "../../packages/cli/src/index.ts"
 import { applyKitOptions } from "../../packages/cli/src/testing/KitOptions.ts"
 import { BROKER_CHECKS } from "../../packages/cli/src/testing/OptionChecks.ts"
-import { clientSettings, startBroker, startCluster } from "../../packages/cli/src/testing.ts"
+import { startBroker, startCluster } from "../../packages/cli/src/testing.ts"
 import { connectTo } from "./FaultWire.ts"
 
 // The casts stand for callers that have no type checker.
@@ -141,16 +141,6 @@ test.for([
   await expect
     .poll(() => coordinator.ask(JoinGroupApi, 5, joining))
     .toMatchObject({ errorCode: strict ? ErrorCode.INVALID_SESSION_TIMEOUT : ErrorCode.MEMBER_ID_REQUIRED })
-  const { kafkajs, platformatic, confluent } = clientSettings
-  for (const [sessionTimeoutMs, rebalanceTimeoutMs, isAllowed] of [
-    [kafkajs.consumer.sessionTimeout, kafkajs.consumer.rebalanceTimeout, true],
-    [platformatic.consumer.sessionTimeout, platformatic.consumer.rebalanceTimeout, true],
-    [confluent.consumer["session.timeout.ms"], 300_000, true],
-    [3_000, 60_000, !strict]
-  ] as const) {
-    const { errorCode } = await coordinator.ask(JoinGroupApi, 5, { ...joining, sessionTimeoutMs, rebalanceTimeoutMs })
-    expect(errorCode).toBe(isAllowed ? ErrorCode.MEMBER_ID_REQUIRED : ErrorCode.INVALID_SESSION_TIMEOUT)
-  }
   const resources = [{ resourceType: 4, resourceName: "1", configurationKeys: null }]
   const { results } = await ask(DescribeConfigsApi, 4, { resources })
   expect(Object.fromEntries(results[0]!.configs.map(({ name, value }) => [name, value]))).toMatchObject({

@@ -2,9 +2,10 @@
  * Short timers for Kafka clients. A client notices a rebalance, a new leader or a dead connection only when one of its
  * own timers fires, and no broker can shorten those.
  */
-import { LIBRDKAFKA_SESSION_MS, SESSION_MS } from "@chronik-effect/core/testing/ClientSessions.ts"
 
 const HEARTBEAT_MS = 50
+/** Long enough that a busy host does not evict a healthy member, and short enough to wait for within a test. */
+const SESSION_MS = 3_000
 /** Also how long KafkaJS sleeps if it has no partition to fetch from a node. */
 const FETCH_WAIT_MS = 50
 const RETRY_MS = 10
@@ -102,7 +103,7 @@ export const clientSettings: ClientSettings = {
     producer: { "linger.ms": 0 },
     consumer: {
       "heartbeat.interval.ms": HEARTBEAT_MS,
-      "session.timeout.ms": LIBRDKAFKA_SESSION_MS,
+      "session.timeout.ms": SESSION_MS,
       "fetch.wait.max.ms": FETCH_WAIT_MS,
       "fetch.error.backoff.ms": RETRY_MS,
       "auto.commit.interval.ms": HEARTBEAT_MS

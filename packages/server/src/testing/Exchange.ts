@@ -18,7 +18,6 @@ import type { FetchRequest, FetchResponse } from "@chronik-effect/core/protocol/
 import type { ShareFetchRequest } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
-import { isKitSession } from "@chronik-effect/core/testing/ClientSessions.ts"
 import { type Failure, planFailure, withFailure } from "@chronik-effect/core/testing/ErrorResponses.ts"
 import type { FaultAction, FaultRule, Phase } from "@chronik-effect/core/testing/FaultRule.ts"
 import { MEMBER_APIS } from "@chronik-effect/core/testing/Layouts.ts"
@@ -57,7 +56,6 @@ export interface Decoded {
 }
 
 const LENGTH_BYTES = 4
-const KAFKA_SESSION_MS_MIN = 6_000
 /** Even if all parts fail, a Metadata response must list the brokers, and a session must advance its epoch. */
 const ALWAYS_HANDLED: ReadonlySet<string> = new Set(["Metadata", "Fetch", "ShareFetch", "ShareAcknowledge"])
 
@@ -228,16 +226,9 @@ export class Exchange implements QueuedRequest {
   #remaining(): Struct {
     const { api, body } = this.#decoded
     if (api.name === "ShareFetch") return this.#remainingShareFetch(body as ShareFetchRequest)
-    if (this.#failures.length === 0) return api.name === "JoinGroup" ? this.#withAllowedSession(body) : body
+    if (this.#failures.length === 0) return body
     // Kafka does not delay a Fetch that has an error.
     return api.name === "Fetch" ? { ...body, maxWaitMs: 0 } : withOnly(this.#entry.api, body, this.#parts)
-  }
-
-  /** A strict broker extends the session of `clientSettings` to Kafka's minimum, unless the test has set its own. */
-  #withAllowedSession(join: Struct): Struct {
-    const { isStrict, nodes } = this.#node.harness
-    const hasOwnMinimum = nodes.some(({ values }) => values.broker.has("group.min.session.timeout.ms"))
-    return isStrict && !hasOwnMinimum && isKitSession(join) ? { ...join, sessionTimeoutMs: KAFKA_SESSION_MS_MIN } : join
   }
 
   /** Also shortens the wait, because a consumer's acknowledgements queue up behind its pending ShareFetch. */
