@@ -35,13 +35,22 @@ test.each(["", "--no-experimental-ffi"])("fast, slow and disconnected consumers 
       setPartitionLeaderEpoch(batch, 0, 0)
     }
   }
-  const from = (offset: number) => fetchRequest(topics, { offset, maxBytes: 16 << 20, partitionMaxBytes: 8 << 20 })
-  const check = async (reader: Peer, offset: number) => {
-    const { responses } = await reader.call(FetchApi, 12, from(offset))
-    const isSame = responses.map(({ partitions: [one] }, t) => {
-      return one?.records instanceof Uint8Array && Buffer.concat(logs[t]!.slice(offset)).equals(one.records)
-    })
-    expect(isSame).toEqual([true, true])
+  const from = (offset: number, asked = topics) =>
+    fetchRequest(asked, { offset, maxBytes: 16 << 20, partitionMaxBytes: 8 << 20 })
+  const check = async (reader: Peer, offset: number, asked = topics): Promise<void> => {
+    const { responses } = await reader.call(FetchApi, 12, from(offset, asked))
+    for (const [at, topic] of asked.entries()) {
+      const { errorCode, records } = responses[at]!.partitions[0]!
+      const log = logs[topics.indexOf(topic)]!
+      const bytes = (records ?? new Uint8Array()) as Uint8Array
+      const next = offset + bytes.length / log[0]!.length
+      expect({ errorCode, isSame: Buffer.concat(log.slice(offset, next)).equals(bytes) }).toEqual({
+        errorCode: 0,
+        isSame: true
+      })
+      // After a slow read, the broker may return fewer batches.
+      if (next < BATCHES) await check(reader, next, [topic])
+    }
   }
   for (const offset of [BATCHES - 1, BATCHES - 3, 0]) await check(peer, offset)
 
