@@ -8,6 +8,7 @@ const ESCAPED = String.raw`a\u001b[31m\u000d\u000a\u009b\u007f\u202e\u2028\udb40
 
 async function written(isTTY: boolean, use: (output: Output) => unknown): Promise<Buffer> {
   const stream = Object.assign(new PassThrough(), { isTTY })
+  // `Output` uses only the parts of a terminal stream that this one has.
   await use(new Output(() => stream as unknown as NodeJS.WriteStream))
   return stream.read()
 }

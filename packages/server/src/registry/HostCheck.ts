@@ -3,7 +3,7 @@
  * relies on being reachable only from this host. Such a page needs a name in the public DNS.
  */
 
-/** IP addresses, names without a dot, and domains that nobody can register, as in `host.docker.internal`. */
+/** IP addresses, names without a dot, and domains that cannot be registered, as in `host.docker.internal`. */
 const PRIVATE_NAME = /^(\[.*\]|[\d.]+|[^.]*|.*\.(localhost|localdomain|internal|home\.arpa|svc|cluster\.local))$/
 
 /** `ownNames` are the names that the node has been given. */

@@ -12,6 +12,7 @@ import { callerOf } from "../Caller.ts"
 import { image, may } from "./GuardCheck.ts"
 
 const { NONE, TOPIC_AUTHORIZATION_FAILED: DENIED, TRANSACTIONAL_ID_AUTHORIZATION_FAILED } = ErrorCode
+// The checks read only the caller's identity from a connection.
 const connection = callerOf(0) as unknown as Connection
 const accessWith = (...acls: ReadonlyArray<Acl>) => ({
   authorizer: new Authorizer({ superUsers: new Set(), allowUnlisted: false }, [may(Operation.ALL, "a"), ...acls]),
