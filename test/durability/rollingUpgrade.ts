@@ -1,12 +1,12 @@
 /**
- * Upgrades three nodes from a release without share groups, one at a time, under producers, consumer groups and
- * transactions. Nothing acknowledged may be lost, and no node may exit or log an error. Share groups must be rejected until
- * the last node is upgraded, and must then work. The nodes' warnings are printed.
+ * Upgrades three nodes from an earlier release, one at a time, under producers, consumer groups and
+ * transactions. Nothing acknowledged may be lost, and no node may exit or log an error. If that release lacks share groups,
+ * they must be rejected until the last node is upgraded, and must then work. The nodes' warnings are printed.
  *
  *   node test/durability/rollingUpgrade.ts OLD_CHECKOUT [--controller-last]
  */
 import assert from "node:assert/strict"
-import { rmSync } from "node:fs"
+import { existsSync, rmSync } from "node:fs"
 import { resolve } from "node:path"
 import { parseArgs } from "node:util"
 import { RESOURCE_TYPES } from "@chronik-effect/client/ConfigAdmin.ts"
@@ -76,6 +76,7 @@ const probe = Effect.fnUntraced(function* ({ port }: BrokerProcess) {
 }, Effect.scoped)
 
 async function mustRejectShareGroups(): Promise<void> {
+  if (existsSync(resolve(positionals[0]!, "packages/core/src/share"))) return
   for (const node of nodes.processes.filter(isNew))
     console.log(`${nameOf(node)}: ${await Effect.runPromise(probe(node))}`)
 }

@@ -36,7 +36,7 @@ export const brokerOf = (options: Options, nodes: number): ReadonlyMap<string, s
   const settings: Record<string, number | boolean> = {
     "broker.heartbeat.interval.ms": options.nodeHeartbeatMs,
     "broker.session.timeout.ms": options.nodeSessionMs,
-    "replica.lag.time.max.ms": lagTimeOf(options),
+    "replica.lag.time.max.ms": Math.ceil(lagTimeOf(options)),
     "unclean.leader.election.enable": options.uncleanElections,
     "offsets.topic.num.partitions": 2,
     "offsets.topic.replication.factor": Math.min(3, nodes),
