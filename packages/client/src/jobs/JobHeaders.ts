@@ -1,0 +1,85 @@
+/** The headers that the queue appends to a job. Only the last header of a name counts, so the job's own ones survive. */
+import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+
+type Headers = ReadRecord["headers"]
+
+/** What every copy of a job keeps. */
+export type Content = Pick<ReadRecord, "key" | "value" | "headers">
+
+const ORIGIN = "__queue.origin"
+const ERROR = "__queue.error"
+const WAIT = "__queue.wait"
+const SKIP = "__queue.skip"
+const ERROR_LENGTH_MAX = 4_000
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
+
+export const header = (key: string, text: string | number): Headers[number] => ({ key, value: utf8Bytes(`${text}`) })
+
+export function headerText(headers: Headers, name: string): string | undefined {
+  const found = headers.findLast(({ key }) => key === name)
+  return found && decoder.decode(found.value ?? undefined)
+}
+
+function without(headers: Headers, name: string): Headers {
+  const index = headers.findLastIndex(({ key }) => key === name)
+  return index < 0 ? headers : headers.toSpliced(index, 1)
+}
+
+/** Where a retried or dead job was first stored, and how it has fared. */
+export interface History {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly timestamp: number
+  readonly attempts: number
+  readonly error: string
+}
+
+export const withHistory = ({ key, value, headers }: Content, of: History): Content => ({
+  key,
+  value,
+  headers: [
+    ...headers,
+    header(ORIGIN, [of.topic, of.partition, of.offset, of.timestamp, of.attempts].join(" ")),
+    header(ERROR, of.error.slice(0, ERROR_LENGTH_MAX))
+  ]
+})
+
+/** Reverses `withHistory`. */
+export function splitHistory({ key, value, headers }: Content): { content: Content; history: History } | undefined {
+  const match = /^(\S+) (\d+) (\d+) (-?\d+) (\d+)/.exec(headerText(headers, ORIGIN) ?? "")
+  if (match === null) return undefined
+  const [partition, offset, timestamp, attempts] = match.slice(2).map(Number) as [number, number, number, number]
+  return {
+    content: { key, value, headers: without(without(headers, ORIGIN), ERROR) },
+    history: { topic: match[1]!, partition, offset, timestamp, attempts, error: headerText(headers, ERROR) ?? "" }
+  }
+}
+
+export interface Wait {
+  readonly delayMs: number
+  /** When the broker appended the job's first copy to the wait topic. That copy itself has 0. */
+  readonly sinceMs: number
+}
+
+/** The header has a fixed width, so a job that fitted into the wait topic once fits again. */
+export const withWait = ({ key, value, headers }: Content, { delayMs, sinceMs }: Wait): Content => ({
+  key,
+  value,
+  headers: [...headers, header(WAIT, `${Math.ceil(delayMs)} ${`${sinceMs}`.padStart(13, "0")}`)]
+})
+
+/** Reverses `withWait`. A record without the header has no delay. */
+export function splitWait({ key, value, headers, timestamp }: ReadRecord): { content: Content; wait: Wait } {
+  const match = /^(\d{1,15}) (\d{1,15})/.exec(headerText(headers, WAIT) ?? "")
+  return {
+    content: { key, value, headers: without(headers, WAIT) },
+    wait: { delayMs: Number(match?.[1] ?? 0), sinceMs: Number(match?.[2]) || timestamp }
+  }
+}
+
+/** A record for the clock partition. It shortens the waits that began up to the millisecond of its append. */
+export const skipRecord = (ms: number): Content => ({ key: null, value: null, headers: [header(SKIP, ms)] })
+
+export const skippedBy = ({ headers }: Content): number => Number(headerText(headers, SKIP)) || 0

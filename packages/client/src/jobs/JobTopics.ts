@@ -1,0 +1,37 @@
+/** The names and the layout of the topics in which jobs wait. Workers of all releases must agree on them. */
+import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
+import { murmur2 } from "@chronik-effect/core/record/Partitioner.ts"
+
+export const RETRY_PREFIX = "queue.retry."
+export const WAIT_PREFIX = "queue.wait."
+
+/** Makes a valid topic name. The hash tells apart names that are cut, or that differ only in replaced characters. */
+export function topicNameOf(prefix: string, ...parts: Array<string>): string {
+  const readable = parts.join(".").replace(/[^\w.-]/g, "_")
+  const hash = murmur2(utf8Bytes(JSON.stringify(parts))) >>> 0
+  return `${(prefix + readable).slice(0, 200)}-${hash.toString(16).padStart(8, "0")}`
+}
+
+/** The topic through which jobs of `topic` return to one group. It has one partition. */
+export const retryTopicOf = (group: string, topic: string): string => topicNameOf(RETRY_PREFIX, group, topic)
+
+/** The topic in which jobs wait for a job topic or a retry topic. The group of its movers has the same name. */
+export const waitTopicOf = (destination: string): string => topicNameOf(WAIT_PREFIX, destination)
+
+/** The partition of a wait topic whose records only tell the time. */
+export const CLOCK_PARTITION = 0
+/** Jobs with less time left share one partition, so one of them can delay the next by this much. */
+export const PRECISION_MS = 250
+/** How long a job stays in each partition of a wait topic at most: up to 18 hours. */
+export const STAY_MS: ReadonlyArray<number> = [
+  0,
+  PRECISION_MS,
+  ...Array.from({ length: 10 }, (_, power) => PRECISION_MS * 4 ** power)
+]
+
+/** Returns the partition with the longest stay that fits. */
+export const partitionFor = (remainingMs: number): number =>
+  Math.max(
+    1,
+    STAY_MS.findLastIndex((stayMs) => stayMs <= remainingMs)
+  )
