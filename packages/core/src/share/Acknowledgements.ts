@@ -2,17 +2,25 @@
 
 export const AcknowledgeType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW: 4 } as const
 
+/**
+ * What an accept means if the member has copied a failed record elsewhere: to retry it later, or as a dead letter. It
+ * changes only the counters. Any other value is an ordinary accept.
+ */
+export const STANDS_FOR = { retried: 1, rejected: 2, exhausted: 3 } as const
+
 /** A range as a request has it: with one type for all offsets, or with one type per offset. */
 export interface AcknowledgementBatch {
   readonly firstOffset: number
   readonly lastOffset: number
   readonly acknowledgeTypes: ReadonlyArray<number>
+  readonly standsFor?: number
 }
 
 export interface Acknowledgement {
   readonly firstOffset: number
   readonly lastOffset: number
   readonly type: number
+  readonly standsFor?: number | undefined
 }
 
 /** Returns ascending ranges that do not overlap, or the reason why the batches are invalid. */
@@ -21,7 +29,7 @@ export const acknowledgementsOf = (
   isRenewal: boolean
 ): ReadonlyArray<Acknowledgement> | string => {
   const ranges: Array<Acknowledgement> = []
-  for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
+  for (const { firstOffset, lastOffset, acknowledgeTypes: types, standsFor } of batches) {
     if (firstOffset > lastOffset || firstOffset <= (ranges.at(-1)?.lastOffset ?? -1))
       return "Acknowledged ranges must be in ascending order, and must not overlap."
     if (types.length !== 1 && types.length !== lastOffset - firstOffset + 1)
@@ -32,7 +40,7 @@ export const acknowledgementsOf = (
       if (type === AcknowledgeType.RENEW && !isRenewal) return "RENEW needs request version 2 with IsRenewAck set."
       while (end < types.length && types[end] === type) end++
       const last = end === types.length ? lastOffset : firstOffset + end - 1
-      ranges.push({ firstOffset: firstOffset + from, lastOffset: last, type })
+      ranges.push({ firstOffset: firstOffset + from, lastOffset: last, type, standsFor })
     }
   }
   return ranges

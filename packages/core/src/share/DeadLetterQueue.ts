@@ -12,13 +12,15 @@ import type { ShareStatistics } from "./ShareStatistics.ts"
 /** With this many waiting dead letters, the partition delivers no new records. */
 export const DEAD_LETTERS_MAX = 10_000
 
-type Stored = Pick<DeliveryState, "deadLetters" | "deadLettered" | "discarded">
+type Outcome = "deadLettered" | "discarded"
+type Stored = Pick<DeliveryState, "deadLetters" | Outcome>
 
 export class DeadLetterQueue {
   readonly #statistics: ShareStatistics
   readonly #totals: { deadLettered: number; discarded: number }
   #ranges: Array<DeadRange>
-  /** Positions in the sequence of all records that ever entered the queue. */
+  /** Positions in the sequence of all records that entered the queue since it was loaded. */
+  #start = 0
   #end: number
   #committedEnd: number
 
@@ -26,12 +28,12 @@ export class DeadLetterQueue {
     this.#statistics = statistics
     this.#totals = { deadLettered, discarded }
     this.#ranges = [...deadLetters]
-    this.#end = this.start + recordsIn(deadLetters)
+    this.#end = recordsIn(deadLetters)
     this.#committedEnd = this.#end
   }
 
   get start(): number {
-    return this.#totals.deadLettered + this.#totals.discarded
+    return this.#start
   }
   get end(): number {
     return this.#end
@@ -72,13 +74,18 @@ export class DeadLetterQueue {
     return this.#ranges.slice(0, count)
   }
 
+  count(records: number, outcome: Outcome): void {
+    this.#totals[outcome] += records
+    this.#statistics[outcome] += records
+  }
+
   /** Removes the records below a position. */
-  removeTo(position: number, outcome: "deadLettered" | "discarded"): void {
+  removeTo(position: number, outcome: Outcome): void {
     assert(position <= this.#end, "only queued records can be removed")
     assert(outcome === "discarded" || position <= this.#committedEnd, "only committed dead letters may be written")
     let left = Math.max(0, position - this.start)
-    this.#totals[outcome] += left
-    this.#statistics[outcome] += left
+    this.#start += left
+    this.count(left, outcome)
     this.#ranges = this.#ranges.flatMap((range) => {
       const removed = Math.min(left, sizeOf(range))
       left -= removed

@@ -12,7 +12,7 @@
 import { assert, costlyAssertions } from "../base/Assert.ts"
 import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import { type Acknowledgement, AcknowledgeType } from "./Acknowledgements.ts"
+import { type Acknowledgement, AcknowledgeType, STANDS_FOR } from "./Acknowledgements.ts"
 import type { Acquisition } from "./Acquisition.ts"
 import { DeadLetterQueue } from "./DeadLetterQueue.ts"
 import { type DeadRange, type DeliveredRange, type DeliveryState, recordsIn, sizeOf } from "./DeliveryState.ts"
@@ -169,11 +169,9 @@ export class SharePartition {
   sent(acquisition: Acquisition, now: number): void {
     for (const run of this.#runs) {
       if (run.unsent !== acquisition) continue
-      const again = run.deliveryCount > 1 ? sizeOf(run) : 0
       run.unsent = undefined
       this.#startLock(run, now)
-      this.#redelivered += again
-      this.#statistics.redelivered += again
+      if (run.deliveryCount > 1) this.#countRedelivered(sizeOf(run))
       this.#statistics.acquired += sizeOf(run)
     }
     if (costlyAssertions) this.#assertInvariants()
@@ -223,13 +221,14 @@ export class SharePartition {
       const error = this.#check(memberId, Math.max(range.firstOffset, startOffset), range)
       if (error !== undefined) return error
     }
-    for (const { firstOffset, lastOffset, type } of ranges) {
+    for (const range of ranges) {
+      const { firstOffset, lastOffset } = range
       this.#splitAt(firstOffset)
       this.#splitAt(lastOffset + 1)
       for (const run of this.#runs.slice(this.#indexOf(firstOffset), this.#indexOf(lastOffset + 1))) {
         assert(isHeldBy(run, memberId), "a member may acknowledge only the records that it holds")
         assert(firstOffset <= run.firstOffset, "an acknowledgement must cover whole runs")
-        this.#apply(run, type, now)
+        this.#apply(run, range, now)
       }
     }
     this.#removeFinished()
@@ -249,7 +248,7 @@ export class SharePartition {
     return { errorCode: ErrorCode.INVALID_RECORD_STATE, message }
   }
 
-  #apply(run: Run, type: number, now: number): void {
+  #apply(run: Run, { type, standsFor }: Acknowledgement, now: number): void {
     switch (type) {
       case AcknowledgeType.RENEW:
         this.#statistics.renewed += sizeOf(run)
@@ -260,12 +259,28 @@ export class SharePartition {
         this.#statistics.rejected += sizeOf(run)
         return this.#finish(run, "rejected")
       case AcknowledgeType.ACCEPT:
-        this.#statistics.accepted += sizeOf(run)
+        this.#countAccepted(sizeOf(run), standsFor)
         return this.#finish(run, undefined)
       default:
         assert(type === AcknowledgeType.GAP, "an acknowledgement must have a known type")
         return this.#finish(run, undefined)
     }
+  }
+
+  #countAccepted(count: number, standsFor: number | undefined): void {
+    if (standsFor === STANDS_FOR.retried) {
+      this.#statistics.released += count
+      // The copy arrives as a new record, so its delivery can only be counted now.
+      this.#countRedelivered(count)
+    } else if (standsFor === STANDS_FOR.rejected || standsFor === STANDS_FOR.exhausted) {
+      this.#statistics[standsFor === STANDS_FOR.rejected ? "rejected" : "released"] += count
+      this.deadLetters.count(count, "deadLettered")
+    } else this.#statistics.accepted += count
+  }
+
+  #countRedelivered(count: number): void {
+    this.#redelivered += count
+    this.#statistics.redelivered += count
   }
 
   #release(run: Run, reason: "released" | "expired"): void {

@@ -44,7 +44,9 @@ export const ShareFetchRequest = message(
         acknowledgementBatches: array("0+", {
           firstOffset: int64("0+"),
           lastOffset: int64("0+"),
-          acknowledgeTypes: array("0+", "int8")
+          acknowledgeTypes: array("0+", "int8"),
+          /** A value of `STANDS_FOR`. Kafka does not have this field, and ignores it. */
+          standsFor: int8("0+", { tag: 30_000 })
         })
       })
     }),

@@ -6,7 +6,7 @@
  * It shares its session epoch with ShareFetch.
  */
 import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, int64, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { array, bool, int8, int16, int32, int64, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
 
 export const ShareAcknowledgeRequest = message(
   "ShareAcknowledgeRequest",
@@ -23,7 +23,9 @@ export const ShareAcknowledgeRequest = message(
         acknowledgementBatches: array("0+", {
           firstOffset: int64("0+"),
           lastOffset: int64("0+"),
-          acknowledgeTypes: array("0+", "int8")
+          acknowledgeTypes: array("0+", "int8"),
+          /** A value of `STANDS_FOR`. Kafka does not have this field, and ignores it. */
+          standsFor: int8("0+", { tag: 30_000 })
         })
       })
     })
