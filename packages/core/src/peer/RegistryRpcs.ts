@@ -7,7 +7,8 @@ import * as Schema from "effect/Schema"
 
 export const WriteSchemas = Rpc.make("WriteSchemas", {
   payload: { method: Schema.String, url: Schema.String, body: Schema.optional(Schema.String) },
-  success: Schema.Struct({ status: Schema.Int, body: Schema.String }),
+  /** With `isReusable`, the tunnel accepts another call. An older release would ignore that call. */
+  success: Schema.Struct({ status: Schema.Int, body: Schema.String, isReusable: Schema.optional(Schema.Boolean) }),
   /** No response is known. If `isUnchanged` is false, the write may still be committed. */
   error: Schema.TaggedStruct("WriteFailed", { isUnchanged: Schema.Boolean, reason: Schema.String })
 })

@@ -27,7 +27,7 @@ import { callOverJson, listCalls } from "./JsonCalls.ts"
 import type { MetricServices } from "./metrics/Metrics.ts"
 import { OVERLOADED, RequestPlaces } from "./RequestPlaces.ts"
 import { type Fault, fault, reply, replyWithFault } from "./Responses.ts"
-import { caughtUp, consoleFile, metricsPage, pathOf, readiness } from "./Routes.ts"
+import { caughtUp, consoleFile, metricsPage, pathOf, readinessWithRegistry } from "./Routes.ts"
 import { callOverRpc } from "./RpcCalls.ts"
 
 export type NodeServices = HandlerServices | MetricServices | Scope.Scope
@@ -73,7 +73,7 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: C
       route("/health", "public", ({ headers }) =>
         Effect.succeed(reply({ status: "up", proof: keys.generated?.prove(headers) }))
       ),
-      route("/ready", "public", () => Effect.succeed(readiness(nodeRef.node))),
+      route("/ready", "public", () => readinessWithRegistry(nodeRef.node)),
       route("/caught-up", "public", () => Effect.succeed(caughtUp(nodeRef.node))),
       route("/", "public", serving(consoleFile)),
       route("/console/*", "public", serving(consoleFile)),

@@ -3,6 +3,7 @@ import { Context, Effect } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import * as HttpServerResponse from "effect/http/HttpServerResponse"
 import { NodeConfig } from "../config/NodeConfig.ts"
+import { type RegistryHealth, RegistryPort } from "../network/RegistryPort.ts"
 import { CONTENT_TYPE } from "../observe/MetricPage.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { type MetricServices, metricsText } from "./metrics/Metrics.ts"
@@ -14,13 +15,29 @@ type Response = HttpServerResponse.HttpServerResponse
  * Responds to a readiness probe. Probes need no key, so the response lists only the kinds of problems, without the
  * messages, which name topics and files.
  */
-export const readiness = (node: Context.Context<NodeConfig> | undefined): Response => {
+export const readiness = (
+  node: Context.Context<NodeConfig> | undefined,
+  registry: RegistryHealth = "readable"
+): Response => {
   if (node === undefined) return reply({ status: "starting" }, 503)
   const { all, isUnavailable, isCatchingUp } = Context.get(node, NodeHealth)
   if (isCatchingUp && !isUnavailable) return caughtUp(node)
-  if (all.length === 0) return reply({ status: "ready" })
-  const found = { node: Context.get(node, NodeConfig).nodeId, problems: [...new Set(all.map(({ kind }) => kind))] }
-  return reply({ status: isUnavailable ? "unavailable" : "ready", ...found }, isUnavailable ? 503 : 200)
+  const problems = [
+    ...new Set(all.map(({ kind }) => kind)),
+    ...(registry === "readable" ? [] : ["registry-unavailable"])
+  ]
+  if (problems.length === 0) return reply({ status: "ready" })
+  // With `awaits-nodes`, the nodes that have the topic may start only after this one is ready.
+  const isReady = !isUnavailable && registry !== "unreadable"
+  const found = { node: Context.get(node, NodeConfig).nodeId, problems }
+  return reply({ status: isReady ? "ready" : "unavailable", ...found }, isReady ? 200 : 503)
+}
+
+/** Asks the schema registry only if the node is otherwise ready, because that can take a moment. */
+export const readinessWithRegistry = (node: Context.Context<NodeConfig> | undefined): Effect.Effect<Response> => {
+  const [response, registry] = [readiness(node), node && Context.get(node, RegistryPort)]
+  if (registry === undefined || response.status !== 200) return Effect.succeed(response)
+  return Effect.map(registry.probe, (health) => readiness(node, health))
 }
 
 /**

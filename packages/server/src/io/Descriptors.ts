@@ -4,6 +4,7 @@
  * The write-ahead log, its spare segments, the lock, directory syncs and the runtime get a fixed share. Partition files
  * get up to a quarter, and connections get the rest. If the limit is unknown, no bounds apply.
  */
+import { MEMORY } from "./MemoryBudgets.ts"
 
 /** Keeping more partition files open than this has no benefit. */
 const SEGMENT_FILES_MAX = 512
@@ -26,12 +27,13 @@ export const shareDescriptors = (limit: number | undefined): DescriptorShares | 
   return { limit, segmentFiles, connections: Math.max(8, limit - RESERVED_DESCRIPTORS - segmentFiles) }
 }
 
-const REGISTRY_CONNECTIONS_MAX = 1_024
-
 /** Moves up to a quarter of the connections' share to the schema registry's port. */
 export const shareWithRegistry = (
   shares: DescriptorShares | undefined
 ): { readonly registry: number; readonly rest: DescriptorShares | undefined } => {
-  const registry = Math.min(REGISTRY_CONNECTIONS_MAX, Math.floor((shares?.connections ?? Number.POSITIVE_INFINITY) / 4))
+  const registry = Math.min(
+    MEMORY.registryConnections,
+    Math.floor((shares?.connections ?? Number.POSITIVE_INFINITY) / 4)
+  )
   return { registry, rest: shares && { ...shares, connections: shares.connections - registry } }
 }

@@ -136,7 +136,7 @@ class Connections {
     })
     if (this.#all.size > this.#max) {
       const first = (wanted: string) =>
-        [...this.#all].find(([other, { state }]) => other !== socket && state() === wanted)?.[0]
+        this.#all.entries().find(([other, { state }]) => other !== socket && state() === wanted)?.[0]
       const closed = first("idle") ?? first("waiting") ?? socket
       this.#all.delete(closed)
       closed.destroy()

@@ -46,7 +46,11 @@ export const serveHttp = Effect.fnUntraced(function* (
 ): Effect.fn.Return<ServeHttp, never, Scope.Scope> {
   const unsent = new UnsentResponses(unsentBytesMax)
   const open = new Set<HttpResponse>()
-  const inProgress = () => [...open].filter(({ isComplete }) => !isComplete)
+  const inProgress = (): number => {
+    let count = 0
+    for (const { isComplete } of open) if (!isComplete) count++
+    return count
+  }
   const scope = yield* Scope.fork(yield* Effect.scope)
   // A fiber that sends a large body cannot be interrupted, so a slow client would hold up the shutdown.
   yield* Effect.addFinalizer(() =>
@@ -55,7 +59,7 @@ export const serveHttp = Effect.fnUntraced(function* (
     })
   )
   const handle = yield* NodeHttpServer.makeHandler(Effect.interruptible(app), { scope }).pipe(
-    Effect.provideService(RequestsInProgress, () => inProgress().length)
+    Effect.provideService(RequestsInProgress, inProgress)
   )
   const connections = new WeakMap<Socket, { readonly connection: HttpConnection; readonly own: Set<HttpResponse> }>()
   const turns = new HttpTurns(unsent, (response) => {

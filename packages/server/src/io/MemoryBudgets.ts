@@ -42,6 +42,7 @@ export const divideMemory = (totalBytes: number) => {
     // ---- The admin port and the schema registry
     /** Unsent responses, per port. */
     httpResponseBytes: share(16, 128 * MIB),
+    registryConnections: share(256 * KIB, 4_096),
     registryBodyBytes: scaled(64 * MIB),
     /** Each holds a fetch response, its records and their JSON. */
     recordStreams: isPlenty ? Number.POSITIVE_INFINITY : share(32 * MIB),

@@ -29,6 +29,12 @@ export const NO_REGISTRY: SchemaRejection = {
   recordErrors: []
 }
 
+/**
+ * Whether the registry can read its topic up to the end. A topic that does not exist yet is `readable`. `awaits-nodes`
+ * means that the topic has no leader, and that this node has not read it since its start.
+ */
+export type RegistryHealth = "readable" | "unreadable" | "awaits-nodes"
+
 export interface RegistryPort {
   /** The URL that is advertised to clients. */
   readonly url: string
@@ -42,6 +48,8 @@ export interface RegistryPort {
     batch: Uint8Array,
     budget: { inlineBytes: number }
   ) => SchemaVerdict | Effect.Effect<SchemaVerdict>
+  /** Tries to read the topic, and waits briefly if it cannot. */
+  readonly probe: Effect.Effect<RegistryHealth>
   /** Accepts a tunnel through which another node forwards a write. */
   readonly acceptTunnel: (handlers: ClientSocketHandlers) => ClientSocket | undefined
 }

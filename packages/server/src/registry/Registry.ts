@@ -11,17 +11,17 @@ import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Plan, Step } from "@chronik-effect/schemas/registry/Route.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
-import { Cause, Effect, Fiber, Option, type Scope } from "effect"
+import { Cause, Effect, Fiber, Option, type Scope, Semaphore } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import type { RegistryRequest, RegistryResponse } from "../client/schemas/RegistryTransport.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
-import type { RegistryPort } from "../network/RegistryPort.ts"
+import type { RegistryHealth, RegistryPort } from "../network/RegistryPort.ts"
 import { PeerTunnels } from "../peer/Peers.ts"
 import { AUDITED_API, withPermissions } from "./Access.ts"
 import { SchemaLog } from "./SchemaLog.ts"
 import { makeWriter, type Write } from "./SchemaWriter.ts"
-import { attempt, makeRunTask, type RunTask } from "./Tasks.ts"
+import { attempt, makeRunners, type RunTask } from "./Tasks.ts"
 import { makeValidate } from "./Validation.ts"
 import { makeWrites, WRITE_MS_MAX } from "./Writes.ts"
 
@@ -33,13 +33,19 @@ export interface Registry extends Omit<RegistryPort, "url"> {
 
 /** How long a read waits for a current state, unless the node is still loading the topic. */
 const CATCH_UP_MS = 5_000
+/** The reads that wait for the topic at once. One event can complete all of them in the same tick. */
+const CATCH_UPS_MAX = 128
+const PROBE_MS = 2_000
 const REQUEST_MS_MAX = 25_000
+/** This is below the port's limit of connections, so that reads are still served. */
+export const PENDING_WRITES_MAX = 2_500
 
 export const NOT_RUNNING = new RegistryError(
   Code.UNAVAILABLE,
   "The node is starting or stopping. Try again in a moment."
 )
 const DEFECT = new RegistryError(Code.STORE_FAILED, "Internal error. See the node's log for details.")
+const BUSY = new RegistryError(Code.UNAVAILABLE, `${PENDING_WRITES_MAX} writes are waiting. Try again in a moment.`)
 const TOO_SLOW = new RegistryError(
   Code.TIMED_OUT,
   `The request took more than ${REQUEST_MS_MAX} ms. Try again, or use a smaller schema.`
@@ -49,10 +55,11 @@ export const withinRequestTime = <A, E, R>(request: Effect.Effect<A, E, R>): Eff
   Effect.timeoutOrElse(request, { duration: REQUEST_MS_MAX, orElse: () => Effect.fail(TOO_SLOW) })
 
 const makeRead = (log: SchemaLog, runTask: RunTask) => {
+  const catchUp = Semaphore.makeUnsafe(CATCH_UPS_MAX).withPermit(log.catchUp)
   const now = <A>(run: Step<A>) => Effect.suspend(() => runTask(run(log.replayed.state)))
   const current = Effect.fnUntraced(function* <A>(run: Step<A>) {
     const timeoutMs = log.replayed.isLoaded ? CATCH_UP_MS : WRITE_MS_MAX
-    if (Option.isSome(yield* Effect.timeoutOption(log.catchUp, timeoutMs))) return yield* now(run)
+    if (Option.isSome(yield* Effect.timeoutOption(catchUp, timeoutMs))) return yield* now(run)
     const unavailable = new RegistryError(
       Code.NO_LEADER,
       `This node cannot read the topic ${SCHEMAS_TOPIC} (${log.lastError}). Check "chronik-effect cluster status", and try again.`
@@ -62,6 +69,24 @@ const makeRead = (log: SchemaLog, runTask: RunTask) => {
   return { now, current }
 }
 
+const probe = Effect.fnUntraced(function* (log: SchemaLog): Effect.fn.Return<RegistryHealth> {
+  if (log.placement === undefined) return "readable"
+  if (log.placement.leader < 0 && !log.replayed.isLoaded) return "awaits-nodes"
+  return Option.isSome(yield* Effect.timeoutOption(log.catchUp, PROBE_MS)) ? "readable" : "unreadable"
+})
+
+/** Returns a function that rejects a write if too many are pending. */
+const makeAdmission = () => {
+  const places = Semaphore.makeUnsafe(PENDING_WRITES_MAX)
+  return (plan: Plan, serve: Effect.Effect<RegistryResponse, RegistryError>): typeof serve =>
+    plan.kind === "write"
+      ? Effect.map(
+          places.withPermitsIfAvailable(1)(serve),
+          Option.getOrElse(() => BUSY.response)
+        )
+      : serve
+}
+
 /** Returns both ends of forwarding, or undefined on a standalone node. */
 const makeForwarding = Effect.fnUntraced(function* (
   write: Write,
@@ -69,7 +94,7 @@ const makeForwarding = Effect.fnUntraced(function* (
 ) {
   const tunnels = Option.getOrUndefined(yield* Effect.serviceOption(PeerTunnels))
   if (tunnels === undefined) return undefined
-  const { acceptTunnel, forward } = yield* Effect.promise(() => import("./Forwarding.ts"))
+  const { acceptTunnel, makeForward } = yield* Effect.promise(() => import("./Forwarding.ts"))
   const handle = (request: RegistryRequest) =>
     attempt(() => planOf(request, UNRESTRICTED)).pipe(
       Effect.flatMap(({ run }) => write(run)),
@@ -77,7 +102,7 @@ const makeForwarding = Effect.fnUntraced(function* (
       Effect.catch((error) => (error instanceof RegistryError ? Effect.succeed(error.response) : Effect.fail(error)))
     )
   return {
-    send: (node: number, request: RegistryRequest) => forward(tunnels, node, request),
+    send: makeForward(tunnels),
     accept: acceptTunnel(handle, fork)
   }
 })
@@ -86,15 +111,16 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   const access = yield* AccessControl
   const store = yield* MetadataStore
   const log = yield* SchemaLog.make(highestIds)
-  const runTask = yield* makeRunTask
-  const write = yield* makeWriter(log, runTask)
+  const runners = yield* makeRunners
+  const write = yield* makeWriter(log, runners.writes)
   // Requests run in the node's context, and end with the node. The port may outlive it.
   const runFork = Effect.runForkWith(yield* Effect.context<Scope.Scope>())
   const inScope = Fiber.runIn(yield* Effect.scope)
   const fork = <A>(effect: Effect.Effect<A>): Fiber.Fiber<A> => inScope(runFork(effect))
   const forwarding = yield* makeForwarding(write, fork)
   const writeAtLeader = yield* makeWrites(log, write, forwarding?.send)
-  const read = makeRead(log, runTask)
+  const read = makeRead(log, runners.reads)
+  const admit = makeAdmission()
   const execute = Effect.fnUntraced(function* (plan: Plan, request: RegistryRequest, requester: Requester | undefined) {
     if (plan.kind !== "write") {
       const atOnce = Effect.catchIf(
@@ -119,7 +145,9 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   })
   const respond: Registry["respond"] = (request, requester) =>
     withPermissions(access, store, requester, (permissions) =>
-      attempt(() => planOf(request, permissions)).pipe(Effect.flatMap((plan) => execute(plan, request, requester)))
+      attempt(() => planOf(request, permissions)).pipe(
+        Effect.flatMap((plan) => admit(plan, execute(plan, request, requester)))
+      )
     ).pipe(
       withinRequestTime,
       Effect.catch((error) => Effect.succeed(error.response)),
@@ -139,6 +167,7 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
     )
   const registry: Registry = {
     respond,
+    probe: probe(log),
     validate: makeValidate(log),
     acceptTunnel: (handlers) => forwarding?.accept(handlers),
     authenticator: yield* CurrentAuthenticator

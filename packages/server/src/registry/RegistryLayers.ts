@@ -49,7 +49,12 @@ export const layerPort = (connectionsMax: number) =>
         current: () => running.registry
       }
       const { port, address } = yield* listenHttp(
-        { host: listener.host, port: config.broker.integer("schema.registry.port"), tls: certificates?.server },
+        {
+          host: listener.host,
+          port: config.broker.integer("schema.registry.port"),
+          backlog: connectionsMax,
+          tls: certificates?.server
+        },
         Effect.flatMap(
           Effect.promise(() => import("./RegistryServer.ts")),
           ({ makeRegistryServer }) => makeRegistryServer(options)
@@ -64,6 +69,7 @@ export const layerPort = (connectionsMax: number) =>
           url: config.broker.text("schema.registry.url") || url,
           validate: (...batch) =>
             running.registry === undefined ? retriable("the node is starting") : running.registry.validate(...batch),
+          probe: Effect.suspend(() => running.registry?.probe ?? Effect.succeed("unreadable")),
           acceptTunnel: (handlers) => running.registry?.acceptTunnel(handlers)
         }),
         Context.add(BuiltInRegistry, (request) =>

@@ -34,9 +34,10 @@ export interface ServerOptions {
 
 /** Escaping can double the size of a schema's text. */
 export const BODY_BYTES_MAX = 3 * 1024 * 1024
-/** The size of all bodies in memory. Small bodies are exempt, so that large ones cannot lock out ordinary clients. */
+/** The size of all bodies in memory. Small bodies have extra room, so that large ones cannot lock them out. */
 const BODIES_BYTES_MAX = MEMORY.registryBodyBytes
 const SMALL_BODY_BYTES = 64 * 1024
+const SMALL_BODIES_BYTES = 1_024 * SMALL_BODY_BYTES
 const WARNING_INTERVAL_MICROS = 1_000_000
 const ALL_SCHEMAS = /\/schemas\/?(\?|$)/
 /** Other clients are served after each large list of schemas. */
@@ -69,7 +70,7 @@ const makeReadBody = () => {
     const check = (bytes: number) => {
       if (bytes > BODY_BYTES_MAX)
         return reject(Code.BODY_TOO_LARGE, `A request may have at most ${BODY_BYTES_MAX} bytes. Split the schema.`)
-      const isFull = bytes > SMALL_BODY_BYTES && total > BODIES_BYTES_MAX
+      const isFull = total > BODIES_BYTES_MAX + (bytes > SMALL_BODY_BYTES ? 0 : SMALL_BODIES_BYTES)
       return isFull
         ? reject(Code.UNAVAILABLE, "Too many large requests are in progress. Try again in a moment.")
         : Effect.void

@@ -1,27 +1,34 @@
 /**
  * The actor that writes `_schemas`. Every node has one, but only the one on the partition's leader can write.
  *
- * It handles one write at a time. It waits until the state includes the whole log, decides, and appends the records on
- * the condition that the log still ends there. A decision that missed a record, from an earlier leader or from a tool
- * that mirrors a registry, can therefore never be stored. That is why no id is given twice.
+ * It commits the waiting writes as a group. It waits until the state includes the whole log, and decides the writes in
+ * order, each on a draft that includes the earlier ones. It appends their records as one batch, on the condition that
+ * the log has not grown. A decision that missed a record, from an earlier leader or from a tool that mirrors a registry,
+ * can therefore never be stored. That is why no id is given twice.
  *
- * **Defects.** The actor has no state of its own. The write in progress fails, and the actor restarts.
+ * Only the writer sees the draft. Every response that may depend on it waits for the commit, even a rejection.
+ *
+ * **Defects.** The actor keeps no state between groups. The write that it was deciding fails, the callers of the others
+ * may try again, and the actor restarts.
  */
-import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
+import { md5 } from "@chronik-effect/client/io/Secret.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RegistryRpcs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Draft } from "@chronik-effect/schemas/registry/Draft.ts"
 import { type EncodedRecord, encodeRecords } from "@chronik-effect/schemas/registry/Records.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
 import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
-import { Clock, Deferred, Effect } from "effect"
+import { Clock, Deferred, Effect, Result } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
+import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { SchemaLog } from "./SchemaLog.ts"
-import type { RunTask } from "./Tasks.ts"
+import { nextPoll, type RunTask } from "./Tasks.ts"
 
 /** Commits a write, and returns the response's body. */
 export type Write = (run: Step<Outcome>) => Effect.Effect<string, RegistryError | WriteFailed>
@@ -32,10 +39,23 @@ interface Message {
   readonly run: Step<Outcome>
   /** Completed by the caller if it stops waiting, so that the actor moves on. */
   readonly reply: Deferred.Deferred<string, RegistryError | WriteFailed>
+  /** Whether its records may be in the log. */
+  mayBeStored: boolean
 }
 
-/** Each write needs its own fsync. Even a slow disk finishes this many before they time out. */
-export const WRITES_MAX = 512
+/** Writes that are decided, but not committed. */
+interface Group {
+  readonly results: Map<Message, Result.Result<string, RegistryError>>
+  readonly changes: Map<Message, ReadonlyArray<EncodedRecord>>
+}
+
+/** Enough for 32 nodes, each of which limits its writes in progress (`Writes.ts`). */
+export const WRITES_MAX = 4_096
+/** A group takes no further write after this time, so that slow checks do not keep its first write waiting. */
+export const GROUP_MS_MAX = 100
+const GROUP_BYTES_MAX = 512 * 1024
+/** A response is sent within the call that completes its reply. */
+const REPLIES_PER_TICK = 16
 
 export const writeFailed = (reason: string, isUnchanged = true): WriteFailed => ({
   _tag: "WriteFailed",
@@ -45,6 +65,13 @@ export const writeFailed = (reason: string, isUnchanged = true): WriteFailed => 
 
 const BUSY = new RegistryError(Code.UNAVAILABLE, `${WRITES_MAX} writes are waiting. Try again in a moment.`)
 const DEFECT = new RegistryError(Code.STORE_FAILED, "Internal error. See the log of the node that leads _schemas.")
+const OUTDATED = "another client is writing to the topic, or its leader has changed"
+
+const tooLarge = (bytes: number): RegistryError =>
+  new RegistryError(
+    Code.SCHEMA_TOO_LARGE,
+    `The change has ${bytes} bytes. Raise max.message.bytes of the topic ${SCHEMAS_TOPIC}.`
+  )
 
 const batchOf = (records: ReadonlyArray<EncodedRecord>, timestamp: number): Uint8Array =>
   buildBatch(
@@ -55,72 +82,144 @@ const batchOf = (records: ReadonlyArray<EncodedRecord>, timestamp: number): Uint
     }))
   )
 
-export const makeWriter = Effect.fnUntraced(function* (log: ReplayedLog, runTask: RunTask) {
-  const partitions = yield* Partitions
-  let waitsFor: string | undefined
-  const commit = Effect.fnUntraced(function* (run: Step<Outcome>) {
-    const { placement } = log
-    const partition = partitions.serving(SCHEMAS_TOPIC, 0)
-    if (typeof partition === "number") return yield* Effect.fail(writeFailed(errorName(partition)))
-    waitsFor = `${SCHEMAS_TOPIC} has not been read up to offset ${partition.logEndOffset}`
-    yield* Effect.raceFirst(log.reached(partition.logEndOffset), log.moved(placement))
-    yield* log.indexed
-    const { replayed } = log
-    const { state, offset } = replayed
-    waitsFor = "a schema is being checked"
-    const decided = yield* Effect.result(runTask(run(state)))
-    if (log.placement !== placement || log.replayed !== replayed || partition.logEndOffset !== offset) {
-      return yield* Effect.fail(writeFailed("another client is writing to the topic, or its leader has changed"))
-    }
-    const { body, records } = yield* Effect.fromResult(decided)
-    if (records.length === 0) return body
-    const timestamp = yield* Clock.currentTimeMillis
-    const batch = batchOf(encodeRecords(records, state.keyAliases), timestamp)
-    if (batch.length > partition.settings.maxMessageBytes) {
-      const message = `The change has ${batch.length} bytes. Raise max.message.bytes of the topic ${SCHEMAS_TOPIC}.`
-      return yield* Effect.fail(new RegistryError(Code.SCHEMA_TOO_LARGE, message))
-    }
-    if (partition.lacksReplicas) return yield* Effect.fail(writeFailed(errorName(ErrorCode.NOT_ENOUGH_REPLICAS)))
-    waitsFor = `the write to ${SCHEMAS_TOPIC} is not committed`
-    let isAppended = () => false
-    const append = partition.appendBatch(batch, -1, (pending) => {
-      pending.expectedOffset = offset
-      isAppended = () => pending.baseOffset >= 0
+const isWaiting = ({ reply }: Message): boolean => !Deferred.isDoneUnsafe(reply)
+const ended = ({ reply }: Message): Effect.Effect<undefined> => Effect.as(Effect.exit(Deferred.await(reply)), undefined)
+
+/** The writes that the actor has taken from its mailbox at once. They may need several groups. */
+class Round {
+  messages: Array<Message> = []
+  deciding: Message | undefined
+  waitsFor: string | undefined
+  readonly #log: ReplayedLog
+  readonly #runTask: RunTask
+  readonly #partitions: Partitions["Service"]
+
+  constructor(log: ReplayedLog, runTask: RunTask, partitions: Partitions["Service"]) {
+    this.#log = log
+    this.#runTask = runTask
+    this.#partitions = partitions
+  }
+
+  /** Completes when each write has its response, or has lost its caller. */
+  readonly finish: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+    const commitAll = Effect.whileLoop({
+      while: () => this.messages.some(isWaiting),
+      body: () => this.#commitGroup(),
+      step: () => {}
     })
-    yield* Effect.mapError(append, ({ errorCode }) => writeFailed(errorName(errorCode), !isAppended()))
-    assert(isAppended(), "a write must be in the log before it is confirmed")
-    return body
+    const result = yield* Effect.result(Effect.raceFirst(commitAll, Effect.forEach(this.messages, ended)))
+    if (Result.isFailure(result)) this.fail(result.failure)
+    this.messages = []
   })
-  let current: Message | undefined
+
+  fail(reason: string): void {
+    for (const { reply, mayBeStored } of this.messages.splice(0))
+      Deferred.doneUnsafe(reply, Effect.fail(writeFailed(reason, !mayBeStored)))
+  }
+
+  /** Fails with the reason. */
+  #commitGroup(): Effect.Effect<void, string> {
+    return Effect.gen({ self: this }, function* () {
+      const log = this.#log
+      const { placement } = log
+      const partition = this.#partitions.serving(SCHEMAS_TOPIC, 0)
+      if (typeof partition === "number") return yield* Effect.fail(errorName(partition))
+      this.waitsFor = `${SCHEMAS_TOPIC} has not been read up to offset ${partition.logEndOffset}`
+      yield* Effect.raceFirst(log.reached(partition.logEndOffset), log.moved(placement))
+      yield* log.indexed
+      const { replayed } = log
+      const { offset } = replayed
+      const isCurrent = (): boolean =>
+        log.placement === placement && log.replayed === replayed && partition.logEndOffset === offset
+      this.waitsFor = "a schema is being checked"
+      const { results, changes } = yield* this.#decide(partition.settings.maxMessageBytes, isCurrent)
+      this.waitsFor = `the write to ${SCHEMAS_TOPIC} is not committed`
+      if (changes.size > 0) yield* append(partition, offset, changes)
+      let replies = 0
+      for (const [{ reply }, result] of results) {
+        if (++replies % REPLIES_PER_TICK === 0) yield* nextPoll
+        yield* Deferred.completeWith(reply, Effect.fromResult(result))
+      }
+    })
+  }
+
+  #decide(batchBytesMax: number, isCurrent: () => boolean): Effect.Effect<Group, string> {
+    return Effect.gen({ self: this }, function* () {
+      const { state } = this.#log.replayed
+      const draft = new Draft(state, md5)
+      const group: Group = { results: new Map(), changes: new Map() }
+      const startMs = yield* Clock.currentTimeMillis
+      let groupBytes = 0
+      for (const message of this.messages) {
+        if (!isWaiting(message)) continue
+        const isFirst = group.changes.size === 0
+        this.deciding = message
+        const task = this.#runTask(message.run(isFirst ? state : draft.state))
+        const decided = yield* Effect.raceFirst(Effect.result(task), ended(message))
+        this.deciding = undefined
+        if (!isCurrent()) return yield* Effect.fail(OUTDATED)
+        if (decided === undefined) continue
+        const records = Result.isSuccess(decided) ? decided.success.records : []
+        const encoded = encodeRecords(records, state.keyAliases)
+        const bytes = records.length === 0 ? 0 : batchOf(encoded, 0).length
+        const isTooLarge = bytes > batchBytesMax
+        groupBytes += bytes
+        // The next group decides this write again. The sum is no less than the size of one batch with all the records.
+        if (!isFirst && groupBytes > Math.min(batchBytesMax, GROUP_BYTES_MAX)) break
+        group.results.set(message, isTooLarge ? Result.fail(tooLarge(bytes)) : Result.map(decided, ({ body }) => body))
+        if (bytes > 0 && !isTooLarge) group.changes.set(message, encoded)
+        // Without a change, there is no commit to share.
+        if (group.changes.size === 0 || !draft.add(records)) break
+        if ((yield* Clock.currentTimeMillis) - startMs >= GROUP_MS_MAX) break
+      }
+      return group
+    })
+  }
+}
+
+/** Appends the changes as one batch if the log ends at `offset`, and waits for the commit. */
+const append = Effect.fnUntraced(function* (
+  partition: Partition,
+  offset: number | undefined,
+  changes: Group["changes"]
+): Effect.fn.Return<void, string> {
+  if (partition.lacksReplicas) return yield* Effect.fail(errorName(ErrorCode.NOT_ENOUGH_REPLICAS))
+  const batch = batchOf([...changes.values()].flat(), yield* Clock.currentTimeMillis)
+  let isAppended = (): boolean => false
+  for (const message of changes.keys()) message.mayBeStored = true
+  const commit = partition.appendBatch(batch, -1, (pending) => {
+    pending.expectedOffset = offset
+    isAppended = () => pending.baseOffset >= 0
+  })
+  yield* Effect.mapError(commit, ({ errorCode }) => {
+    for (const message of changes.keys()) message.mayBeStored = isAppended()
+    return errorName(errorCode)
+  })
+  assert(isAppended(), "a write must be in the log before it is confirmed")
+})
+
+export const makeWriter = Effect.fnUntraced(function* (log: ReplayedLog, runTask: RunTask) {
+  const round = new Round(log, runTask, yield* Partitions)
   const actor = yield* Actor.make<Message>({
     name: "schema writer",
     part: "registry",
     capacity: WRITES_MAX,
-    roundMax: 1,
     wake: "afterCallback",
     restart: withBackoff,
-    receive: (message) => {
-      if (costlyAssertions) assert(!current || Deferred.isDoneUnsafe(current.reply), "writes must not overlap")
-      current = message
-      return undefined
-    },
-    afterRound: () => {
-      const { run, reply } = current!
-      if (Deferred.isDoneUnsafe(reply)) return undefined
-      const respond = Effect.flatMap(Effect.result(commit(run)), (result) =>
-        Deferred.completeWith(reply, Effect.fromResult(result))
-      )
-      return Effect.raceFirst(respond, Effect.exit(Deferred.await(reply)))
-    },
+    receive: (message) => void round.messages.push(message),
+    afterRound: () => round.finish,
     reject: ({ reply }, reason) =>
       void Deferred.doneUnsafe(reply, Effect.fail(reason === "full" ? BUSY : writeFailed("the node is stopping"))),
-    onDefect: () => void (current && Deferred.doneUnsafe(current.reply, Effect.fail(DEFECT))),
-    waitsFor: () => (current === undefined || Deferred.isDoneUnsafe(current.reply) ? undefined : waitsFor)
+    onDefect: () => {
+      if (round.deciding !== undefined) Deferred.doneUnsafe(round.deciding.reply, Effect.fail(DEFECT))
+      round.fail("the writer has met an internal error")
+    },
+    waitsFor: () => (round.messages.length === 0 ? undefined : round.waitsFor)
   })
   const write: Write = (run) =>
     Effect.suspend(() => {
       const reply = Deferred.makeUnsafe<string, RegistryError | WriteFailed>()
-      actor.tell({ run, reply })
+      actor.tell({ run, reply, mayBeStored: false })
       return Effect.onInterrupt(Deferred.await(reply), () => Deferred.fail(reply, writeFailed("the caller has left")))
     })
   return write

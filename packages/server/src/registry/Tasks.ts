@@ -1,11 +1,11 @@
-/** Runs the registry's tasks: small jobs on the event loop, with a pause after each, and large ones in a thread. */
+/** Runs the registry's tasks: small jobs on the event loop, in short time slices, and large ones in a thread. */
 import { INLINE_CHARACTERS_MAX } from "@chronik-effect/schemas/model/Limits.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Task } from "@chronik-effect/schemas/registry/Task.ts"
 import { loadFormat } from "@chronik-effect/schemas/rules/Formats.ts"
 import { type RuleJob, type RuleResult, sizeOf } from "@chronik-effect/schemas/rules/RuleJob.ts"
 import { Effect, Scope, Semaphore } from "effect"
-import { afterNextPoll } from "../io/EventLoopTick.ts"
+import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
 
 export type RunTask = <A>(task: Task<A>) => Effect.Effect<A, RegistryError>
 
@@ -22,39 +22,65 @@ export const attempt = <A>(compute: () => A): Effect.Effect<A, RegistryError> =>
 /** Completes when the event loop has read its sockets. */
 export const nextPoll: Effect.Effect<void> = Effect.callback((resume) => afterNextPoll(() => resume(Effect.void)))
 
-export const makeRunTask: Effect.Effect<RunTask, never, Scope.Scope> = Effect.gen(function* () {
-  const scope = yield* Effect.scope
-  // One job per tick, however many requests wait.
+/** Tasks start no further job after they have had the event loop for this long. */
+const SLICE_MICROS = 2_000
+
+type Progress<A> = IteratorResult<RuleJob, A>
+/** Returns undefined if no thread can start. */
+type RunInThread = (job: RuleJob) => Effect.Effect<RuleResult | undefined, RegistryError>
+
+const isSmall = (job: RuleJob): boolean => sizeOf(job) <= INLINE_CHARACTERS_MAX
+
+/** The tasks of one runner share one slice per tick, however many wait. */
+const runnerOf = (inThread: RunInThread): RunTask => {
   const turn = Semaphore.makeUnsafe(1)
-  const inline = Effect.fnUntraced(function* (job: RuleJob) {
-    const run = yield* Effect.promise(() => loadFormat(job.type))
-    yield* nextPoll
-    return run(job)
-  }, turn.withPermits(1))
-  const thread = yield* Effect.promise(() => import("../io/RulesThread.ts")).pipe(
-    Effect.flatMap(({ makeRulesThread }) => makeRulesThread),
-    Effect.provideService(Scope.Scope, scope),
-    Effect.uninterruptible,
-    Effect.cached
-  )
-  const runJob = (job: RuleJob): Effect.Effect<RuleResult, RegistryError> =>
-    sizeOf(job) <= INLINE_CHARACTERS_MAX
-      ? inline(job)
-      : Effect.catch(
-          Effect.flatMap(thread, (run) => run(job)),
-          ({ hasStarted, message }) =>
-            hasStarted
-              ? Effect.fail(
-                  new RegistryError(Code.SCHEMA_TOO_LARGE, `Cannot process the schema (${message}). Split it.`)
-                )
-              : inline(job)
-        )
+  let endMicros = 0
+  // A task keeps its turn for the slice. In lockstep, many tasks would all compute what the first one is about to cache.
+  const slice = Effect.fnUntraced(function* <A>(task: Task<A>, first: RuleJob) {
+    const run = yield* Effect.promise(() => loadFormat(first.type))
+    if (monotonicMicros() >= endMicros) {
+      yield* nextPoll
+      endMicros = monotonicMicros() + SLICE_MICROS
+    }
+    return yield* attempt((): Progress<A> => {
+      let step = task.next(run(first))
+      while (
+        step.done !== true &&
+        step.value.type === first.type &&
+        isSmall(step.value) &&
+        monotonicMicros() < endMicros
+      )
+        step = task.next(run(step.value))
+      return step
+    })
+  })
   return Effect.fnUntraced(function* <A>(task: Task<A>) {
-    let step = yield* attempt(() => task.next())
+    let step: Progress<A> = yield* attempt(() => task.next())
     while (step.done !== true) {
-      const result = yield* runJob(step.value)
-      step = yield* attempt(() => task.next(result))
+      const result: RuleResult | undefined = isSmall(step.value) ? undefined : yield* inThread(step.value)
+      step = yield* result === undefined ? turn.withPermit(slice(task, step.value)) : attempt(() => task.next(result))
     }
     return step.value
   })
-})
+}
+
+/** The writer has its own runner, so that each write of a group does not wait behind all reads. */
+export const makeRunners: Effect.Effect<Record<"reads" | "writes", RunTask>, never, Scope.Scope> = Effect.gen(
+  function* () {
+    const thread = yield* Effect.promise(() => import("../io/RulesThread.ts")).pipe(
+      Effect.flatMap(({ makeRulesThread }) => makeRulesThread),
+      Effect.provideService(Scope.Scope, yield* Effect.scope),
+      Effect.uninterruptible,
+      Effect.cached
+    )
+    const inThread: RunInThread = (job) =>
+      Effect.catch(
+        Effect.flatMap(thread, (run) => run(job)),
+        ({ hasStarted, message }) =>
+          hasStarted
+            ? Effect.fail(new RegistryError(Code.SCHEMA_TOO_LARGE, `Cannot process the schema (${message}). Split it.`))
+            : Effect.undefined
+      )
+    return { reads: runnerOf(inThread), writes: runnerOf(inThread) }
+  }
+)

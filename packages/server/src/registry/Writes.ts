@@ -4,7 +4,7 @@ import type { WriteFailed } from "@chronik-effect/core/peer/RegistryRpcs.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
 import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
-import { Effect, Schedule } from "effect"
+import { Effect, Schedule, Semaphore } from "effect"
 import type { RegistryRequest, RegistryResponse } from "../client/schemas/RegistryTransport.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -13,6 +13,8 @@ import { ensureTopic, topicProblem } from "./SchemasTopic.ts"
 import { type Write, writeFailed } from "./SchemaWriter.ts"
 
 export const WRITE_MS_MAX = 10_000
+/** Further writes wait before their time starts. This bounds the node's tunnels, and its retries during a failover. */
+const IN_PROGRESS_MAX = 128
 const RETRIES = Schedule.min([Schedule.exponential("2 millis"), Schedule.spaced("100 millis")])
 
 export type Forward = (node: number, request: RegistryRequest) => Effect.Effect<RegistryResponse, WriteFailed>
@@ -20,6 +22,7 @@ export type Forward = (node: number, request: RegistryRequest) => Effect.Effect<
 export const makeWrites = Effect.fnUntraced(function* (log: SchemaLog, write: Write, forward: Forward | undefined) {
   const store = yield* MetadataStore
   const { nodeId } = yield* NodeConfig
+  const places = Semaphore.makeUnsafe(IN_PROGRESS_MAX)
   const tryOnce = Effect.fnUntraced(function* (
     request: RegistryRequest,
     run: Step<Outcome>
@@ -58,7 +61,8 @@ export const makeWrites = Effect.fnUntraced(function* (log: SchemaLog, write: Wr
           }
         }),
         Effect.mapError((error) => (error instanceof RegistryError ? error : failure(Code.FORWARDING_FAILED))),
-        Effect.timeoutOrElse({ duration: WRITE_MS_MAX, orElse: () => Effect.fail(failure(Code.TIMED_OUT)) })
+        Effect.timeoutOrElse({ duration: WRITE_MS_MAX, orElse: () => Effect.fail(failure(Code.TIMED_OUT)) }),
+        places.withPermits(1)
       )
     })
 })

@@ -6,8 +6,14 @@ import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
 import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
-import { makeWriter, type ReplayedLog, WRITES_MAX, type Write } from "@chronik-effect/server/registry/SchemaWriter.ts"
-import { makeRunTask } from "@chronik-effect/server/registry/Tasks.ts"
+import {
+  GROUP_MS_MAX,
+  makeWriter,
+  type ReplayedLog,
+  WRITES_MAX,
+  type Write
+} from "@chronik-effect/server/registry/SchemaWriter.ts"
+import { makeRunners } from "@chronik-effect/server/registry/Tasks.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { expect, it } from "@effect/vitest"
@@ -65,7 +71,7 @@ const setUp = Effect.gen(function* () {
   const [partition, reader, fibers] = [node.partition(1), new ManualReader(), new FiberRegistry()]
   const serving = () => (partition.closedWith === ErrorCode.NONE ? partition : partition.closedWith)
   const scope = yield* Scope.fork(yield* Effect.scope)
-  const write = yield* makeWriter(reader, yield* makeRunTask).pipe(
+  const write = yield* makeWriter(reader, (yield* makeRunners).writes).pipe(
     Effect.updateService(Partitions, (none) => ({ ...none, serving })),
     Effect.provide(new Serving().layer),
     Effect.provideService(Fibers, fibers),
@@ -82,7 +88,19 @@ const setUp = Effect.gen(function* () {
   const fiber = () => fibers.list({ limit: 1, search: "schema writer" }).fibers[0]!
   const waitsFor = (text: string) => until(text, () => fiber().waitsFor === text)
   const stop = Scope.close(scope, Exit.void)
-  return { disk, node, partition, reader, send, begin, fiber, waitsFor, resumeSyncs, stop }
+  /** Sends the writes at once, and keeps the state current. Also returns the number of records in each new batch. */
+  const sendAll = Effect.fnUntraced(function* (runs: ReadonlyArray<Run>) {
+    const calls = yield* Effect.forEach(runs, begin)
+    const batches: Array<number> = []
+    const unread = () => partition.highWatermark - reader.replayed.offset
+    while (true) {
+      yield* until("a commit", () => unread() > 0 || calls.every((call) => call.pollUnsafe() !== undefined))
+      if (unread() === 0) return { responses: yield* Fiber.joinAll(calls), batches }
+      batches.push(unread())
+      yield* reader.catchUp(partition)
+    }
+  })
+  return { sendAll, disk, node, partition, reader, send, begin, fiber, waitsFor, resumeSyncs, stop }
 }).pipe(Effect.provide(Logger.layer([])))
 
 const BEHIND = "_schemas has not been read up to offset 1"
@@ -92,9 +110,10 @@ it.effect("a write is confirmed once it is committed, and the next one waits unt
     const { disk, partition, reader, begin, fiber, waitsFor, resumeSyncs } = yield* setUp
     expect(fiber()).toMatchObject({ part: "registry", activity: "idle" })
     disk.manualSyncs = true
-    const [first, second] = [yield* begin(register("a")), yield* begin(register("b"))]
+    const first = yield* begin(register("a"))
     yield* waitsFor("a schema is being checked")
     yield* waitsFor("the write to _schemas is not committed")
+    const second = yield* begin(register("b"))
     expect(first.pollUnsafe()).toBeUndefined()
     yield* resumeSyncs
     yield* waitsFor(BEHIND)
@@ -221,20 +240,106 @@ it.effect("writes are rejected if too many wait, or the node stops", () =>
     yield* begin(run)
     yield* waitsFor(BEHIND)
     const waiting = yield* Effect.replicateEffect(begin(run), WRITES_MAX)
-    expect(yield* send(run)).toMatchObject({ code: Code.UNAVAILABLE, message: expect.stringContaining("512 writes") })
+    expect(yield* send(run)).toMatchObject({ code: Code.UNAVAILABLE, message: expect.stringContaining("4096 writes") })
     yield* stop
     expect(yield* Fiber.join(waiting.at(-1)!)).toEqual(failed("the node is stopping"))
   })
 )
 
-it.effect("a defect fails only the write in progress", () =>
+it.effect("a defect fails its own write, and the others of the group may be repeated", () =>
   Effect.gen(function* () {
-    const { send } = yield* setUp
-    const response = yield* send(() => {
+    const { send, sendAll } = yield* setUp
+    const planted = () => {
       throw new Error("planted")
-    })
-    expect(response).toMatchObject({ code: Code.STORE_FAILED, message: expect.stringContaining("Internal error") })
+    }
+    expect((yield* sendAll([register("b"), planted, register("c")])).responses).toMatchObject([
+      failed("internal error"),
+      { code: Code.STORE_FAILED, message: expect.stringContaining("Internal error") },
+      failed("internal error")
+    ])
     yield* Effect.andThen(turns(3), TestClock.adjust("1 second"))
     expect(yield* send(register("a"))).toMatchObject({ id: 1 })
+  })
+)
+
+it.effect("concurrent writes share commits, and get the responses that they would get one by one", () =>
+  Effect.gen(function* () {
+    const post = (subject: string, schema: string, more = {}) =>
+      ["POST", `/subjects/${subject}/versions`, { schema, ...more }] as const
+    const references = [{ name: "Order", subject: "b", version: 1 }]
+    const calls: ReadonlyArray<Readonly<Parameters<typeof request>>> = [
+      post("a", avro("x")),
+      post("a", avro("x", "y?")),
+      post("a", avro("x")),
+      post("a", avro("incompatible")),
+      post("b", avro("x")),
+      post(":.other:a", avro("z")),
+      post("list", '{"type":"array","items":"Order"}', { references }),
+      ["DELETE", "/subjects/b"],
+      ["PUT", "/mode", { mode: "IMPORT" }],
+      ["PUT", "/config/a", { compatibility: "NONE" }],
+      post("c", avro("x")),
+      post("a", avro("incompatible")),
+      ["DELETE", "/subjects/a/versions/3"],
+      post("a", avro("incompatible")),
+      ["PUT", "/mode/moved", { mode: "IMPORT" }],
+      post("moved", avro("m"), { id: 50, version: 5 }),
+      post("moved", avro("n"), { id: 50, version: 6 }),
+      post("d", avro("d")),
+      ["PUT", "/config/d", { compatibility: "NONE" }],
+      post("moved", avro("o"), { id: 40, version: 2 }),
+      post("moved", avro("p"), { id: 41 })
+    ]
+    const runs = calls.map((call) => request(...call))
+    const [together, alone] = [yield* setUp, yield* setUp]
+    const { responses, batches } = yield* together.sendAll(runs)
+    const expected = yield* Effect.forEach(runs, (run) => alone.sendAll([run]))
+    expect(responses).toEqual(expected.flatMap((one) => one.responses))
+    expect(together.reader.registry.log).toEqual(alone.reader.registry.log)
+    expect(batches[0]).toBe(6)
+  })
+)
+
+it.effect("nothing of a group is visible or confirmed before its commit, or after a failed one", () =>
+  Effect.gen(function* () {
+    const { disk, partition, reader, begin } = yield* setUp
+    disk.manualSyncs = true
+    const incompatible = request("POST", "/subjects/a/versions", { schema: avro("other") })
+    const independent = yield* begin(request("DELETE", "/subjects/a"))
+    const calls = yield* Effect.forEach([register("a"), register("a"), incompatible, register("b")], begin)
+    yield* until("the group is appended", () => partition.logEndOffset === 2)
+    expect(yield* Fiber.join(independent)).toMatchObject({ code: Code.SUBJECT_NOT_FOUND })
+    expect([reader.registry.state.subjects, reader.registry.state.highestIds.size]).toEqual([[], 0])
+    partition.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect(yield* Fiber.joinAll(calls)).toEqual(
+      [false, true, true, false].map((isUnchanged) => failed("NOT_LEADER_OR_FOLLOWER", isUnchanged))
+    )
+  })
+)
+
+it.effect("a group stays within max.message.bytes, and a write that is too large fails alone", () =>
+  Effect.gen(function* () {
+    const { partition, sendAll } = yield* setUp
+    partition.actor.signal({ _tag: "Configure", config: { settings: { ...SETTINGS, maxMessageBytes: 750 } } })
+    expect(yield* sendAll(["a", "b", "c", "d".repeat(300), "e"].map(register))).toMatchObject({
+      responses: [{ id: 1 }, { id: 2 }, { id: 3 }, { code: Code.SCHEMA_TOO_LARGE }, { id: 4 }],
+      batches: [2, 1, 1]
+    })
+  })
+)
+
+it.effect("a slow check ends its group, and is dropped if its caller leaves", () =>
+  Effect.gen(function* () {
+    const { partition, begin, waitsFor } = yield* setUp
+    const endless: Run = function* (state) {
+      while (true) yield* register("endless")(state)
+    }
+    const [first, slow, third] = yield* Effect.forEach([register("a"), endless, register("b"), register("c")], begin)
+    yield* waitsFor("a schema is being checked")
+    yield* turns(5)
+    yield* TestClock.adjust(GROUP_MS_MAX)
+    yield* Fiber.interrupt(slow!)
+    expect(yield* Fiber.joinAll([first!, third!])).toMatchObject([{ id: 1 }, { id: 2 }])
+    expect(partition.logEndOffset).toBe(2)
   })
 )
