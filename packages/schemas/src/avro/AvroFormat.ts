@@ -1,8 +1,24 @@
 /** The rules for Avro schemas. They follow Apache Avro's Java library 1.12: `npm run oracle:avro` compares the two. */
-import type { SchemaFormat } from "../model/SchemaFormat.ts"
+import { InvalidSchema, type SchemaFormat } from "../model/SchemaFormat.ts"
 import { compareAvro } from "./AvroCompatibility.ts"
 import { parseAvro } from "./AvroParser.ts"
 import { printAvro } from "./AvroPrinter.ts"
 import type { AvroSchema } from "./AvroType.ts"
 
-export const avroFormat: SchemaFormat<AvroSchema> = { parse: parseAvro, print: printAvro, compare: compareAvro }
+const inlined = (schema: AvroSchema): AvroSchema => ({ ...schema, referenced: new Set() })
+
+export const avroFormat: SchemaFormat<AvroSchema> = {
+  parse: parseAvro,
+  print: printAvro,
+  compare: compareAvro,
+  resolve: (schema) => printAvro(inlined(schema), false),
+  identify(schema) {
+    try {
+      return printAvro(inlined(schema), true)
+    } catch (error) {
+      // If the inlined text would be invalid, no client can send it.
+      if (error instanceof InvalidSchema) return printAvro(schema, true)
+      throw error
+    }
+  }
+}

@@ -44,6 +44,13 @@ export interface SchemaFormat<Parsed> {
    */
   print(schema: Parsed, normalize: boolean): string
   /**
+   * Returns a text that does not change when a client's library prints the schema in its own way. A lookup finds a
+   * version with the same identity. The text is never stored. Default: `print`.
+   */
+  identify?(schema: Parsed, normalize: boolean): string
+  /** Returns a text that needs no references, for `format=resolved`. Throws `InvalidSchema`. Default: `print`. */
+  resolve?(schema: Parsed): string
+  /**
    * Returns why `reader` cannot read all data of `writer`: at most `INCOMPATIBILITIES_MAX` reasons, or none. Throws
    * `InvalidSchema` after `COMPARISON_STEPS_MAX` steps. `lenient` is the LENIENT compatibility policy of JSON Schema.
    */

@@ -65,7 +65,10 @@ export function* formatted(state: RegistryState, version: Version, format: strin
       schema: yield* textOf({ kind: "serialize", type, source, fileName: "default" })
     })
   }
-  const changesText = format === (type === "AVRO" ? "resolved" : "ignore_extensions") && type !== "JSON"
-  if (!changesText || (type === "AVRO" && version.references.length === 0)) return version
+  if (type === "AVRO" && format === "resolved" && version.references.length > 0) {
+    const source = sourceOf(state, version.subject, version)
+    return copyOf(version, { guid: state.guidOf(version), schema: yield* textOf({ kind: "resolve", type, source }) })
+  }
+  if (type !== "PROTOBUF" || format !== "ignore_extensions") return version
   return fail(Code.BAD_REQUEST, `The format "${format}" is not supported. Omit it, and read the references separately.`)
 }

@@ -3,6 +3,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { SchemaSource } from "../model/SchemaFormat.ts"
 import { incompatibilities } from "./Compatibility.ts"
+import { equivalent } from "./Identity.ts"
 import { findVersion, versionFields, versionsOf } from "./Queries.ts"
 import type { Content, JsonObject, Reference, Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
@@ -59,44 +60,25 @@ function* candidateOf(state: RegistryState, { subject, request, ...proposal }: P
   return { subject, request, normalize, content: { ...content, schema }, source }
 }
 
-/** The hashes of versions as this registry prints them, without and with normalization. */
-const reprinted = [new WeakMap<Version, string>(), new WeakMap<Version, string>()] as const
-
-const textHash = (state: RegistryState, { schemaType }: Content, schema: string): string =>
-  state.hashOf({ schemaType, schema, references: [], metadata: undefined, ruleSet: undefined })
-
 /** Returns the newest of `versions` that is the candidate. Metadata and rules count only if the request has them. */
 function* matching(
   state: RegistryState,
   candidate: Candidate,
   versions: ReadonlyArray<Version>
 ): Task<Version | undefined> {
-  const { subject, content, request, normalize } = candidate
+  const { content, request } = candidate
   const references = referencesKey(content.references)
-  const similar = versions
-    .toReversed()
-    .filter(
-      (version) =>
-        version.schemaType === content.schemaType &&
-        referencesKey(version.references) === references &&
-        (["metadata", "ruleSet"] as const).every(
-          (name) => request[name] === undefined || JSON.stringify(request[name]) === canonicalText(version[name] ?? {})
-        )
-    )
-  const same = similar.find(({ schema }) => schema === content.schema)
-  if (same !== undefined) return same
-  // A version may have been stored without normalization, or by another registry that prints differently.
-  const hashes = reprinted[normalize ? 1 : 0]
-  const wanted = textHash(state, content, content.schema)
-  for (const version of similar) {
-    if (!hashes.has(version)) {
-      const source = sourceOf(state, subject, version)
-      const { text = version.schema } = yield { kind: "print", type: version.schemaType, source, normalize }
-      hashes.set(version, textHash(state, version, text))
-    }
-    if (hashes.get(version) === wanted) return version
-  }
-  return undefined
+  const similar = versions.toReversed().filter(
+    (version) =>
+      version.schemaType === content.schemaType &&
+      // A generated class has its references inlined.
+      (references === "" || referencesKey(version.references) === references) &&
+      (["metadata", "ruleSet"] as const).every(
+        (name) => request[name] === undefined || JSON.stringify(request[name]) === canonicalText(version[name] ?? {})
+      )
+  )
+  const same = similar.find((one) => isSame(one, content))
+  return same ?? (yield* equivalent(state, candidate, similar))
 }
 
 export function* lookUp(state: RegistryState, proposal: Proposal, withDeleted: boolean): Task<Version> {

@@ -11,13 +11,14 @@ import {
 } from "../model/SchemaFormat.ts"
 
 export type RuleJob = { readonly type: SchemaType; readonly source: SchemaSource } & (
-  | { readonly kind: "print"; readonly normalize: boolean }
+  | { readonly kind: "print" | "identify"; readonly normalize: boolean }
+  | { readonly kind: "resolve" }
   | { readonly kind: "serialize"; readonly fileName: string }
   | { readonly kind: "compare"; readonly writer: SchemaSource; readonly lenient: boolean }
 )
 
 export interface RuleResult {
-  /** The result of `print` or `serialize`. */
+  /** The result of every job except `compare`. */
   readonly text?: string
   readonly incompatibilities?: ReadonlyArray<Incompatibility>
   /** The message of an `InvalidSchema`. */
@@ -45,8 +46,18 @@ export const jobRunner = <Parsed>(
   return (job) => {
     try {
       const schema = parse(job.source)
-      if (job.kind === "compare") return { incompatibilities: format.compare(schema, parse(job.writer), job.lenient) }
-      return { text: job.kind === "print" ? format.print(schema, job.normalize) : serialize(schema, job.fileName) }
+      switch (job.kind) {
+        case "compare":
+          return { incompatibilities: format.compare(schema, parse(job.writer), job.lenient) }
+        case "print":
+          return { text: format.print(schema, job.normalize) }
+        case "identify":
+          return { text: (format.identify ?? format.print)(schema, job.normalize) }
+        case "resolve":
+          return { text: format.resolve?.(schema) ?? format.print(schema, false) }
+        case "serialize":
+          return { text: serialize(schema, job.fileName) }
+      }
     } catch (error) {
       if (error instanceof InvalidSchema) return { invalid: error.message }
       throw error
