@@ -131,3 +131,9 @@ groups:
         annotations:
           summary: "{{ $value }} records of {{ $labels.group }} on {{ $labels.topic }} are waiting for the dead-letter topic"
           description: Check that the group's dead-letter topic exists, accepts writes, and has errors.deadletterqueue.group.enable=true.
+      - alert: ChronikUnfinishedRecordsDeleted
+        expr: increase(chronik_share_group_deleted_records_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Records of {{ $labels.topic }} were deleted before {{ $labels.group }} finished them"
+          description: Raise the topic's retention or add consumers, or delete the group if it is unused.

@@ -85,13 +85,13 @@ const structOf = (type: FieldType): Fields | undefined =>
 const ourDefault = ({ defaultValue, type }: Field<unknown>): string =>
   defaultValue === undefined ? implicitDefault(typeText(type)) : String(defaultValue)
 
-/** The only field that chronik-effect adds to Kafka's messages. Kafka skips its tag. */
-const OWN_FIELD = "topics.partitions.acknowledgementBatches.standsFor"
+/** The fields that chronik-effect adds to Kafka's messages. Kafka and its clients skip their tags. */
+const OWN_FIELDS = ["topics.partitions.acknowledgementBatches.standsFor", "groups.topics.partitions.deleted"]
 
 const ourRows = (message: Message<unknown>, fields: Fields, version: number, path: string): Array<string> =>
   Object.entries(fields).flatMap(([key, field]) => {
     const name = `${path}${key}`
-    if (name === OWN_FIELD && includes(field.tagged, version)) return []
+    if (OWN_FIELDS.includes(name) && includes(field.tagged, version)) return []
     const nested = structOf(field.type)
     const row = line({
       path: name,

@@ -1,14 +1,19 @@
 /** Share groups on real logs and connections. The delivery rules themselves are tested in `packages/core`. */
-import { mkdtempSync, rmSync } from "node:fs"
+import { createHash } from "node:crypto"
+import { cpSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Codec, recordsCount } from "@chronik-effect/core/record/RecordBatch.ts"
 import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
-import { expect, onTestFinished, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { type BrokerOptions, startBroker, startCluster } from "../../packages/cli/src/testing.ts"
 import { batchesIn, batchOf, createTopic, deleteTopic, produce } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
@@ -21,6 +26,12 @@ const EARLIEST = { "share.auto.offset.reset": "earliest" }
 const DEAD = { "errors.deadletterqueue.topic.name": "dlq.jobs" }
 const COPIES = { ...DEAD, "errors.deadletterqueue.copy.record.enable": "true" }
 const ACCEPTS_DEAD = { "errors.deadletterqueue.group.enable": "true" }
+
+/** Returns text that compresses only to three quarters of its length. */
+const noise = (length: number) =>
+  createHash("shake128", { outputLength: 0.75 * length })
+    .update("")
+    .digest("base64")
 
 async function setUp(group = {}, topicConfigs = {}, options: BrokerOptions = {}) {
   const broker = await startBroker({ ...KIT, ...options })
@@ -67,6 +78,51 @@ test("a graceful restart uses up no attempt", async () => {
   await a.fetch(NOW)
   await broker.restart()
   expect([await waiting, await (await memberAt(broker.port, topic)).fetch()]).toEqual(["", "0-0#1"])
+})
+
+test("an embedded broker counts an attempt after a crash, but not after a graceful shutdown", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "share-"))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const [stopped, crashed] = [join(folder, "stopped"), join(folder, "crashed")]
+  await using first = await startEmbedded({ dataDir: stopped, config: { "offsets.topic.num.partitions": 1 } })
+  const peer = await connect(first.port)
+  const topic = await createTopic(peer, "jobs")
+  await configureGroup(peer, EARLIEST)
+  await subscribe(peer, topic)
+  await produce(peer, topic, batchOf(["x"]))
+  const fetched = [await (await memberAt(first.port, topic)).fetch()]
+  cpSync(stopped, crashed, { recursive: true, filter: (path) => !/lock[^/]*$/.test(path.slice(stopped.length)) })
+  await first.close()
+  for (const dataDir of [stopped, crashed]) {
+    await using next = await startEmbedded({ dataDir })
+    fetched.push(await (await memberAt(next.port, topic)).fetch())
+  }
+  expect(fetched).toEqual(["0-0#1", "0-0#1", "0-0#2"])
+})
+
+test("warns once per group about deleted records, even if it has no members", async () => {
+  using written = vi.spyOn(console, "error").mockReturnValue()
+  const warnings = () => written.mock.calls.join().match(/removed .*? had not finished/g)
+  const { broker, send } = await setUp(
+    {},
+    {},
+    { logLevel: "warn", config: { "log.retention.check.interval.ms": 1_000 } }
+  )
+  await send("x", "y", "z")
+  await broker.adminClient.resetGroup({ group: "g", to: "earliest", topics: [{ topic: "jobs" }] })
+  await broker.adminClient.deleteRecords({ topic: "jobs", partition: 0, offset: 2 })
+  await expect.poll(warnings, { timeout: 60_000 }).not.toBeNull()
+  await broker.group("g").waitForDeliveries({ deleted: 2 })
+  expect(warnings()).toEqual(["removed 2 records of jobs-0 that share group g had not finished"])
+})
+
+test("a fetch for a few records of a large batch gets only those", async () => {
+  const { a, send } = await setUp()
+  await send(...Array.from({ length: 1_000 }, () => "x".repeat(120)))
+  for (const maxRecords of [10, 3]) {
+    const { responses } = await a.fetchResponse({ maxRecords, shareAcquireMode: 1 })
+    expect(batchesIn(responses[0]!.partitions[0]!).map((batch) => recordsCount(batch, 0))).toEqual([maxRecords])
+  }
 })
 
 test("reads segment files after a restart, and returns only the batches that it acquired from", async () => {
@@ -187,11 +243,7 @@ test("stores a state that is larger than message.max.bytes", async () => {
 test("dead letters wait for their topic, and say why a record was not copied", async () => {
   const { broker, peer, a } = await setUp({ ...COPIES, "share.delivery.count.limit": "2" })
   const headers = { trace: "t", "__dlq.errors.offset": "forged" }
-  await broker.produce("jobs", [
-    { value: "deleted" },
-    { value: "x".repeat(5_000) },
-    { key: "k", value: "poison", headers }
-  ])
+  await broker.produce("jobs", [{ value: "deleted" }, { value: noise(5_000) }, { key: "k", value: "poison", headers }])
   await a.fetch()
   await peer.call(DeleteRecordsApi, 2, { topics: [{ name: "jobs", partitions: [{ offset: 1 }] }], timeoutMs: 60_000 })
   expect(await a.ack(0, 2, REJECT, REJECT, RELEASE)).toBe("NONE")
@@ -209,9 +261,45 @@ test("dead letters wait for their topic, and say why a record was not copied", a
     "__dlq.errors.offset": "2",
     "__dlq.errors.group": "g",
     "__dlq.errors.delivery.count": "2",
-    "__dlq.errors.message": "The record reached the delivery limit."
+    "__dlq.errors.message": "Offset delivery count exceeded the threshold."
   })
 })
+
+const packed = (codec: Codec, level?: number) => ({
+  codec,
+  compress: (_: Codec, bytes: Uint8Array) => compress(codec, bytes, level)
+})
+
+test.each([
+  { name: "has 9 MB", value: "x".repeat(9e6) },
+  { name: "has many headers", value: "x", headers: Array(20_000).fill({ key: "h", value: null }) },
+  ...(["GZIP", "SNAPPY", "LZ4", "ZSTD"] as const).map((codec) => ({
+    name: `needs ${codec}`,
+    value: "x".repeat(300_000),
+    options: packed(Codec[codec])
+  })),
+  // The repetition is beyond the window of the default level.
+  {
+    name: "needs a high level",
+    value: noise(120_000) + "x".repeat(2_200_000) + noise(120_000),
+    options: packed(Codec.ZSTD, 17)
+  }
+] as Array<{ name: string; value: string; headers?: []; options?: object }>)(
+  "a dead letter is whole if its topic allows 64 kB more, and the record $name",
+  async ({ value, headers = [], options }) => {
+    const batch = buildBatch([{ timestamp: Date.now(), value: Buffer.from(value), headers }], options)
+    const { broker, peer, topic, a } = await setUp(COPIES, { "max.message.bytes": `${batch.length}` })
+    await createTopic(peer, "dlq.jobs", { ...ACCEPTS_DEAD, "max.message.bytes": `${batch.length + 64_000}` })
+    expect((await produce(peer, topic, batch)).errorCode).toBe(0)
+    await a.fetch()
+    await a.ack(0, 0, REJECT)
+    const [letter] = await broker.topic("dlq.jobs").waitForRecords(1)
+    expect([letter!.headers["__dlq.errors.message"], letter!.value === value]).toEqual([
+      "Offset rejected by client.",
+      true
+    ])
+  }
+)
 
 test("creates the dead-letter topic if the broker allows it, and copies nothing by default", async () => {
   const { broker, a, send } = await setUp(

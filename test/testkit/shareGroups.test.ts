@@ -80,6 +80,7 @@ describe("views", () => {
       share_group_redeliveries_total: 1,
       share_group_dead_letters_total: 0,
       share_group_dead_letters_pending: 2,
+      share_group_deleted_records_total: 0,
       share_group_discarded_records_total: 1
     })
     expect(metrics).toContain('chronik_share_records_total{event="rejected"} 3\n')
@@ -92,6 +93,23 @@ describe("views", () => {
     await admin.createTopic({ topic: "dlq.jobs", configs: { "errors.deadletterqueue.group.enable": true } })
     await group.waitUntilCaughtUp()
     await remote.waitForDeliveries({ deadLettered: 2, inFlight: 0 })
+  })
+
+  test("deleted records are counted with and without a member, but not while a member holds them", async () => {
+    const { broker, admin, group, member, cli } = await withJobs({ adminPort: 0 })
+    await group.waitForDeliveries({ deleted: 0 })
+    await broker.clock.advance("8 days")
+    expect((await admin.group({ group: "workers" })).deliveries).toEqual({ ...NONE, deleted: 6 })
+    expect((await cli("group describe workers")).stdout).toContain("removed 6 records of jobs")
+    expect(JSON.parse((await cli("group describe workers --json")).stdout).positions).toMatchObject([{ deleted: 6 }])
+    await broker.produce("jobs", JOBS.slice(0, 2))
+    const worker = await member()
+    await worker.acquire()
+    await admin.deleteRecords({ topic: "jobs", partition: 0 })
+    expect(await group.deliveries()).toEqual({ ...NONE, inFlight: 2, deleted: 6 })
+    await worker.acknowledge({ 6: ACCEPT, 7: RELEASE })
+    const metrics = await (await fetch(`http://${broker.admin}/metrics`)).text()
+    expect(metrics).toContain('deleted_records_total{group="workers",topic="jobs"} 7\n')
   })
 
   test("the metrics cover at most 200 pairs, and keep a group with pending dead letters", async () => {

@@ -1,5 +1,5 @@
 /**
- * A broker in the caller's process that behaves exactly like `serve`. The Effect layers build on it. It loads nothing of
+ * A broker in the caller's process that behaves like `serve`. The Effect layers build on it. It loads nothing of
  * the test kit.
  */
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
@@ -14,6 +14,6 @@ export type { EmbeddedBroker, EmbeddedOptions }
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
 export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
   checkNode()
-  const values = valuesOf(options)
+  const values = { ...valuesOf(options), isEmbedded: true }
   return embeddedBrokerOf(await inOptionTerms(explained(startStandalone(values), values), values))
 }

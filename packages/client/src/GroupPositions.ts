@@ -26,6 +26,8 @@ export interface Position extends TopicPartition {
   /** Undefined while the partition has no leader. */
   readonly end: number | undefined
   readonly lag: number | undefined
+  /** For a share group, how many records were deleted before it finished them. */
+  readonly deleted?: number | undefined
   readonly members: ReadonlyArray<GroupMember>
   /** One of `members`. Only a share group assigns a partition to several. */
   readonly member: GroupMember | undefined
@@ -41,6 +43,7 @@ interface StoredOffset extends TopicPartition {
   readonly offset: number
   readonly metadata?: string
   readonly lag?: number | undefined
+  readonly deleted?: number
 }
 
 /** Returns a consumer group's committed offsets, or a share group's start offsets. */
@@ -107,11 +110,20 @@ export const positionsOf = (client: KafkaClient, group: DescribedGroup): Effect.
         : Admin.listOffset(client, topic, partition, Admin.LATEST)
     const positions = yield* Effect.forEach(
       [...known.values()].sort(byTopicPartition),
-      ({ offset: committed, lag, topic, partition }) =>
+      ({ offset: committed, lag, deleted, topic, partition }) =>
         Effect.map(endOf({ topic, partition }), (end) => {
           const distance = committed === undefined || end === undefined ? undefined : end - committed
           const members = membersAt({ topic, partition })
-          return { topic, partition, committed, end, lag: isShare ? lag : distance, members, member: members.at(-1) }
+          return {
+            topic,
+            partition,
+            committed,
+            end,
+            lag: isShare ? lag : distance,
+            deleted,
+            members,
+            member: members.at(-1)
+          }
         }),
       { concurrency: CONCURRENCY }
     )

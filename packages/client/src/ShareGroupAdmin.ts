@@ -19,6 +19,8 @@ export interface StartOffset {
 export interface ShareOffset extends StartOffset {
   /** The number of unfinished records, if the broker knows it. */
   readonly lag: number | undefined
+  /** How many records were deleted before the group finished them. Apache Kafka reports 0. */
+  readonly deleted: number
 }
 
 interface Outcome {
@@ -52,9 +54,9 @@ export const shareOffsets = (
       const offsets: Array<ShareOffset> = []
       for (const { topicName: topic, partitions } of (yield* checked(`Group ${groupId}`, response.groups[0])).topics) {
         for (const one of partitions) {
-          const { partitionIndex: partition, startOffset: offset, lag } = one
+          const { partitionIndex: partition, startOffset: offset, lag, deleted } = one
           yield* checked(`Fetching the start offset of ${topic}-${partition}`, one)
-          if (offset >= 0) offsets.push({ topic, partition, offset, lag: lag < 0 ? undefined : lag })
+          if (offset >= 0) offsets.push({ topic, partition, offset, lag: lag < 0 ? undefined : lag, deleted })
         }
       }
       return offsets

@@ -52,7 +52,9 @@ const byName: Readonly<Record<string, Meaning>> = {
 const byPath: Readonly<Record<string, Meaning>> = {
   // These are client hosts, not broker hosts.
   "DescribeAcls.resources.acls.host": "literal",
-  "DeleteAcls.filterResults.matchingAcls.host": "literal"
+  "DeleteAcls.filterResults.matchingAcls.host": "literal",
+  // Kafka does not have this tagged field.
+  "DescribeShareGroupOffsets.groups.topics.partitions.deleted": "ignored"
 }
 
 export const meaningOf = (api: string, path: string, name: string, kind: string): Meaning =>

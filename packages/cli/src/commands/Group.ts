@@ -54,6 +54,7 @@ export async function describe(parsed: Parsed): Promise<number> {
       committed: position.committed ?? null,
       end: position.end ?? null,
       lag: position.lag ?? null,
+      ...(position.deleted ? { deleted: position.deleted } : {}),
       member: position.member?.memberId ?? null,
       ...(group.type === "share" ? { members: position.members.map(({ memberId }) => memberId) } : {})
     }))
@@ -67,6 +68,14 @@ export async function describe(parsed: Parsed): Promise<number> {
   if (positions.length === 0) {
     print(`The group has no ${type === "share" ? "start" : "committed"} offsets and no assigned partitions.`)
   } else print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
+  for (const [topic, own] of Map.groupBy(positions, ({ topic }) => topic)) {
+    const count = own.reduce((sum, { deleted = 0 }) => sum + deleted, 0)
+    if (count > 0)
+      print([
+        "",
+        `Retention or DeleteRecords removed ${plural(count, "record")} of ${topic} that the group had not finished.`
+      ])
+  }
   return 0
 }
 

@@ -26,6 +26,12 @@ export const DeliveryTotals = ({ deliveries }: { readonly deliveries: NonNullabl
         that the topic exists and has <code>errors.deadletterqueue.group.enable=true</code>.
       </p>
     )}
+    {deliveries.deleted !== undefined && (
+      <p class="warn">
+        Retention or DeleteRecords removed {plural(deliveries.deleted, "record")} that the group had not finished. Keep
+        the topic's retention longer than the group's longest backlog.
+      </p>
+    )}
   </section>
 )
 

@@ -12,6 +12,8 @@ export interface Deliveries {
   readonly deadLettersPending: number
   /** The total of records that were rejected or reached the delivery limit while the group had no dead-letter topic. */
   readonly discarded: number
+  /** The total of records that retention or DeleteRecords removed before they were finished. Absent if there are none. */
+  readonly deleted?: number
 }
 
 /** Returns an object with a value for each count. */
@@ -20,9 +22,14 @@ export const byCount = <A>(make: (name: keyof Deliveries) => A): Record<keyof De
   redelivered: make("redelivered"),
   deadLettered: make("deadLettered"),
   deadLettersPending: make("deadLettersPending"),
-  discarded: make("discarded")
+  discarded: make("discarded"),
+  deleted: make("deleted")
 })
 
 /** Adds up the counts of partitions. A count of -1 is unknown, and is left out. */
-export const sumDeliveries = (partitions: ReadonlyArray<Deliveries>): Deliveries =>
-  byCount((name) => partitions.reduce((sum, partition) => sum + Math.max(0, partition[name]), 0))
+export const sumDeliveries = (partitions: ReadonlyArray<Deliveries>): Deliveries => {
+  const { deleted, ...others } = byCount((name) =>
+    partitions.reduce((sum, one) => sum + Math.max(0, one[name] ?? 0), 0)
+  )
+  return deleted === 0 ? others : { ...others, deleted }
+}

@@ -32,7 +32,9 @@ export const Deliveries = Schema.Struct({
   /** Records that are waiting to be written to the dead-letter topic. */
   deadLettersPending: Schema.Number,
   /** The total of records that were rejected or reached the delivery limit while the group had no dead-letter topic. */
-  discarded: Schema.Number
+  discarded: Schema.Number,
+  /** The total of records that retention or DeleteRecords removed before they were finished. Absent if there are none. */
+  deleted: Schema.optionalKey(Schema.Number)
 })
 
 export const GroupSummary = Schema.Struct({

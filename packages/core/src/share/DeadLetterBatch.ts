@@ -1,21 +1,20 @@
 /** Builds a batch for a dead-letter topic (KIP-1191). Each record's headers name the original and why it failed. */
 import { utf8Bytes } from "../base/Bytes.ts"
 import { BatchBuilder } from "../record/BatchBuilder.ts"
-import { HEADER_BYTES } from "../record/RecordBatch.ts"
 import type { ReadRecord, RecordHeader } from "../record/Records.ts"
 import type { DeadRange } from "./DeliveryState.ts"
 
 const PREFIX = "__dlq.errors."
 /** Dead letters share a connection with Raft's messages, so only a single large record exceeds this size. */
 const BATCH_BYTES = 256 * 1024
-export const COPY_BYTES_MAX = 8 * 1024 * 1024
 /** Allowances for the length fields and deltas of a record, and of a header. */
 const RECORD_OVERHEAD_BYTES = 40
 const HEADER_OVERHEAD_BYTES = 10
 
+/** Kafka's texts. Consumers compare them to tell the causes apart. */
 const MESSAGES: Readonly<Record<DeadRange["cause"], string>> = {
-  rejected: "A consumer rejected the record.",
-  exhausted: "The record reached the delivery limit."
+  rejected: "Offset rejected by client.",
+  exhausted: "Offset delivery count exceeded the threshold."
 }
 
 export interface DeadLetterSource {
@@ -43,12 +42,12 @@ export class DeadLetterBatch {
   constructor(source: DeadLetterSource, maxMessageBytes: number, timestamp: number) {
     this.builder = new BatchBuilder(timestamp)
     this.#source = source
-    this.#bytesMax = Math.min(maxMessageBytes, COPY_BYTES_MAX)
+    this.#bytesMax = Math.min(maxMessageBytes, BATCH_BYTES)
   }
 
   /**
    * Adds the dead letter for an offset, unless the batch is full. `original` is the record to copy, the reason why it
-   * cannot be copied, or undefined if the group wants no copies.
+   * cannot be copied, or undefined if the group wants no copies. The first dead letter may have any size.
    */
   add(offset: number, range: DeadRange, original: Content | string | undefined): boolean {
     const message = MESSAGES[range.cause] + (typeof original === "string" ? ` It was not copied: ${original}.` : "")
@@ -65,11 +64,8 @@ export class DeadLetterBatch {
     // A producer must not be able to forge the headers that say where a dead letter came from.
     const headers = [...(copy?.headers.filter(({ key }) => !key.startsWith(PREFIX)) ?? []), ...own]
     const record = { key: copy?.key ?? null, value: copy?.value ?? null, headers }
-    const size = sizeOf(record)
-    if (copy !== undefined && HEADER_BYTES + size > this.#bytesMax)
-      return this.add(offset, range, `it exceeds the dead-letter topic's limit of ${this.#bytesMax} bytes`)
     const { builder } = this
-    if (builder.count > 0 && builder.sizeInBytes + size > Math.min(this.#bytesMax, BATCH_BYTES)) return false
+    if (builder.count > 0 && builder.sizeInBytes + sizeOf(record) > this.#bytesMax) return false
     builder.append(record)
     return true
   }

@@ -3,6 +3,7 @@ import { concatBytes } from "../base/Bytes.ts"
 import type { Acquisition } from "./Acquisition.ts"
 import { sizeOf } from "./DeliveryState.ts"
 import type { LedPartition } from "./LedPartition.ts"
+import { trimmedBatch } from "./TrimmedBatch.ts"
 
 /** Records to redeliver can be far apart, and aborted ones can be many. This bounds the work of one attempt. */
 const READS_MAX = 8
@@ -40,8 +41,9 @@ export const deliver = (
         const before = acquisition.count
         partition.acquire(acquisition, batch)
         if (acquisition.count === before) continue
-        used.push(batch.bytes)
-        delivery.bytes += batch.bytes.length
+        const bytes = trimmedBatch(batch, acquisition.ranges[0]!.firstOffset, acquisition.ranges.at(-1)!.lastOffset)
+        used.push(bytes)
+        delivery.bytes += bytes.length
         led.bytesPerRecord = batch.bytes.length / sizeOf(batch)
       }
       if (used.length > 0) delivery.records.push(concatBytes(used))

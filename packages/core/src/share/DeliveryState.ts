@@ -8,6 +8,7 @@
  * varlong  leaderEpoch, nextOffset, redelivered, deadLettered, discarded
  * varlong  the number of unfinished ranges, then for each: distance from the previous range, length, deliveryCount
  * varlong  the number of dead-letter ranges, then for each: the same three, and the cause
+ * varlong  deleted, unless it is 0. Older releases ignore it
  * ```
  */
 
@@ -35,6 +36,8 @@ export interface DeliveryTotals {
   readonly deadLettered: number
   /** Records that were rejected or reached the delivery limit while the group had no dead-letter topic. */
   readonly discarded: number
+  /** Offsets that retention or DeleteRecords removed before they were finished. */
+  readonly deleted: number
 }
 
 export interface DeliveryState extends DeliveryTotals {
@@ -42,7 +45,7 @@ export interface DeliveryState extends DeliveryTotals {
   readonly leaderEpoch: number
   /** The first offset that was never delivered, or -1 until the first fetch has chosen where to start. */
   readonly nextOffset: number
-  /** The records below `nextOffset` that are still to be processed, in order. An attempt in progress is not counted. */
+  /** The records below `nextOffset` that are still to be processed, in order. */
   readonly unfinished: ReadonlyArray<DeliveredRange>
   /** The records that are finished, but not yet in the dead-letter topic. */
   readonly deadLetters: ReadonlyArray<DeadRange>
@@ -57,7 +60,8 @@ export const stateStartingAt = (nextOffset: number): DeliveryState => ({
   deadLetters: [],
   redelivered: 0,
   deadLettered: 0,
-  discarded: 0
+  discarded: 0,
+  deleted: 0
 })
 
 export const sizeOf = (range: Omit<DeliveredRange, "deliveryCount">): number => range.lastOffset - range.firstOffset + 1
@@ -96,6 +100,7 @@ export const encodeDeliveryState = (state: DeliveryState): Uint8Array => {
   }
   addRanges(state.unfinished, false)
   addRanges(state.deadLetters, true)
+  if (state.deleted > 0) values.push(state.deleted)
   const bytes = new Uint8Array(values.reduce((sum, value) => sum + varlongSize(value), 0))
   let pos = 0
   for (const value of values) pos = writeVarlong(bytes, pos, value)
@@ -127,7 +132,8 @@ export const decodeDeliveryState = (bytes: Uint8Array): DeliveryState => {
     deadLettered: read(),
     discarded: read(),
     unfinished: readRanges((range) => range),
-    deadLetters: readRanges((range) => ({ ...range, cause: CAUSES[read()]! }))
+    deadLetters: readRanges((range) => ({ ...range, cause: CAUSES[read()]! })),
+    deleted: cursor.pos < cursor.end ? read() : 0
   }
 }
 

@@ -91,7 +91,7 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
     this.#waiters.push(waiter)
   }
 
-  startWrite(): WriteShareState["partitions"][number] {
+  startWrite(storesAttempts: boolean): WriteShareState["partitions"][number] {
     const records = this.#records
     assert(records !== undefined, "only a loaded partition can be written")
     assert(this.#write === undefined, "a partition must have at most one write in progress")
@@ -100,7 +100,7 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
     this.#waiters = []
     this.#needsCheck = false
     records.isChanged = false
-    const state = encodeDeliveryState(records.snapshot(this.log.leaderEpoch))
+    const state = encodeDeliveryState(records.snapshot(this.log.leaderEpoch, storesAttempts))
     return { topicId: this.topicId, partition: this.partition, owner: this.#owner, sequence: this.#sequence, state }
   }
 

@@ -41,6 +41,8 @@ export interface ShareEnvironment<Log extends ShareLog> {
   readonly sessionsMax: number
   /** Whether another node can become a partition's leader. */
   readonly hasPeers: boolean
+  /** Whether members may run in this node's process. A crash of the node then counts as a failed attempt. */
+  readonly isEmbedded: boolean
   /** Whether the node is shutting down, and closes its connections for that reason. */
   readonly isStopping: () => boolean
   readonly statistics: ShareStatistics
@@ -48,6 +50,8 @@ export interface ShareEnvironment<Log extends ShareLog> {
   readonly roomBytes: () => number
   /** Returns the log of a partition that this node leads, or else an error code. */
   readonly openLog: (id: SharePartitionId) => Log | ErrorCode
+  /** Called when the log has lost records that the group had not finished. */
+  readonly onDeleted: (led: LedPartition<Log>, count: number) => void
 }
 
 export class ShareLeader<Log extends ShareLog> {
@@ -64,11 +68,11 @@ export class ShareLeader<Log extends ShareLog> {
   #nextDeadline = 0
 
   constructor(environment: ShareEnvironment<Log>) {
-    const { settings, hasPeers, statistics, roomBytes } = environment
+    const { settings, hasPeers, isEmbedded, isStopping, statistics, roomBytes } = environment
     this.#environment = environment
-    this.#context = { settings, hasPeers, roomBytes, heldBytes: 0, committedAt: 0 }
+    this.#context = { settings, hasPeers, isEmbedded, roomBytes, heldBytes: 0, committedAt: 0 }
     this.#sessions = new ShareSessions(statistics)
-    this.#planner = new WorkPlanner(settings, statistics)
+    this.#planner = new WorkPlanner(settings, statistics, () => isEmbedded && !isStopping())
   }
 
   get partitions(): ReadonlyMap<string, LedPartition<Log>> {
@@ -189,6 +193,18 @@ export class ShareLeader<Log extends ShareLog> {
     response.release()
   }
 
+  /** Stores the attempts in progress as not made, and calls `done` when that is committed. */
+  refundAttempts(done: () => void): void {
+    assert(this.#environment.isStopping(), "only a graceful shutdown refunds attempts")
+    const response = new PendingResponse(done)
+    for (const led of this.#partitions.values()) {
+      if (led.records === undefined || led.isIdle) continue
+      led.records.isChanged = true
+      response.holdForCommit(led)
+    }
+    response.release()
+  }
+
   completed(result: WorkResult<Log>, now: number): void {
     if (result._tag === "Write") this.#context.committedAt = now
     this.#planner.completed(result, now)
@@ -204,7 +220,8 @@ export class ShareLeader<Log extends ShareLog> {
     for (const led of this.#partitions.values()) {
       if (!led.log.isCurrent || (this.#sessions.all.size === 0 && led.isIdle)) this.#remove(led)
       led.records?.expireLocks(now)
-      led.records?.skipTo(led.log.startOffset)
+      const deleted = led.records?.dropDeleted(led.log.startOffset) ?? 0
+      if (deleted > 0) this.#environment.onDeleted(led, deleted)
       this.#planner.discardUnwanted(led)
       if (led.hasAvailable(readsCommitted)) available.push(led)
     }

@@ -57,6 +57,7 @@ export class SharePartition {
   #unfinished: number
   #locked = 0
   #redelivered: number
+  #deleted: number
   #nextExpiry = Number.POSITIVE_INFINITY
 
   constructor(state: DeliveryState, settings: () => ShareGroupSettings, statistics: ShareStatistics) {
@@ -73,6 +74,7 @@ export class SharePartition {
     this.#nextOffset = state.nextOffset
     this.#unfinished = recordsIn(state.unfinished)
     this.#redelivered = state.redelivered
+    this.#deleted = state.deleted
     this.deadLetters = new DeadLetterQueue(state, statistics)
     if (costlyAssertions) this.#assertInvariants()
   }
@@ -99,12 +101,12 @@ export class SharePartition {
     return this.deadLetters.isFull ? 0 : Math.min(this.#settings().recordLocksMax, UNFINISHED_MAX) - this.#unfinished
   }
 
-  snapshot(leaderEpoch: number): DeliveryState {
+  /** An attempt in progress is stored as made only if `storesAttempts`. A failover is not the record's fault. */
+  snapshot(leaderEpoch: number, storesAttempts: boolean): DeliveryState {
     if (costlyAssertions) this.#assertInvariants()
     const unfinished: Array<Pick<Run, keyof DeliveredRange>> = []
     for (const { firstOffset, lastOffset, holder, deliveryCount: count } of this.#runs) {
-      // A failover is not the record's fault, so it does not use up an attempt.
-      const deliveryCount = holder === undefined ? count : count - 1
+      const deliveryCount = storesAttempts || holder === undefined ? count : count - 1
       const last = unfinished.at(-1)
       if (last?.lastOffset === firstOffset - 1 && last.deliveryCount === deliveryCount) last.lastOffset = lastOffset
       else unfinished.push({ firstOffset, lastOffset, deliveryCount })
@@ -114,6 +116,7 @@ export class SharePartition {
       nextOffset: this.#nextOffset,
       unfinished,
       redelivered: this.#redelivered,
+      deleted: this.#deleted,
       ...this.deadLetters.snapshot()
     }
   }
@@ -121,7 +124,7 @@ export class SharePartition {
   /** Acquires what it may of a batch. The caller offers consecutive batches, from `fetchOffset` until `isDone`. */
   acquire(acquisition: Acquisition, batch: LogBatch): void {
     assert(!acquisition.isDone, "no record may be acquired after one was declined")
-    if (!batch.isDeliverable) return this.skipTo(batch.lastOffset + 1)
+    if (!batch.isDeliverable) return this.#skipTo(batch.lastOffset + 1)
     if (this.#locked < this.#unfinished) this.#redeliver(acquisition, batch)
     if (acquisition.isDone || this.#nextOffset > batch.lastOffset) return
     const firstOffset = Math.max(this.#nextOffset, batch.firstOffset)
@@ -200,8 +203,23 @@ export class SharePartition {
     this.#nextExpiry = Math.min(this.#nextExpiry, run.lockedUntil)
   }
 
+  /** Gives up the records that the log no longer has. Returns how many. */
+  dropDeleted(logStartOffset: number): number {
+    const before = this.#unfinished + Math.max(0, logStartOffset - this.#nextOffset)
+    this.#skipTo(logStartOffset)
+    this.#deleted += before - this.#unfinished
+    return before - this.#unfinished
+  }
+
+  /** Finishes the records of a newly loaded state whose last attempt ended in a crash. */
+  finishExhausted(): void {
+    for (const run of this.#runs)
+      if (run.deliveryCount >= this.#settings().deliveryCountMax) this.#finishUnlocked(run, "exhausted")
+    this.#removeFinished()
+  }
+
   /** Finishes the records below `offset` without delivering them. Locked records can still be acknowledged. */
-  skipTo(offset: number): void {
+  #skipTo(offset: number): void {
     if (this.#locked < this.#unfinished && this.fetchOffset < offset) {
       this.#splitAt(offset)
       this.#runs = this.#runs.filter((run) => run.holder !== undefined || run.firstOffset >= offset)
@@ -292,6 +310,11 @@ export class SharePartition {
 
   #finish(run: Run, cause: DeadRange["cause"] | undefined): void {
     this.#unlock(run)
+    this.#finishUnlocked(run, cause)
+  }
+
+  #finishUnlocked(run: Run, cause: DeadRange["cause"] | undefined): void {
+    assert(run.holder === undefined, "a lock must end before its records are finished")
     run.isFinished = true
     this.#unfinished -= sizeOf(run)
     this.isChanged = true

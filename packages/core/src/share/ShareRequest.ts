@@ -40,7 +40,7 @@ export interface ShareError {
 export interface PartitionResult extends SharePartitionId {
   fetchError: ShareError | undefined
   acknowledgeError: ShareError | undefined
-  /** Whole batches, which the result owns. */
+  /** Batches, which the result owns. */
   records: ReadonlyArray<Uint8Array>
   acquired: ReadonlyArray<DeliveredRange>
 }

@@ -56,8 +56,10 @@ export class WorkPlanner<Log extends ShareLog> {
   readonly inProgress = new Set<ShareWork<Log>["_tag"]>()
   readonly #settings: () => ShareGroupSettings
   readonly #statistics: ShareStatistics
+  readonly #storesAttempts: () => boolean
 
-  constructor(settings: () => ShareGroupSettings, statistics: ShareStatistics) {
+  constructor(settings: () => ShareGroupSettings, statistics: ShareStatistics, storesAttempts: () => boolean) {
+    this.#storesAttempts = storesAttempts
     this.#settings = settings
     this.#statistics = statistics
   }
@@ -90,7 +92,11 @@ export class WorkPlanner<Log extends ShareLog> {
     if (unclaimed.length > 0 && !this.inProgress.has("Claim"))
       work.push({ _tag: "Claim", partitions: unclaimed.sort((a, b) => a.claimAt - b.claimAt).slice(0, CLAIMS_MAX) })
     if (changed.length > 0 && !this.inProgress.has("Write"))
-      work.push({ _tag: "Write", partitions: changed, states: changed.map((led) => led.startWrite()) })
+      work.push({
+        _tag: "Write",
+        partitions: changed,
+        states: changed.map((led) => led.startWrite(this.#storesAttempts()))
+      })
     if (dead?.records !== undefined && !this.inProgress.has("DeadLetters")) {
       const { records } = dead
       const { deadLetters } = records
@@ -120,8 +126,11 @@ export class WorkPlanner<Log extends ShareLog> {
 
   #claimed(led: LedPartition<Log>, claim: Claim | ErrorCode, now: number): void {
     if (!led.log.isCurrent) return
-    if (typeof claim !== "number")
-      return led.load(new SharePartition(claim.state, this.#settings, this.#statistics), claim.owner, claim.sequence)
+    if (typeof claim !== "number") {
+      const records = new SharePartition(claim.state, this.#settings, this.#statistics)
+      if (this.#storesAttempts()) records.finishExhausted()
+      return led.load(records, claim.owner, claim.sequence)
+    }
     led.claimError = claimError(claim)
     led.claimAt = now + (led.claimError.errorCode === ErrorCode.NONE ? RETRY_MS : SLOW_RETRY_MS)
   }

@@ -30,6 +30,7 @@ export interface FetchTarget {
 export interface FetchContext {
   readonly settings: () => ShareGroupSettings
   readonly hasPeers: boolean
+  readonly isEmbedded: boolean
   readonly roomBytes: () => number
   heldBytes: number
   /** When the latest write completed. */
@@ -140,6 +141,8 @@ export class WaitingFetch {
     if (this.#session.partitions.delete(entry.key)) this.#session.partitions.set(entry.key, entry)
     // Only a committed write proves that no newer leader has taken over, and let a member acknowledge these records.
     if (context.hasPeers) records.isChanged = true
+    // These records may crash the process, so their attempt is stored first.
+    if (context.isEmbedded) records.isChanged = true
     const result = this.#response.of(entry, entry.key)
     this.#response.holdForCommit(led, (error) => {
       context.heldBytes -= delivery.bytes
@@ -149,7 +152,10 @@ export class WaitingFetch {
       const mayRead = this.#request.mayRead(led.topicId)
       if (!mayRead) result.fetchError = NOT_AUTHORIZED
       const isSent = mayRead && this.#session.isOpen && this.#request.connection.isOpen
-      if (!isSent) return records.takeBack(acquisition)
+      if (!isSent) {
+        records.isChanged ||= context.isEmbedded
+        return records.takeBack(acquisition)
+      }
       records.sent(acquisition, context.committedAt)
       result.records = delivery.records
       result.acquired = acquisition.ranges

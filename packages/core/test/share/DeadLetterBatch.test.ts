@@ -20,7 +20,7 @@ const OWN = [
   "offset=8",
   "group=g",
   "delivery.count=3",
-  "message=A consumer rejected the record."
+  "message=Offset rejected by client."
 ].map((header) => `__dlq.errors.${header}`)
 
 test("a dead letter without a copy names the original, however low the size limit is", () => {
@@ -45,9 +45,10 @@ test.each<[string, Partial<Content>]>([
   ["value", { value: new Uint8Array(700) }],
   ["header name", { headers: [{ key: "é".repeat(350), value: null }] }],
   ["header value", { headers: [{ key: "", value: new Uint8Array(700) }] }]
-])("a record is not copied if its %s leaves too little room", (_, content) => {
-  const { headers } = letterOf({ key: null, value: null, headers: [], ...content })
-  expect(headers.at(-1)).toContain("exceeds the dead-letter topic's limit of 1000 bytes")
+])("a record waits for the next batch if its %s leaves too little room", (_, content) => {
+  const batch = batchOf(1_000)
+  const originals = [undefined, { key: null, value: null, headers: [], ...content }, undefined]
+  expect(originals.map((original) => batch.add(8, RANGE, original))).toEqual([true, false, true])
 })
 
 test.each([

@@ -125,6 +125,8 @@ export class LeaderDriver {
   readonly started: Array<string> = []
   roomBytes = Number.POSITIVE_INFINITY
   isStopping = false
+  /** The counts of deleted records that the leader has reported. */
+  readonly deletions: Array<number> = []
   mayRead = true
   now = 0
   #work: Array<ShareWork<MemoryLog>> = []
@@ -135,7 +137,7 @@ export class LeaderDriver {
     this.failOver()
   }
 
-  failOver(hasPeers = true) {
+  failOver(hasPeers = true, isEmbedded = false) {
     this.leader?.close()
     this.#work = []
     this.leader = new ShareLeader({
@@ -143,6 +145,8 @@ export class LeaderDriver {
       sessionsMax: 3,
       roomBytes: () => this.roomBytes,
       hasPeers,
+      isEmbedded,
+      onDeleted: (_, count) => void this.deletions.push(count),
       isStopping: () => this.isStopping,
       statistics: this.statistics,
       openLog: ({ partition }) =>

@@ -90,6 +90,7 @@ test("the stored form of a state is fixed, and holds large and unordered offsets
     redelivered: 1,
     deadLettered: 2,
     discarded: 3,
+    deleted: 0,
     unfinished: [{ firstOffset: 5, lastOffset: 6, deliveryCount: 1 }],
     deadLetters: [
       { firstOffset: 9, lastOffset: 9, deliveryCount: 5, cause: "exhausted" },
@@ -99,5 +100,6 @@ test("the stored form of a state is fixed, and holds large and unordered offsets
   const bytes = encodeDeliveryState(state)
   expect(Buffer.from(bytes).toString("hex")).toBe("01808080808040020406020a04020412020a020f040200")
   expect(decodeDeliveryState(bytes)).toEqual(state)
+  expect(encodeDeliveryState({ ...state, deleted: 4 })).toEqual(Uint8Array.of(...bytes, 8))
   expect(() => decodeDeliveryState(bytes.subarray(0, -1))).toThrow("truncated")
 })

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest"
-import { AcknowledgeType, acknowledgementsOf } from "../../src/share/Acknowledgements.ts"
+import { AcknowledgeType, acknowledgementsOf, STANDS_FOR } from "../../src/share/Acknowledgements.ts"
 import { lagOf, NO_OFFSET, stateStartingAt } from "../../src/share/DeliveryState.ts"
 import { UNFINISHED_MAX } from "../../src/share/SharePartition.ts"
-import { setUp } from "./LeaderDriver.ts"
+import { type LeaderDriver, setUp } from "./LeaderDriver.ts"
 
 const { GAP, ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
 const range = (firstOffset: number, lastOffset: number, deliveryCount: number) => ({
@@ -170,4 +170,72 @@ test("the statistics count records by outcome", () => {
   expect(driver.statistics).toMatchObject({ acquired: 27, accepted: 2, rejected: 3, released: 10, renewed: 5 })
   expect(driver.statistics).toMatchObject({ expired: 11, redelivered: 6, discarded: 3, loads: 1, unloads: 1 })
   expect(log.stored).toMatchObject({ redelivered: 6, discarded: 3 })
+})
+
+test.each([
+  [STANDS_FOR.retried, { released: 2 }, { redelivered: 2 }],
+  [STANDS_FOR.rejected, { rejected: 3 }, { deadLettered: 3 }],
+  [STANDS_FOR.exhausted, { released: 2 }, { deadLettered: 3 }],
+  [99, { accepted: 2 }, {}]
+])(
+  "an accept that stands for %i changes only counters, even during a dead-letter write",
+  (standsFor, events, changed) => {
+    const { driver, a, log } = setUp([3], { deadLetterTopic: "dlq.x" })
+    a.fetch()
+    driver.held.add("DeadLetters")
+    a.ack([0, 0, REJECT])
+    const batches = [{ firstOffset: 1, lastOffset: 2, acknowledgeTypes: [ACCEPT], standsFor }]
+    expect(a.fetch({ partitions: [{ topicId: "t", partition: 0, batches }] }).text).toBe("ok")
+    driver.resume()
+    const totals = { redelivered: 0, deadLettered: 1, discarded: 0, ...changed }
+    expect(driver.statistics).toMatchObject({ accepted: 0, released: 0, rejected: 1, ...events, ...totals })
+    expect(log.stored).toMatchObject({ ...totals, unfinished: [], deadLetters: [] })
+    expect(driver.deadLetters).toEqual([0])
+  }
+)
+
+test("deleted records are counted once, unless they are finished or their holder accepts them", () => {
+  const { driver, a, log } = setUp([-2, 10])
+  a.take(4)
+  a.ack([2, 3, ACCEPT, RELEASE])
+  log.startOffset = 9
+  driver.run()
+  a.ack([4, 5, ACCEPT, RELEASE])
+  driver.failOver()
+  expect(driver.member("b").fetch().text).toBe("9-11#1")
+  expect([driver.deletions, log.stored.deleted]).toEqual([[4, 1], 5])
+})
+
+describe("an embedded broker", () => {
+  const restarted = (driver: LeaderDriver) => {
+    driver.isStopping = false
+    driver.failOver(false, true)
+    return driver.member("a")
+  }
+
+  test("counts a crash as an attempt, until the record is a dead letter", () => {
+    const { driver } = setUp([2], { deliveryCountMax: 3, deadLetterTopic: "dlq.x" })
+    const starts = Array.from({ length: 4 }, () => restarted(driver).take(1).text)
+    expect([starts, driver.deadLetters]).toEqual([["0-0#1", "0-0#2", "0-0#3", "1-1#1"], [0]])
+  })
+
+  test("refunds even a last attempt in a graceful shutdown, and waits for that write", () => {
+    const { driver } = setUp([1], { deliveryCountMax: 2 })
+    for (let start = 0; start < 2; start++) restarted(driver).fetch()
+    const stored: Array<unknown> = []
+    driver.isStopping = true
+    driver.leader.refundAttempts(() => stored.push(...driver.log.stored.unfinished))
+    driver.run()
+    expect([stored, restarted(driver).fetch().text]).toEqual([[range(0, 0, 1)], "0-0#2"])
+  })
+
+  test("does not count a delivery that was never sent", () => {
+    const { driver } = setUp([1])
+    const a = restarted(driver)
+    driver.held.add("Write")
+    a.fetch()
+    a.disconnect()
+    driver.resume()
+    expect(restarted(driver).fetch().text).toBe("0-0#1")
+  })
 })

@@ -133,6 +133,8 @@ interface NodeSettings {
   readonly otlpSample?: number | undefined
   /** The program that embeds this node and receives its spans, log lines and metrics. */
   readonly observer?: Observer | undefined
+  /** Whether the node shares its process with a program, so that a consumer's crash can take the node with it. */
+  readonly isEmbedded?: boolean | undefined
   readonly durability: Durability
   readonly logFormat: LogFormat
   readonly logLevel: LogLevel

@@ -23,7 +23,7 @@ import type { Handler } from "./Handler.ts"
 type Requested = DescribeShareGroupOffsetsRequest["groups"][number]
 type Described = Partially<DescribeShareGroupOffsetsResponse["groups"][number]>
 
-const NO_STATE = { startOffset: -1, leaderEpoch: 0, lag: -1 }
+const NO_STATE = { startOffset: -1, leaderEpoch: 0, lag: -1, deleted: 0 }
 /** Answering each repetition would let a small request cause a huge response. */
 const REPEATED = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: "Name each group only once." }
 
@@ -37,8 +37,8 @@ export const make = Effect.gen(function* () {
     const { errorCode, partitions } = yield* shares.progress(groupId)
     if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) return { groupId, errorCode }
     const found = new Map<string, Map<number, typeof NO_STATE>>()
-    for (const { topic, partition, startOffset, leaderEpoch, lag } of partitions) {
-      found.set(topic, (found.get(topic) ?? new Map()).set(partition, { startOffset, leaderEpoch, lag }))
+    for (const { topic, partition, startOffset, leaderEpoch, lag, deleted } of partitions) {
+      found.set(topic, (found.get(topic) ?? new Map()).set(partition, { startOffset, leaderEpoch, lag, deleted }))
     }
     const wanted = topics ?? Array.from(found, ([topicName, stored]) => ({ topicName, partitions: [...stored.keys()] }))
     return {

@@ -3,7 +3,7 @@
  * write is committed, so it is written at least once. If the topic cannot take it, it waits, and the reason is logged.
  */
 
-import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ShareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
 import { type TopicSettings, topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
@@ -21,6 +21,7 @@ import { createTopic } from "../metadata/TopicCreation.ts"
 import type { Partition } from "../replication/Partition.ts"
 import type { Read } from "../storage/log/LogReader.ts"
 import { attempt } from "../storage/segment/StorageError.ts"
+import { encodeDeadLetters } from "./DeadLetterEncoding.ts"
 import { type PartitionLog, releaseRead } from "./PartitionLog.ts"
 import type { ShareServices } from "./ShareServices.ts"
 
@@ -42,11 +43,8 @@ export const writeDeadLetters: (
   const problem = topicProblem(topic, target)
   if (problem !== undefined) return yield* Effect.fail(problem)
   const now = yield* Clock.currentTimeMillis
-  const letters = new DeadLetterBatch(
-    { group, topic: led.log.topic, partition: led.partition },
-    target.maxMessageBytes,
-    now
-  )
+  const source = { group, topic: led.log.topic, partition: led.partition }
+  const letters = new DeadLetterBatch(source, target.maxMessageBytes, now)
   const originals = new Originals(led.log.source)
   let hasRoom = true
   for (const range of ranges) {
@@ -60,9 +58,14 @@ export const writeDeadLetters: (
   if (!led.log.isCurrent) return 0
   const { count } = letters.builder
   assert(count > 0 && count <= recordsIn(ranges), "a batch must have at least one of the waiting dead letters")
-  const codec = Math.max(0, (RecordBatch.CODEC_NAMES as ReadonlyArray<string>).indexOf(target.compressionType))
-  const time = target.timestampType === "LogAppendTime" ? { logAppendTime: now } : {}
-  const batch = letters.builder.finish({ codec: codec as RecordBatch.Codec, compress, ...time })
+  let batch = yield* encodeDeadLetters(letters.builder, target, now, originals.firstBatch)
+  if (batch.length > target.maxMessageBytes && settings.copiesDeadLetters) {
+    assert(count === 1, "only a single dead letter may exceed its topic's limit")
+    const bare = new DeadLetterBatch(source, target.maxMessageBytes, now)
+    const reason = `it exceeds the dead-letter topic's limit of ${target.maxMessageBytes} bytes`
+    bare.add(ranges[0]!.firstOffset, ranges[0]!, reason)
+    batch = yield* encodeDeadLetters(bare.builder, target, now)
+  }
   const { partition, leader } = topic.partitions[led.partition % topic.partitions.length]!
   const { errorCode } = yield* services.call(leader, {
     _tag: "AppendDeadLetters",
@@ -122,6 +125,7 @@ const GONE = "it is no longer in the log"
 /** Reads original records, with one read per batch if their offsets ascend. */
 class Originals {
   readBytes = 0
+  firstBatch: Uint8Array | undefined
   readonly #partition: Partition
   #records: RecordReader | string = GONE
   #offset = 0
@@ -147,6 +151,7 @@ class Originals {
   #open(read: Read, offset: number): void {
     const batch = read.slices[0] && new Uint8Array(read.slices[0])
     releaseRead(read)
+    this.firstBatch ??= batch
     const records = batch === undefined ? GONE : openRecords(batch, 0, decompress, DECOMPRESSED_BYTES_MAX)
     this.#records = records instanceof CompressionFault ? "its batch cannot be decompressed" : records
     this.#endOffset = batch === undefined ? offset + 1 : RecordBatch.endOffset(batch, 0)

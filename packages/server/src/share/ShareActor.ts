@@ -26,6 +26,7 @@ type Reply = Deferred.Deferred<ShareResult>
 type Message =
   | { readonly _tag: "Request"; readonly request: ShareRequest; readonly reply: Reply }
   | { readonly _tag: "AgeLocks"; readonly ms: number; readonly reply: Reply }
+  | { readonly _tag: "RefundAttempts"; readonly reply: Reply }
   | { readonly _tag: "Wake" }
 
 const MAILBOX_MAX = 16_384
@@ -58,7 +59,7 @@ export class ShareActor {
   #warnedAt = Number.NEGATIVE_INFINITY
 
   constructor(groupId: string, services: ShareServices, onStop: () => void) {
-    const { metadata, partitions, statistics, hasPeers } = services
+    const { metadata, partitions, statistics, hasPeers, isEmbedded } = services
     const sessionsMax = metadata.brokerConfig().integer("group.share.max.share.sessions")
     this.#groupId = groupId
     this.#services = services
@@ -69,9 +70,12 @@ export class ShareActor {
       settings: () => this.#settings,
       sessionsMax,
       hasPeers,
+      isEmbedded,
       isStopping: () => services.isStopping,
       statistics,
       roomBytes: () => services.memory.roomFor(this),
+      onDeleted: ({ log, partition }, count) =>
+        services.fork(services.warnOfDeletion(groupId, log.topic, partition, count)),
       openLog: ({ topicId, partition }) => {
         const found = partitions.servingById(topicId, partition)
         return typeof found === "number" ? found : found.closedWith || new PartitionLog(found, services, this.wake)
@@ -106,6 +110,10 @@ export class ShareActor {
 
   ageLocks(ms: number): Effect.Effect<unknown> {
     return this.#actor.ask<ShareResult>((reply) => ({ _tag: "AgeLocks", ms, reply }))
+  }
+
+  refundAttempts(): Effect.Effect<unknown> {
+    return this.#actor.ask<ShareResult>((reply) => ({ _tag: "RefundAttempts", reply }))
   }
 
   /** Makes the actor look at its connections, logs and deadlines. */
@@ -143,6 +151,7 @@ export class ShareActor {
     const respond = (result: ShareResult): void => void this.#outbox.push([message.reply, result])
     this.#waiting.add(message.reply)
     if (message._tag === "Request") this.leader.request(message.request, now, respond)
+    else if (message._tag === "RefundAttempts") this.leader.refundAttempts(() => respond(DONE))
     else this.leader.ageLocks(message.ms, now, () => respond(DONE))
   }
 

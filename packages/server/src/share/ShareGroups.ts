@@ -12,12 +12,13 @@ import { Actor } from "../actor/Actor.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
+import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { REQUEST_TIMEOUT_MS } from "../peer/PeerRequests.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { appendDeadLetters } from "./DeadLetters.ts"
+import { deletionWarner } from "./DeletionWarnings.ts"
 import { ShareActor } from "./ShareActor.ts"
 import { ShareMemory } from "./ShareMemory.ts"
 import { SharePeers, UNAVAILABLE } from "./SharePeers.ts"
@@ -25,6 +26,8 @@ import { progressOf, type ShareProgress } from "./ShareProgress.ts"
 import type { ShareServices } from "./ShareServices.ts"
 
 const COLD_READS_MAX = 4
+const REFUND_TIMEOUT_MS = 5_000
+const DELETION_CHECK_MS_MIN = 1_000
 
 export class ShareGroups extends Context.Service<
   ShareGroups,
@@ -77,6 +80,7 @@ const make = Effect.gen(function* () {
       for (const actor of actors.values()) actor.stop()
     })
   )
+  yield* watchDeletions(services)
   return ShareGroups.of({
     request: (groupId, request) =>
       Effect.suspend(() => {
@@ -89,8 +93,9 @@ const make = Effect.gen(function* () {
       if (groupId === null) wakeAll()
       else if (groupId !== undefined) actors.get(groupId)?.wake()
     },
-    beginShutdown: Effect.sync(() => {
+    beginShutdown: Effect.suspend(() => {
       services.isStopping = true
+      return services.isEmbedded && actors.size > 0 ? refundAttempts([...actors.values()]) : Effect.void
     }),
     progress: (groupId) => progressOf(services, groupId),
     statistics: () => services.statistics,
@@ -99,12 +104,36 @@ const make = Effect.gen(function* () {
   })
 })
 
+const refundAttempts = (actors: ReadonlyArray<ShareActor>): Effect.Effect<void> =>
+  Effect.forEach(actors, (actor) => actor.refundAttempts(), { concurrency: "unbounded", discard: true }).pipe(
+    Effect.timeoutOrElse({
+      duration: REFUND_TIMEOUT_MS,
+      orElse: () =>
+        Effect.logWarning("The state of share groups was not stored in time. Records in flight may lose an attempt.")
+    })
+  )
+
+/** No leader watches the logs for a group without members, so its coordinator reads its progress, which warns. */
+const watchDeletions = Effect.fnUntraced(function* (services: ShareServices) {
+  const { list } = yield* GroupCoordinator
+  const running = yield* Semaphore.make(1)
+  const check = Effect.flatMap(list([], ["share"]), ({ value: groups = [] }) =>
+    Effect.forEach(groups, ({ groupId }) => progressOf(services, groupId), { discard: true })
+  )
+  yield* periodically(
+    services.deadlines,
+    () => Math.max(DELETION_CHECK_MS_MIN, services.metadata.brokerConfig().integer("log.retention.check.interval.ms")),
+    () => services.fork(Effect.asVoid(running.withPermitsIfAvailable(1)(check)))
+  )
+})
+
 const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, ShareActor>) {
-  const { nodeId } = yield* NodeConfig
+  const { nodeId, isEmbedded = false, durability } = yield* NodeConfig
   const partitions = yield* Partitions
   const coordinator = yield* GroupCoordinator
   const peers = yield* SharePeers
   const clock = yield* Effect.clockWith(Effect.succeed)
+  const now = (): number => Number(clock.monotonicTimeNanosUnsafe()) / 1e6
 
   const serve = (call: ShareCall): Effect.Effect<ShareReply> => {
     if (call._tag === "AppendDeadLetters") {
@@ -130,12 +159,14 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
     deadlines: yield* Deadlines,
     statistics: new ShareStatistics(),
     hasPeers: peers !== undefined,
+    isEmbedded: isEmbedded && durability !== "ephemeral",
     isStopping: false,
     coldReads: yield* Semaphore.make(COLD_READS_MAX),
     memory: new ShareMemory(MEMORY.shareBytes),
     spawn: yield* Actor.spawner,
     fork: yield* FiberSet.makeRuntime<never, void, never>(),
-    now: () => Number(clock.monotonicTimeNanosUnsafe()) / 1e6,
+    now,
+    warnOfDeletion: deletionWarner(now),
     uuid: coordinator.kafkaUuid,
     call,
     callCoordinator: (command) => call(coordinator.leaderOf(command.groupId), command)

@@ -1,7 +1,12 @@
-/** Combines a group's committed delivery state with what the leaders of its partitions know. */
+/**
+ * Combines a group's committed delivery state with what the leaders of its partitions know. It also counts, and warns
+ * about, deleted records that no leader has noticed because no member is fetching.
+ */
 import { shareVersion } from "@chronik-effect/core/metadata/ShareVersion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { ShareInspection } from "@chronik-effect/core/peer/PeerMessage.ts"
 import {
+  type DeliveryState,
   type DeliveryTotals,
   decodeDeliveryState,
   lagOf,
@@ -29,8 +34,12 @@ export interface ShareProgress {
   readonly partitions: ReadonlyArray<SharePartitionProgress>
 }
 
+/** Records in flight can still be accepted. Their leader has the state loaded, and will store the exact count. */
+const unnoticedDeletions = (state: DeliveryState, { logStartOffset, endOffset, inFlight }: ShareInspection): number =>
+  Math.max(0, lagOf(state, 0, endOffset) - lagOf(state, logStartOffset, endOffset) - inFlight)
+
 export const progressOf: (services: ShareServices, groupId: string) => Effect.Effect<ShareProgress> = Effect.fnUntraced(
-  function* ({ metadata, call, callCoordinator }, groupId) {
+  function* ({ metadata, call, callCoordinator, fork, warnOfDeletion }, groupId) {
     const image = metadata.image()
     if (shareVersion(image) === 0 || image.topic("__consumer_offsets") === undefined)
       return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, partitions: [] }
@@ -50,6 +59,8 @@ export const progressOf: (services: ShareServices, groupId: string) => Effect.Ef
       if (topic === undefined) return []
       const state = decodeDeliveryState(bytes)
       const live = inspected.get(keyOf({ topicId, partition }))
+      const unnoticed = live === undefined ? 0 : unnoticedDeletions(state, live)
+      if (unnoticed > 0) fork(warnOfDeletion(groupId, topic, partition, unnoticed))
       return {
         topic,
         topicId,
@@ -62,7 +73,8 @@ export const progressOf: (services: ShareServices, groupId: string) => Effect.Ef
         redelivered: Math.max(state.redelivered, live?.redelivered ?? 0),
         deadLettered: state.deadLettered,
         deadLettersPending: recordsIn(state.deadLetters),
-        discarded: state.discarded
+        discarded: state.discarded,
+        deleted: state.deleted + unnoticed
       }
     })
     return { errorCode: stored.errorCode, partitions }

@@ -7,6 +7,7 @@ import type { Spawn } from "../actor/Actor.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Partitions } from "../replication/Partitions.ts"
+import type { WarnOfDeletion } from "./DeletionWarnings.ts"
 import type { ShareMemory } from "./ShareMemory.ts"
 
 export interface ShareServices {
@@ -15,9 +16,12 @@ export interface ShareServices {
   readonly deadlines: Deadlines["Service"]
   readonly statistics: ShareStatistics
   readonly hasPeers: boolean
+  /** Whether the node runs inside a program, and its data outlives that program. */
+  readonly isEmbedded: boolean
   isStopping: boolean
   readonly coldReads: Semaphore.Semaphore
   readonly memory: ShareMemory
+  readonly warnOfDeletion: WarnOfDeletion
   readonly spawn: Spawn
   /** Runs short-lived work, which ends when the node stops. */
   readonly fork: (effect: Effect.Effect<void>) => void

@@ -203,7 +203,7 @@ export function waitForDeliveries(
     Effect.fnUntraced(function* (client) {
       const view = yield* viewGroup(client, harness, id)
       if (view === undefined) return yield* noSuchGroup(client, id)
-      const counts = totalDeliveries(view)
+      const counts = { deleted: 0, ...totalDeliveries(view) }
       return names.every((name) => counts[name] === wanted[name]) ? undefined : `It has ${textOf(counts)}.`
     })
   )

@@ -39,7 +39,7 @@ export const SHARE_MUTATIONS: ReadonlyArray<Mutation> = [
   bySeeds(
     "the stored state loses the delivery counts",
     PARTITION,
-    "holder === undefined ? count : count - 1",
+    "storesAttempts || holder === undefined ? count : count - 1",
     "0",
     CRASHES
   ),
@@ -61,8 +61,8 @@ export const SHARE_MUTATIONS: ReadonlyArray<Mutation> = [
   bySeeds(
     "a record gets one delivery too many",
     PARTITION,
-    "run.deliveryCount >= this.#settings().deliveryCountMax",
-    "run.deliveryCount > this.#settings().deliveryCountMax",
+    "run.deliveryCount >= this.#settings().deliveryCountMax) return",
+    "run.deliveryCount > this.#settings().deliveryCountMax) return",
     CALM
   ),
   bySeeds("a share group reads aborted records", "server/src/share/PartitionLog.ts", "!isAborted && ", "", [

@@ -41,7 +41,9 @@ export const DescribeShareGroupOffsetsResponse = message(
           leaderEpoch: int32("0+"),
           lag: int64("1+", { default: -1, ignorable: true }),
           errorCode: int16("0+"),
-          errorMessage: string("0+", { nullable: true, default: null })
+          errorMessage: string("0+", { nullable: true, default: null }),
+          /** The records that were deleted before the group finished them. Kafka does not have this field. */
+          deleted: int64("0+", { tag: 30_000 })
         })
       }),
       errorCode: int16("0+"),

@@ -39,7 +39,7 @@ const nodeMetrics = (page: MetricPage, shares: ShareGroups["Service"]): void => 
 
 const deliveryMetrics = (page: MetricPage, rows: ReadonlyArray<Row>): void => {
   const samples = (count: keyof Deliveries) =>
-    rows.map((row) => [{ group: row.group, topic: row.topic }, row[count]] as const)
+    rows.map((row) => [{ group: row.group, topic: row.topic }, row[count] ?? 0] as const)
   const by = `by share group and topic. Limited to ${PAIRS_MAX} pairs.`
   page.labelled(
     "chronik_share_group_in_flight_records",
@@ -70,6 +70,12 @@ const deliveryMetrics = (page: MetricPage, rows: ReadonlyArray<Row>): void => {
     "counter",
     `Failed records without a dead-letter topic, ${by}`,
     samples("discarded")
+  )
+  page.labelled(
+    "chronik_share_group_deleted_records_total",
+    "counter",
+    `Unfinished records that retention or DeleteRecords removed, ${by}`,
+    samples("deleted")
   )
 }
 
