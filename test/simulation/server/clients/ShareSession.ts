@@ -38,10 +38,10 @@ const verdictsAt = (place: string, verdicts: Verdicts): Verdicts =>
   new Map([...verdicts].filter(([lock]) => lock.place === place).sort(([a], [b]) => a.offset - b.offset))
 
 const batchesOf = (verdicts: Verdicts) => {
-  const batches: Array<{ firstOffset: number; lastOffset: number; acknowledgeTypes: Array<number> }> = []
+  const batches: Array<{ firstOffset: number; lastOffset: number; acknowledgeTypes: Array<number>; standsFor: 0 }> = []
   for (const [{ offset }, verdict] of verdicts) {
     if (batches.at(-1)?.lastOffset !== offset - 1)
-      batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [] })
+      batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [], standsFor: 0 })
     batches.at(-1)!.lastOffset = offset
     batches.at(-1)!.acknowledgeTypes.push(TYPES[verdict])
   }
