@@ -13,7 +13,7 @@ await queue.work<{ to: string }>(
     if (to.startsWith("busy") && attempt < 3) throw new Error("The mailbox is busy.") // Another attempt.
     console.log(`Sent to ${to} in attempt ${attempt}.`)
   },
-  { group: "mailer", concurrency: 10, deadLetter: true, onError: (error) => console.log(error.message) }
+  { group: "mailer", concurrency: 10, retry: { delaysMs: [100, 500] }, onError: (error) => console.log(error.message) }
 )
 
 await broker.group("mailer").waitUntilCaughtUp()

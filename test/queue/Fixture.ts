@@ -1,10 +1,12 @@
 /** The fixture of the queue's tests: a topic and a group of their own, and a record of what the workers report. */
+
 import { createTopic } from "@chronik-effect/client/Admin.ts"
 import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { expect, onTestFinished } from "vitest"
+import { afterAll, expect, onTestFinished } from "vitest"
 import {
   connectQueue,
   type Handler,
@@ -13,6 +15,7 @@ import {
   type QueueOptions,
   type WorkOptions
 } from "../../packages/cli/src/queue/index.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
 
 let topics = 0
 
@@ -20,6 +23,14 @@ export const forever = (): Promise<never> => new Promise(() => {})
 export const untilAborted = ({ signal }: Job): Promise<unknown> =>
   new Promise((resolve) => signal.addEventListener("abort", resolve))
 export const range = (length: number): Array<number> => Array.from({ length }, (_, index) => index)
+
+/** Returns Apache Kafka under `npm run test:queue:kafka`, and otherwise a broker for this file. */
+export async function anyBroker(): Promise<{ brokers: Array<string> }> {
+  const external = process.env.QUEUE_TEST_BROKERS?.split(",")
+  const own = external === undefined ? await startBroker() : undefined
+  afterAll(() => own?.close())
+  return { brokers: external ?? [...own!.brokers] }
+}
 
 export async function setUp({ brokers }: Pick<QueueOptions, "brokers">, options: Partial<QueueOptions> = {}) {
   const topic = `jobs-${process.pid}-${topics++}`
@@ -55,11 +66,28 @@ export async function setUp({ brokers }: Pick<QueueOptions, "brokers">, options:
           return handler(job)
         },
         {
+          retry: { delaysMs: [0], attempts: 5 },
           onAcknowledged: ({ value, attempt }, outcome) => confirmed.push(`${outcome} ${value}#${attempt}`),
           onError: (error) => errors.push(error),
           ...more
         }
       ),
+    /** Takes the next job and gives it back, as a worker that crashes does. */
+    crash: () =>
+      withClient(
+        Effect.fnUntraced(function* (client) {
+          const consumer = yield* makeShareConsumer(client, { group: topic, topic, onError: () => {} })
+          consumer.request(1)
+          yield* Effect.repeat(consumer.take, { until: (taken) => taken.length > 0 })
+        })
+      ),
+    /** Reads the dead letters as text. */
+    deadLetters: async (count: number, name = `dlq.${topic}`) => {
+      const letters: Array<Job<string>> = []
+      await queue.work(name, (job) => letters.push(job), { format: "text", deadLetter: false })
+      await expect.poll(() => letters.length, { interval: 10 }).toBe(count)
+      return letters.sort((a, b) => (a.value < b.value ? -1 : 1))
+    },
     untilStarted: (count: number) => expect.poll(() => started.length, { interval: 10 }).toBe(count),
     /** Waits for exactly these entries, in any order. */
     untilConfirmed: (...entries: Array<string>) =>

@@ -1,4 +1,4 @@
-/** `npm run test:queue:kafka [-- --nodes 3]`: runs `anyBroker.test.ts` against Apache Kafka. */
+/** `npm run test:queue:kafka [-- --nodes 3]`: runs the `anyBroker` tests against Apache Kafka. */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
@@ -19,7 +19,7 @@ const settings = {
 try {
   const kafka = await launchKafka({ directory, nodes, settings })
   const env = { ...process.env, QUEUE_TEST_BROKERS: nodes.map(({ client }) => `127.0.0.1:${client}`).join() }
-  const vitest = spawn("vitest", ["run", "test/queue/anyBroker.test.ts"], { env, stdio: "inherit" })
+  const vitest = spawn("vitest", ["run", "test/queue/anyBroker"], { env, stdio: "inherit" })
   const [code] = await once(vitest, "exit").finally(kafka.stop)
   process.exitCode = code ?? 1
 } finally {

@@ -6,16 +6,12 @@ import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { Deferred, Effect, Schema, type Scope, Stream, type Tracer } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
-import { afterAll, describe, expect, it, vi } from "vitest"
+import { describe, expect, it, vi } from "vitest"
 import { JobQueue } from "../../packages/cli/src/queue/effect.ts"
-import { connectQueue, RejectJob } from "../../packages/cli/src/queue/index.ts"
-import { startBroker } from "../../packages/cli/src/testing.ts"
-import { forever, range, setUp } from "./Fixture.ts"
+import { connectQueue, type Job, RejectJob } from "../../packages/cli/src/queue/index.ts"
+import { anyBroker, forever, range, setUp } from "./Fixture.ts"
 
-const external = process.env.QUEUE_TEST_BROKERS?.split(",")
-const own = external === undefined ? await startBroker() : undefined
-const broker = { brokers: external ?? [...own!.brokers] }
-afterAll(() => own?.close())
+const broker = await anyBroker()
 
 const LOCK = "share.record.lock.duration.ms"
 
@@ -38,10 +34,13 @@ describe("work", () => {
     const t = await setUp(broker)
     await t.configure("share.delivery.count.limit", "2")
     await t.send("poison", "flaky", "bad", "good")
-    await t.work(({ value, attempt }) => {
-      if (value === "bad") throw new RejectJob("no such user")
-      if (value === "poison" || (value === "flaky" && attempt === 1)) throw new Error("down")
-    })
+    await t.work(
+      ({ value, attempt }) => {
+        if (value === "bad") throw new RejectJob("no such user")
+        if (value === "poison" || (value === "flaky" && attempt === 1)) throw new Error("down")
+      },
+      { retry: undefined }
+    )
     await t.untilConfirmed(
       "release poison#1",
       "release poison#2",
@@ -141,7 +140,7 @@ describe("work", () => {
     expect(configs.find(({ name }) => name === "share.auto.offset.reset")?.value).toBe("latest")
   })
 
-  it("passes transaction markers", async () => {
+  it("runs only the jobs of committed transactions", async () => {
     const t = await setUp(broker)
     await t.work()
     const producer = new Kafka({ ...broker, logLevel: logLevel.NOTHING }).producer({
@@ -149,10 +148,10 @@ describe("work", () => {
       createPartitioner: Partitioners.DefaultPartitioner
     })
     await producer.connect()
-    for (const value of ["1", "2"]) {
+    for (const value of ["1", "0", "2"]) {
       const transaction = await producer.transaction()
       await transaction.send({ topic: t.topic, messages: [{ value, partition: 0 }] })
-      await transaction.commit()
+      await (value === "0" ? transaction.abort() : transaction.commit())
     }
     await producer.disconnect()
     await t.untilConfirmed("accept 1#1", "accept 2#1")
@@ -182,6 +181,41 @@ describe("work", () => {
   })
 })
 
+describe("types", () => {
+  it("validates a typed job as its worker will read it, and transforms it once", async () => {
+    const t = await setUp(broker)
+    const schema = Schema.Struct({ count: Schema.FiniteFromString, at: Schema.optional(Schema.Date) })
+    const jobs = t.queue.topic(t.topic, Schema.toStandardSchemaV1(schema))
+    // @ts-expect-error: the input is a string
+    await expect(jobs.send({ count: 1 })).rejects.toThrow("count: Expected string")
+    await expect(jobs.send({ count: "1", at: new Date() })).rejects.toMatchObject({ code: "INVALID_PAYLOAD" })
+    await jobs.send({ count: "2" })
+    await t.send({ count: null })
+    const counts: Array<number> = []
+    await jobs.work(({ value }) => counts.push(value.count), { onError: () => {} })
+    expect((await t.deadLetters(1))[0]!.headers["__queue.error"]).toContain("count: Expected string")
+    await expect.poll(() => counts).toEqual([2])
+  })
+
+  it("follow the format", async () => {
+    const { queue, topic, send } = await setUp(broker)
+    await send(Buffer.from("12"))
+    const seen: Array<number> = []
+    await queue.work(topic, ({ value }) => seen.push(value.byteLength), {
+      format: "bytes",
+      onError: (error) => error.code
+    })
+    await queue.work(topic, ({ value }) => seen.push(value), {
+      format: "text",
+      parse: Number,
+      group: `${topic}b`
+    })
+    // @ts-expect-error: bytes are not a string
+    void (() => queue.work(topic, (job: Job<string>) => job, { format: "bytes" }))
+    await expect.poll(() => seen.sort()).toEqual([12, 2])
+  })
+})
+
 describe("send", () => {
   it("fails only the job that is too large, and keeps the order of the others", async () => {
     const t = await setUp(broker)
@@ -190,6 +224,13 @@ describe("send", () => {
     const results = await Promise.all(sends.map((sent) => sent.then(({ offset }) => offset, String)))
     expect(results).toEqual([0, expect.stringContaining("MESSAGE_TOO_LARGE"), 1, 2])
     await expect(t.send(new Uint8Array(64 * 2 ** 20))).rejects.toThrow("more than 64 MiB")
+  })
+
+  it("stores a burst of more than 64 MiB", async () => {
+    const t = await setUp(broker)
+    await t.create(1)
+    const sent = await t.send(...range(70).map(() => new Uint8Array(1_000_000)))
+    expect(sent.map(({ offset }) => offset)).toEqual(range(70))
   })
 
   it("creates a deleted topic again, also with fewer partitions", async () => {
@@ -226,7 +267,10 @@ it("rejects invalid arguments", async () => {
   const t = await setUp(broker)
   await expect(t.work(undefined, { concurency: 2 } as never)).rejects.toThrow('Did you mean "concurrency"?')
   await expect(t.work(undefined, { concurrency: 0 })).rejects.toThrow("concurrency must be an integer from 1")
-  await expect(t.work(undefined, { deadLetter: true, configureGroup: false })).rejects.toThrow("Remove one of them")
+  await expect(t.work(undefined, { retry: { attempts: 0 } })).rejects.toThrow("retry.attempts must be an integer")
+  for (const delayMs of [-1, Number.NaN, Date.now()])
+    await expect(t.queue.send(t.topic, 1, { delayMs })).rejects.toThrow("delayMs must be a number of milliseconds")
+  expect(() => t.queue.topic(t.topic, Schema.Struct({}) as never)).toThrow("toStandardSchemaV1")
   await expect(t.queue.send(t.topic, 1, { delay: 5 } as never)).rejects.toThrow('there is no option "delay"')
   await expect(t.send(undefined)).rejects.toThrow("value must be a JSON value")
   for (const value of [new ArrayBuffer(1), Promise.resolve(1), { nested: new Map() }]) {
@@ -295,6 +339,7 @@ describe("the Effect API", () => {
             ({ value, attempt }) =>
               value === "hung" ? hang : attempt === 1 ? Effect.die("bug") : Effect.fail(new RejectJob()),
             {
+              retry: { delaysMs: [0] },
               onError: (error) => Effect.sync(() => t.errors.push(error)),
               onAcknowledged: (_, outcome) => Effect.sync(() => t.confirmed.push(outcome))
             }
@@ -333,7 +378,7 @@ describe("the Effect API", () => {
     const jobs = await run((queue) =>
       queue
         .topic(t.topic, Schema.String)
-        .stream()
+        .stream({ retry: { delaysMs: [0] } })
         .pipe(
           Stream.take(4),
           Stream.mapEffect((job, index) => Effect.as(index < 3 ? job[steps[index]!] : Effect.void, job)),

@@ -119,24 +119,24 @@ describe("a worker", () => {
     expect(t.errors).toMatchObject([{ message: expect.stringContaining("planted") }])
   })
 
-  it("fetches nothing during a job's last attempt", async () => {
+  it("fetches nothing during the last delivery of a job that may have crashed a worker", async () => {
     const { t } = await withBroker()
     await t.configure("share.delivery.count.limit", "2")
     await t.send("a")
     const gate = Promise.withResolvers<void>()
-    await t.work(({ value, attempt }) => value === "a" && (attempt === 1 ? Promise.reject("down") : gate.promise), {
-      concurrency: 5
-    })
-    await t.untilStarted(2)
+    await t.configure("share.auto.offset.reset", "earliest")
+    await t.crash()
+    await t.work(({ value }) => value === "a" && gate.promise, { concurrency: 5 })
+    await t.untilStarted(1)
     await t.send("b")
     const taken = Promise.withResolvers<unknown>()
     const other = await t.queue.work(t.topic, ({ value }) => taken.resolve(value))
-    expect(t.started).toHaveLength(2)
+    expect(t.started).toHaveLength(1)
     expect(await taken.promise).toBe("b")
     await other.stop()
     gate.resolve()
     await t.send("c")
-    await t.untilConfirmed("release a#1", "accept a#2", "accept c#1")
+    await t.untilConfirmed("accept a#2", "accept c#1")
   })
 
   it("releases a job whatever its handler throws", async () => {
@@ -287,11 +287,16 @@ describe("the setup of a worker", () => {
     await allow("read", "group")
     await expect(t.work(undefined, { deadLetter: true })).rejects.toMatchObject({ code: "CONFIG" })
     expect(t.errors).toEqual([])
-    await t.work()
-    expect(t.errors).toMatchObject([{ code: "CONFIG", message: expect.stringContaining("may skip jobs") }])
+    await t.work(({ attempt }) => attempt === 1 && Promise.reject("down"), { retry: { delaysMs: [300] } })
+    expect(t.errors).toMatchObject(
+      ["may DISCARD", "may skip jobs", "cannot store retries"].map((text) => ({
+        code: "CONFIG",
+        message: expect.stringContaining(text)
+      }))
+    )
     await broker.waitForRequest({ api: "ShareFetch", where: ({ request }) => request?.shareSessionEpoch === 3 })
     await t.send("a")
-    await t.untilConfirmed("accept a#1")
+    await t.untilConfirmed("release a#1", "accept a#2")
   })
 
   it("says which feature level is missing", async () => {

@@ -2,9 +2,11 @@
  * An idempotent producer that takes single records. Each topic is sent in rounds: the records that arrive during one
  * round form the batches of the next, so no record waits for a timer.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -17,9 +19,19 @@ import { makeProducer, type Producer } from "./Produce.ts"
 export interface Stored {
   readonly partition: number
   readonly offset: number
+  /** -1 unless the topic uses LogAppendTime. */
+  readonly appendTimeMs: number
 }
 
-interface Pending {
+export interface SendOptions {
+  readonly partition?: number
+  /** With false, a missing topic is an error even if the broker would create it. */
+  readonly create?: boolean
+  /** Compresses a record that is too large otherwise. */
+  readonly compress?: boolean
+}
+
+interface Pending extends SendOptions {
   readonly record: RecordInput
   readonly bytes: number
   readonly stored: Deferred.Deferred<Stored, ClientError>
@@ -27,7 +39,7 @@ interface Pending {
 
 /** Batches are small because a share fetch gets the whole batch, even for one record. */
 const BATCH_BYTES_MAX = 32 * 1024
-const PENDING_BYTES_MAX = 64 * 1024 * 1024
+const RECORD_BYTES_MAX = 64 * 1024 * 1024
 const RECORD_OVERHEAD_BYTES = 64
 const SLOW_SEND_MS = 250
 const METADATA_AGE_MS_MAX = 30_000
@@ -43,11 +55,12 @@ const sizeOf = ({ key, value, headers = [] }: RecordInput): number =>
 /** Returns a topic's current metadata. The broker creates a missing topic if it is configured to. */
 export const ensureTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
-  name: string
+  name: string,
+  create = true
 ): Effect.fn.Return<TopicMetadata, ClientError> {
   let tries = 0
   return yield* client.atAny(() =>
-    Effect.flatMap(client.metadata([name], true), ({ topics: [topic] }) => {
+    Effect.flatMap(client.metadata([name], create), ({ topics: [topic] }) => {
       if (topic?.errorCode === ErrorCode.NONE) return Effect.succeed(topic)
       const code = topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (code === ErrorCode.INVALID_TOPIC_EXCEPTION) {
@@ -59,6 +72,8 @@ export const ensureTopic = Effect.fnUntraced(function* (
     })
   )
 })
+
+const mayCreate = (records: ReadonlyArray<Pending>): boolean => records.some(({ create }) => create !== false)
 
 /** Runs `send`, and passes its failure to the records that it has not stored. */
 const orFail = (records: ReadonlyArray<Pending>, send: Effect.Effect<void, ClientError>): Effect.Effect<void> =>
@@ -72,7 +87,6 @@ export class BatchingProducer {
   /** The next round of each topic that is being sent. */
   readonly #rounds = new Map<string, Array<Pending>>()
   readonly #topics = new Map<string, { refreshAtMs: number; turn: number }>()
-  #pendingBytes = 0
   #current: Producer | undefined
 
   /** A send that is pending when `scope` closes never completes. */
@@ -81,17 +95,18 @@ export class BatchingProducer {
     this.#scope = scope
   }
 
-  /** Completes when the record is committed. Records with the same key are stored in the order of the calls. */
-  send(topic: string, record: RecordInput): Effect.Effect<Stored, ClientError> {
+  /**
+   * Completes when the record is committed. Records with the same key are stored in the order of the calls. Any number
+   * can wait while the broker makes progress. If a batch times out, the rest of its partition's round fails with it.
+   */
+  send(topic: string, record: RecordInput, options?: SendOptions): Effect.Effect<Stored, ClientError> {
     return Effect.suspend(() => {
-      const pending: Pending = { record, bytes: sizeOf(record), stored: Deferred.makeUnsafe() }
-      if (this.#pendingBytes + pending.bytes > PENDING_BYTES_MAX) {
+      const pending: Pending = { ...options, record, bytes: sizeOf(record), stored: Deferred.makeUnsafe() }
+      if (pending.bytes > RECORD_BYTES_MAX)
         return clientError(
           "unsupported",
-          `Cannot send to ${topic}: more than 64 MiB would be waiting. Send less at once.`
+          `Cannot send to ${topic}: the record has more than 64 MiB. Send a smaller one.`
         )
-      }
-      this.#pendingBytes += pending.bytes
       const round = this.#rounds.get(topic) ?? []
       round.push(pending)
       const start = this.#rounds.has(topic) ? Effect.void : Effect.forkIn(this.#drain(topic, round), this.#scope)
@@ -105,7 +120,6 @@ export class BatchingProducer {
       while (waiting.length > 0) {
         const round = waiting.splice(0)
         yield* orFail(round, this.#sendRound(topic, round))
-        for (const { bytes } of round) this.#pendingBytes -= bytes
       }
       this.#rounds.delete(topic)
     })
@@ -122,17 +136,21 @@ export class BatchingProducer {
       const nowMs = yield* Clock.currentTimeMillis
       // The first turn is random, so that short-lived producers do not all use one partition.
       const state = this.#topics.get(topic) ?? { refreshAtMs: 0, turn: runtime.randomBytes(1)[0]! }
+      const create = mayCreate(round)
       const isStale = nowMs >= state.refreshAtMs
       const { topicId, partitions } = yield* isStale
-        ? ensureTopic(client, topic)
-        : Effect.catch(client.placement(topic), () => ensureTopic(client, topic))
+        ? ensureTopic(client, topic, create)
+        : Effect.catch(client.placement(topic), () => ensureTopic(client, topic, create))
       if (isStale) state.refreshAtMs = nowMs + METADATA_AGE_MS_MAX
       this.#topics.set(topic, state)
       // Request one producer id, instead of one per partition.
       yield* this.#producer
       const led = partitions.filter(({ leaderId }) => leaderId >= 0)
-      const batches = Map.groupBy(round, ({ record: { key } }) =>
-        key == null ? (led[state.turn++ % led.length]?.partitionIndex ?? 0) : partitionOfKey(key, partitions.length)
+      const batches = Map.groupBy(
+        round,
+        ({ record: { key }, partition }) =>
+          partition ??
+          (key == null ? (led[state.turn++ % led.length]?.partitionIndex ?? 0) : partitionOfKey(key, partitions.length))
       )
       yield* Effect.forEach(
         batches,
@@ -152,13 +170,18 @@ export class BatchingProducer {
     batch: ReadonlyArray<Pending>
   ): Effect.Effect<void, ClientError> {
     const isGone = Effect.sleep(SLOW_SEND_MS).pipe(
-      Effect.andThen(ensureTopic(this.#client, topic)),
+      Effect.andThen(ensureTopic(this.#client, topic, mayCreate(batch))),
       Effect.matchEffect({
         // If the new topic has the partition, the retries of the send reach it.
         onSuccess: (now) =>
           now.topicId !== topicId && partition >= now.partitions.length ? Effect.succeed(true) : Effect.never,
-        // The send reports its own failure.
-        onFailure: () => Effect.never
+        onFailure: (error) => {
+          // The send reports any other failure itself.
+          if (error.code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || mayCreate(batch)) return Effect.never
+          // The interrupted batch may have used its sequence number.
+          this.#current = undefined
+          return error
+        }
       })
     )
     return Effect.flatMap(
@@ -177,7 +200,8 @@ export class BatchingProducer {
     topic: string,
     partition: number,
     batch: ReadonlyArray<Pending>,
-    isRetry = false
+    isRetry = false,
+    codec?: Codec
   ): Effect.Effect<void, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const inHalves = () =>
@@ -187,23 +211,39 @@ export class BatchingProducer {
         )
       if (batch.length > 1 && batch.reduce((sum, { bytes }) => sum + bytes, 0) > BATCH_BYTES_MAX)
         return yield* inHalves()
+      const timestamp = yield* Clock.currentTimeMillis
       const producer = yield* this.#producer
       const result = yield* Effect.result(
         producer.send(
           topic,
           partition,
-          batch.map(({ record }) => record)
+          batch.map(({ record }) => ({ timestamp, ...record })),
+          codec
         )
       )
       if (result._tag === "Success") {
         for (const [index, { stored }] of batch.entries()) {
-          Deferred.doneUnsafe(stored, Effect.succeed({ partition, offset: result.success.baseOffset + index }))
+          Deferred.doneUnsafe(
+            stored,
+            Effect.succeed({
+              partition,
+              offset: result.success.baseOffset + index,
+              appendTimeMs: result.success.logAppendTimeMs
+            })
+          )
         }
         return
       }
       const { code } = result.failure
-      if (code === ErrorCode.MESSAGE_TOO_LARGE)
-        return yield* batch.length > 1 ? inHalves() : orFail(batch, result.failure)
+      if (code === ErrorCode.MESSAGE_TOO_LARGE) {
+        if (batch.length > 1) return yield* inHalves()
+        const mayShrink = batch[0]!.compress && codec === undefined
+        return yield* mayShrink
+          ? this.#sendBatch(topic, partition, batch, isRetry, Codec.GZIP)
+          : orFail(batch, result.failure)
+      }
+      // An invalid record, such as one without a key in a compacted topic, must not fail the others.
+      if (code === ErrorCode.INVALID_RECORD) return yield* batch.length > 1 ? inHalves() : orFail(batch, result.failure)
       // The batch may be stored after all. The broker would then drop the next one, with the same sequence number.
       if (this.#current === producer) this.#current = undefined
       this.#topics.delete(topic)

@@ -165,7 +165,8 @@ export interface Producer {
   readonly send: (
     topic: string,
     partition: number,
-    records: ReadonlyArray<RecordInput>
+    records: ReadonlyArray<RecordInput>,
+    codec?: Codec
   ) => Effect.Effect<Appended, ClientError>
 }
 
@@ -191,21 +192,26 @@ export const makeProducer = Effect.fnUntraced(function* (
   const acks = options.idempotent === true ? -1 : (options.acks ?? -1)
   const identity = options.idempotent === true ? yield* initProducerId(client) : undefined
   const partitions = new Map<string, PartitionState>()
-  const codec = options.codec === undefined ? {} : { codec: options.codec, compress }
 
-  const send: Producer["send"] = (topic, partition, records) =>
+  const send: Producer["send"] = (topic, partition, records, codec = options.codec) =>
     Effect.suspend(() => {
       const key = `${topic}-${partition}`
       const known = partitions.get(key)
       const state = known ?? { lock: Semaphore.makeUnsafe(1), nextSequence: 0 }
       if (known === undefined) partitions.set(key, state)
-      return state.lock.withPermits(1)(sendNext(state, topic, partition, records))
+      return state.lock.withPermits(1)(sendNext(state, topic, partition, records, codec))
     })
 
-  const sendNext = (state: PartitionState, topic: string, partition: number, records: ReadonlyArray<RecordInput>) =>
+  const sendNext = (
+    state: PartitionState,
+    topic: string,
+    partition: number,
+    records: ReadonlyArray<RecordInput>,
+    codec?: Codec
+  ) =>
     Effect.suspend(() => {
       const numbered = identity === undefined ? {} : { ...identity, baseSequence: state.nextSequence }
-      const batch = buildBatch(records, { ...codec, ...numbered })
+      const batch = buildBatch(records, { ...(codec === undefined ? {} : { codec, compress }), ...numbered })
       return client.atLeader(topic, partition, (connection) =>
         Effect.gen(function* () {
           const { topicId } = yield* client.placement(topic)

@@ -21,7 +21,7 @@ export class QueueError extends Error {
   }
 }
 
-/** Thrown by a handler to end a job without another attempt. The job goes to the dead-letter topic, if there is one. */
+/** Thrown by a handler to end a job without another attempt. The job becomes a dead letter. */
 export class RejectJob extends Error {
   readonly _tag = "RejectJob"
   override readonly name = "RejectJob"

@@ -1,5 +1,5 @@
 /** Gives a share group the configs that a job queue needs. A config that is already set is never changed. */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
+
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import {
   alterConfigs,
@@ -9,41 +9,43 @@ import {
   describeConfigsAt
 } from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+
 import * as Effect from "effect/Effect"
-import { QueueError } from "./Errors.ts"
+import type { QueueError } from "./Errors.ts"
+import { configError } from "./Reports.ts"
 
 const RESET = "share.auto.offset.reset"
 const DELIVERY_LIMIT = "share.delivery.count.limit"
 const RENEW = "share.renew.acknowledge.enable"
-const DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
-const COPY_RECORD = "errors.deadletterqueue.copy.record.enable"
-const ACCEPTS_DEAD_LETTERS = "errors.deadletterqueue.group.enable"
+const ISOLATION = "share.isolation.level"
 /** Kafka's `ConfigSource` values for a config that is set on a topic or on a group. */
 const OWN_SOURCES = [1, 8]
 const PROPAGATION_MS_MAX = 1_000
 
 export interface GroupRules {
+  /** False if the other fields are assumed. */
+  readonly areKnown: boolean
   readonly renew: boolean
   readonly deliveryLimit: number
+  /** The delivery limit, if an operator has set it. */
+  readonly chosenLimit?: number | undefined
 }
 
-export const DEFAULT_RULES: GroupRules = { renew: true, deliveryLimit: 5 }
+export const DEFAULT_RULES: GroupRules = { areKnown: false, renew: true, deliveryLimit: 5 }
 
 type Configs = Readonly<Record<string, string>>
 
-const ownOf = (configs: ReadonlyArray<DescribedConfig>): Configs =>
+export const ownOf = (configs: ReadonlyArray<DescribedConfig>): Configs =>
   Object.fromEntries(
     configs.flatMap(({ name, value, configSource }) =>
       OWN_SOURCES.includes(configSource) && value !== null ? [[name, value]] : []
     )
   )
 
-const isFalse = (value: string | undefined): boolean => value?.trim().toLowerCase() === "false"
+export const isFalse = (value: string | undefined): boolean => value?.trim().toLowerCase() === "false"
 
 /** Sets the configs that are missing, and waits for every broker: a leader without them would skip or drop jobs. */
-const setMissing = (
+export const setMissing = (
   client: KafkaClient,
   resource: ConfigResource,
   own: Configs,
@@ -64,78 +66,38 @@ const setMissing = (
   return Effect.andThen(alterConfigs(client, resource, changes), propagated)
 }
 
-const prepareDeadLetters = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  group: ConfigResource,
-  wanted: true | string
-): Effect.fn.Return<void, ClientError> {
-  const refuse = (reason: string) => clientError("unsupported", reason)
-  if ((yield* shareVersionOf(client)) < 2) {
-    return yield* refuse("Dead letters need share.version 2, as in chronik-effect or Apache Kafka 4.4")
-  }
-  const own = ownOf(yield* describeConfigs(client, group))
-  const current = own[DEAD_LETTER_TOPIC]
-  const name = wanted === true ? current || `dlq.${group.name}` : wanted
-  if (current !== undefined && current !== name)
-    return yield* refuse(`Its ${DEAD_LETTER_TOPIC} is already "${current}"`)
-  const configs = { [DEAD_LETTER_TOPIC]: name, [COPY_RECORD]: "true" }
-  // Check the name and the permission first, so that a failure leaves no topic behind.
-  if (current === undefined)
-    yield* alterConfigs(client, group, [{ _tag: "Set", name: DEAD_LETTER_TOPIC, value: name }], true)
-  const created = yield* Effect.result(
-    createTopic(client, { name, configs: new Map([[ACCEPTS_DEAD_LETTERS, "true"]]) })
-  )
-  if (created._tag === "Failure") {
-    const { code } = created.failure
-    const isForbidden = code === ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    if (!isForbidden && code !== ErrorCode.TOPIC_ALREADY_EXISTS) return yield* created.failure
-    // A worker needs no permission on a topic that an operator has chosen.
-    if (!isForbidden || current === undefined) {
-      const topic = { kind: "topic", name } as const
-      const ofTopic = ownOf(yield* describeConfigs(client, topic))
-      if (isFalse(ofTopic[ACCEPTS_DEAD_LETTERS]))
-        return yield* refuse(`Topic ${name} has ${ACCEPTS_DEAD_LETTERS}=false`)
-      if (!(ACCEPTS_DEAD_LETTERS in ofTopic))
-        yield* setMissing(client, topic, ofTopic, { [ACCEPTS_DEAD_LETTERS]: "true" })
-    }
-  }
-  yield* setMissing(client, group, own, configs)
-})
-
-/** Returns the group's rules. A missing permission is only a warning, unless `deadLetter` needs it. */
+/** Returns the group's rules. A missing permission is only a warning. */
 export const prepareGroup = Effect.fnUntraced(function* (
   client: KafkaClient,
   name: string,
-  deadLetter: boolean | string,
   warn: (error: QueueError) => void
-): Effect.fn.Return<GroupRules, ClientError | QueueError> {
+): Effect.fn.Return<GroupRules, ClientError> {
   const group = { kind: "group", name } as const
-  const explained = (problem: string, cause: ClientError, advice: string) =>
-    new QueueError("CONFIG", `${problem}. ${cause.message.replace(/\.$/, "")}. ${advice}.`, cause)
-  if (deadLetter !== false) {
-    yield* Effect.mapError(prepareDeadLetters(client, group, deadLetter), (error) =>
-      error.retriable
-        ? error
-        : explained(
-            `Cannot set up dead letters for group ${name}`,
-            error,
-            "Correct that, or remove the deadLetter option"
-          )
-    )
-  }
-  let { deliveryLimit } = DEFAULT_RULES
+  let rules = DEFAULT_RULES
   let own: Configs = {}
-  const reset = yield* Effect.result(
+  const result = yield* Effect.result(
     Effect.flatMap(describeConfigs(client, group), (configs) => {
       own = ownOf(configs)
-      deliveryLimit = Number(configs.find((config) => config.name === DELIVERY_LIMIT)?.value ?? deliveryLimit)
-      return setMissing(client, group, own, { [RESET]: "earliest" })
+      const deliveryLimit = Number(
+        configs.find((config) => config.name === DELIVERY_LIMIT)?.value ?? rules.deliveryLimit
+      )
+      const isChosen = DELIVERY_LIMIT in own || deliveryLimit !== DEFAULT_RULES.deliveryLimit
+      rules = {
+        areKnown: true,
+        renew: !isFalse(own[RENEW]),
+        deliveryLimit,
+        chosenLimit: isChosen ? deliveryLimit : undefined
+      }
+      return setMissing(client, group, own, { [RESET]: "earliest", [ISOLATION]: "read_committed" })
     })
   )
-  if (reset._tag === "Failure") {
-    if (reset.failure.retriable) return yield* reset.failure
-    const advice = `Have an operator set ${RESET}=earliest on the group, and pass configureGroup: false`
-    warn(explained(`Group ${name} may skip jobs that were sent before its first worker started`, reset.failure, advice))
-  }
-  return { renew: !isFalse(own[RENEW]), deliveryLimit }
+  if (result._tag === "Success") return rules
+  if (result.failure.retriable) return yield* result.failure
+  const risks = [
+    ...(RESET in own ? [] : ["skip jobs that were sent before its first worker started"]),
+    ...(ISOLATION in own ? [] : ["run jobs of aborted transactions"])
+  ]
+  const advice = `Have an operator set ${RESET}=earliest and ${ISOLATION}=read_committed on the group, and allow the worker DescribeConfigs on it`
+  warn(configError(`Group ${name} may ${risks.join(", and ")}`, result.failure, advice))
+  return rules
 })

@@ -12,9 +12,18 @@ import {
   satisfying,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
-import type { QueueOptions, SaslOptions, SendOptions, StopOptions, TlsOptions, WorkOptions } from "./Types.ts"
+import type {
+  QueueOptions,
+  RetryOptions,
+  SaslOptions,
+  SendOptions,
+  StopOptions,
+  TlsOptions,
+  WorkOptions
+} from "./Types.ts"
 
 const TIMER_MS_MAX = 0x7fff_ffff
+const DELAY_MS_MAX = 366 * 86_400_000
 const CONCURRENCY_MAX = 10_000
 
 /** Unlike other checks, this one does not show the value. */
@@ -54,7 +63,21 @@ export const QUEUE_OPTIONS: Check = fields({
   } satisfies Checks<SaslOptions>)
 } satisfies Checks<QueueOptions>)
 
-export const SEND_OPTIONS: Check = fields({ key: string, headers: recordOf(string) } satisfies Checks<SendOptions>)
+const delay: Check = satisfying(
+  `a number of milliseconds from 0 to ${DELAY_MS_MAX} (366 days)`,
+  (value) => typeof value === "number" && value >= 0 && value <= DELAY_MS_MAX
+)
+
+export const STANDARD_SCHEMA: Check = satisfying(
+  "a Standard Schema, such as one of Zod or Valibot, or the result of Effect's Schema.toStandardSchemaV1",
+  (value) => typeof Object(value)["~standard"]?.validate === "function"
+)
+
+export const SEND_OPTIONS: Check = fields({
+  delayMs: delay,
+  key: string,
+  headers: recordOf(string)
+} satisfies Checks<SendOptions>)
 
 export const STOP_OPTIONS: Check = fields({ timeoutMs: integer(0, TIMER_MS_MAX) } satisfies Checks<StopOptions>)
 
@@ -63,14 +86,15 @@ export const WORKER_CHECKS: Checks<Omit<WorkOptions, "parse" | "format">> = {
   group: text,
   concurrency: integer(1, CONCURRENCY_MAX),
   timeoutMs: integer(1, TIMER_MS_MAX),
+  retry: fields({ attempts: integer(1), delaysMs: listOf(delay) } satisfies Checks<RetryOptions>),
   deadLetter: booleanOr(text),
   configureGroup: boolean,
   onAcknowledged: callback,
   onError: callback
 }
 
-export const WORK_OPTIONS: Check = (value, name) =>
-  fields({ ...WORKER_CHECKS, format: oneOf(["json", "text", "bytes"]), parse: callback })(value, name) ??
-  ((value as WorkOptions).deadLetter && (value as WorkOptions).configureGroup === false
-    ? "deadLetter sets group configs, but configureGroup is false. Remove one of them."
-    : undefined)
+export const WORK_OPTIONS: Check = fields({
+  ...WORKER_CHECKS,
+  format: oneOf(["json", "text", "bytes"]),
+  parse: callback
+})

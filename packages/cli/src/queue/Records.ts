@@ -1,8 +1,7 @@
 /** Converts between jobs and Kafka records, and carries the trace context from a job to the jobs that it sends. */
 import { AsyncLocalStorage } from "node:async_hooks"
-import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
+import type { Content, History } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
-import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Job, SendOptions, WorkOptions } from "./Types.ts"
 
 /** The headers of the job whose handler is running. */
@@ -46,7 +45,7 @@ function bytesOf(value: unknown): Uint8Array {
   return encoder.encode(json)
 }
 
-export function recordOf(value: unknown, { key, headers = {} }: SendOptions): RecordInput {
+export function recordOf(value: unknown, { key, headers = {} }: SendOptions): Content & { readonly timestamp: number } {
   const { traceparent, tracestate } = ("traceparent" in headers ? undefined : runningHeaders.getStore()) ?? {}
   return {
     timestamp: Date.now(),
@@ -66,14 +65,15 @@ export function payloadOf(value: Uint8Array | null, format: WorkOptions["format"
 }
 
 export const jobOf = (
-  topic: string,
-  { partition, record, deliveryCount }: Delivery
+  { topic, partition, offset, timestamp }: Omit<History, "error">,
+  { key, headers }: Content,
+  attempt: number
 ): Omit<Job, "value" | "signal"> => ({
   topic,
   partition,
-  offset: record.offset,
-  key: record.key === null ? undefined : lenient.decode(record.key),
-  headers: Object.fromEntries(record.headers.map(({ key, value }) => [key, lenient.decode(value ?? undefined)])),
-  timestamp: record.timestamp,
-  attempt: deliveryCount
+  offset,
+  key: key === null ? undefined : lenient.decode(key),
+  headers: Object.fromEntries(headers.map((one) => [one.key, lenient.decode(one.value ?? undefined)])),
+  timestamp,
+  attempt
 })

@@ -30,12 +30,15 @@ export interface SaslOptions {
 }
 
 export interface SendOptions {
+  /** How long the job waits before any worker gets it. At most 366 days. */
+  readonly delayMs?: number | undefined
   /** Chooses the partition. Jobs with the same key can still run concurrently. */
   readonly key?: string | undefined
   /** Inside a handler, `traceparent` and `tracestate` default to those of the running job. */
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
+/** `send` returns the partition and offset -1 for a delayed job, which enters its topic later. */
 export interface SentJob {
   readonly topic: string
   readonly partition: number
@@ -53,7 +56,7 @@ export interface Job<T = unknown> extends SentJob {
   readonly headers: Readonly<Record<string, string>>
   /** The record's timestamp, in milliseconds since 1970. */
   readonly timestamp: number
-  /** Kafka's delivery count, which starts at 1. */
+  /** Counts the deliveries of the job to its group, from 1. */
   readonly attempt: number
   /** Aborted when the job loses its lock or times out. The handler's result is then ignored. */
   readonly signal: Signal
@@ -64,6 +67,16 @@ export type Outcome = "accept" | "release" | "reject"
 /** Returning accepts the job, throwing releases it for another attempt, and throwing `RejectJob` rejects it. */
 export type Handler<T> = (job: Job<T>) => unknown
 
+export interface RetryOptions {
+  /**
+   * The waits after the first, the second and each later failure. The last one repeats, and each gets up to 20% of jitter.
+   * Default: 1 s, 4 s, 16 s, 1 min, 4 min, 15 min and then 1 h.
+   */
+  readonly delaysMs?: ReadonlyArray<number> | undefined
+  /** Default: one more than the given `delaysMs`, or else the delivery limit that an operator has set, or else 10. */
+  readonly attempts?: number | undefined
+}
+
 export interface WorkOptions<T = unknown> {
   /** The share group. Each group gets every job. Default: the topic's name. */
   readonly group?: string | undefined
@@ -71,7 +84,11 @@ export interface WorkOptions<T = unknown> {
   readonly concurrency?: number | undefined
   /** How long a handler may run before its job is released. Default: 300,000. */
   readonly timeoutMs?: number | undefined
-  /** Keeps rejected and exhausted jobs in this topic. `true` means the group's current one, or else `dlq.<group>`. */
+  readonly retry?: RetryOptions | undefined
+  /**
+   * The topic for rejected and exhausted jobs. Default: the group's current one, or else `dlq.<group>`, with a warning if
+   * it cannot be set up. With `true` or a name, that is an error. With `false`, the worker keeps no dead letters.
+   */
   readonly deadLetter?: boolean | string | undefined
   /** With `false`, the worker neither reads nor sets the group's configs. */
   readonly configureGroup?: boolean | undefined
@@ -95,11 +112,46 @@ export interface Worker extends AsyncDisposable {
   readonly stop: (options?: StopOptions) => Promise<void>
 }
 
+/** The part of https://standardschema.dev that the queue uses. */
+export interface StandardSchema<Input, Output> {
+  readonly "~standard": {
+    readonly validate: (value: unknown) => Validated<Output> | Promise<Validated<Output>>
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined
+  }
+}
+
+type Path = ReadonlyArray<PropertyKey | { readonly key: PropertyKey }>
+type Validated<T> =
+  | { readonly value: T; readonly issues?: undefined }
+  | { readonly issues: ReadonlyArray<{ readonly message: string; readonly path?: Path | undefined }> }
+
+export interface JobTopic<T, Input = T> {
+  readonly send: (value: Input, options?: SendOptions) => Promise<SentJob>
+  readonly work: (handler: Handler<T>, options?: Omit<WorkOptions<T>, "format" | "parse">) => Promise<Worker>
+}
+
+type Format = WorkOptions["format"]
+type Unparsed<T, F> = WorkOptions<T> & { readonly format: F; readonly parse?: undefined }
+/** Only `parse` can turn text or bytes into another type. */
+type Parsed<F> = { readonly format?: F } & ([F] extends ["text"] | ["bytes"] ? { readonly parse: unknown } : unknown)
+
+interface Work {
+  <T extends string = string>(topic: string, handler: Handler<T>, options: Unparsed<T, "text">): Promise<Worker>
+  (topic: string, handler: Handler<Uint8Array>, options: Unparsed<Uint8Array, "bytes">): Promise<Worker>
+  <T = unknown, F extends Format = Format>(
+    topic: string,
+    handler: Handler<T>,
+    options?: WorkOptions<T> & Parsed<F>
+  ): Promise<Worker>
+}
+
 export interface Queue extends AsyncDisposable {
   /** Sends a value as JSON, or a `Uint8Array` as it is. Resolves when the job is committed. */
   readonly send: (topic: string, value: unknown, options?: SendOptions) => Promise<SentJob>
   /** Starts a worker. Resolves when it has joined its group. */
-  readonly work: <T = unknown>(topic: string, handler: Handler<T>, options?: WorkOptions<T>) => Promise<Worker>
+  readonly work: Work
+  /** Names a topic whose jobs are JSON of one type. A schema validates them when they are sent, and before they run. */
+  readonly topic: <T = unknown, Input = T>(name: string, schema?: StandardSchema<Input, T>) => JobTopic<T, Input>
   /** Stops all workers, waits for pending sends and disconnects. */
   readonly close: (options?: StopOptions) => Promise<void>
 }

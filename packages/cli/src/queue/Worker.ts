@@ -1,9 +1,8 @@
 /** Runs a handler for each record of a share consumer. A job occupies its slot until its outcome is confirmed. */
 
-import { inspect } from "node:util"
 import { ensureTopic } from "@chronik-effect/client/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { splitHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { type Delivery, makeShareConsumer, type ShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { CLOSE_MS_MAX, shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
 import * as Deferred from "effect/Deferred"
@@ -11,55 +10,29 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as FiberSet from "effect/FiberSet"
 import type * as Scope from "effect/Scope"
-import { escapedText } from "../render/escaped.ts"
 import { CONTROL, type Control } from "./Control.ts"
-import { QueueError, type QueueErrorCode, RejectJob } from "./Errors.ts"
+import { prepareDeadLetters } from "./DeadLetterSetup.ts"
+import type { Delays } from "./Delays.ts"
+import { QueueError, RejectJob } from "./Errors.ts"
+import { FailedJobs } from "./FailedJobs.ts"
 import { DEFAULT_RULES, prepareGroup } from "./GroupSetup.ts"
 import { jobOf, payloadOf, runningHeaders } from "./Records.ts"
+import { callHook, jobError, print, queueErrorOf, storedReasonOf } from "./Reports.ts"
+import { retryPolicyOf } from "./Retry.ts"
+import { RetryTopics } from "./RetryTopics.ts"
 import type { Handler, Job, Outcome, WorkOptions } from "./Types.ts"
 
 const DEFAULT_TIMEOUT_MS = 300_000
-/** How long a job in its last attempt keeps the worker from fetching. */
+/** How long a job in its last delivery keeps the worker from fetching. */
 const ISOLATION_MS_MAX = 10_000
 
 /** A job whose value is set once its payload has been parsed. */
 type StartedJob<T> = Job<T | undefined> & { value: T | undefined }
 
-export const queueErrorOf = (error: ClientError | QueueError): QueueError =>
-  error instanceof QueueError ? error : new QueueError("BROKER", error.message, error)
-
-/** Describes whatever a handler throws. */
-function reasonOf(thrown: unknown): string {
-  try {
-    const message: unknown = typeof thrown === "string" ? thrown : Object(thrown).message
-    return typeof message === "string" ? message : inspect(thrown, { breakLength: Number.POSITIVE_INFINITY })
-  } catch {
-    return "a value that cannot be printed"
-  }
-}
-
-const jobError = (job: Job, code: QueueErrorCode, what: string, cause?: unknown): QueueError => {
-  const reason = cause === undefined ? "." : `: ${reasonOf(cause)}`
-  return new QueueError(
-    code,
-    `Job ${job.topic}-${job.partition}@${job.offset} (attempt ${job.attempt}) ${what}${reason}`,
-    cause
-  )
-}
-
 const outcomeOf = (error: QueueError | undefined): Outcome => {
   if (error === undefined) return "accept"
   return error.code === "REJECTED" || error.code === "INVALID_PAYLOAD" ? "reject" : "release"
 }
-
-const print = ({ code, message, cause }: QueueError): void =>
-  console.error("chronik-effect/queue:", escapedText(message), ...(code === "HANDLER_FAILED" ? ["\n", cause] : []))
-
-/** Calls a hook without waiting for it. Its failure must not affect a job. */
-const callHook = (name: string, hook: () => unknown): void =>
-  void runningHeaders
-    .run(undefined, async () => hook())
-    .catch((cause) => console.error(`chronik-effect/queue: ${name} failed:`, cause))
 
 export class JobWorker<T> {
   readonly #topic: string
@@ -68,6 +41,10 @@ export class JobWorker<T> {
   /** The free slots and the pulls for which no record has been requested yet. */
   #slots = 0
   #pulls = 0
+  /** How many jobs wait in this worker without a slot. */
+  #held = 0
+  /** The deliveries that have paused fetching. */
+  readonly #isolated = new WeakSet<Delivery>()
   /** The deliveries that reached the handler, and thereby answered a pull. */
   readonly #handled = new WeakSet<Delivery>()
   readonly #stopping = Deferred.makeUnsafe<void>()
@@ -91,12 +68,13 @@ export class JobWorker<T> {
   }
 
   /** Works until it is stopped. Fails only before it has called `joined`. */
-  run(client: KafkaClient, joined: () => void): Effect.Effect<void, ClientError | QueueError> {
+  run(delays: Delays, joined: () => void): Effect.Effect<void, ClientError | QueueError> {
     const work = Effect.gen({ self: this }, function* () {
       const stopped = Effect.flatMap(Deferred.await(this.#stopping), () =>
         Effect.fail(new QueueError("CLOSED", "work(): the queue was closed before the worker had started."))
       )
-      const { consumer, deliveryLimit } = yield* Effect.raceFirst(this.#join(client), stopped)
+      const { consumer, failed } = yield* Effect.raceFirst(this.#join(delays), stopped)
+      const { concurrency = 1 } = this.#options
       const running = yield* FiberSet.make()
       const request = (slots: number, pulls: number) => {
         const count = Math.min(this.#slots + slots, this.#pulls + pulls)
@@ -106,16 +84,25 @@ export class JobWorker<T> {
       }
       const start = (delivery: Delivery) =>
         Effect.gen({ self: this }, function* () {
+          let isHeld = false
+          // Further waiting jobs keep their slots, so that a worker whose jobs all fail stops fetching.
+          const onHold = () => {
+            isHeld = this.#held < concurrency
+            if (!isHeld) return
+            this.#held++
+            request(1, 0)
+          }
+          const end = Effect.sync(() => {
+            if (isHeld) this.#held--
+            request(isHeld ? 0 : 1, this.#handled.has(delivery) ? 0 : 1)
+          })
           const job = yield* FiberSet.run(
             running,
             this.#declines(delivery)
               ? Effect.catch(delivery.acknowledge("release"), (error) => Effect.sync(() => this.#onError(error)))
-              : Effect.ensuring(
-                  this.#process(delivery),
-                  Effect.sync(() => request(1, this.#handled.has(delivery) ? 0 : 1))
-                )
+              : Effect.ensuring(this.#process(delivery, failed, onHold), end)
           )
-          if (delivery.deliveryCount < deliveryLimit) return
+          if (!this.#isolated.has(delivery)) return
           // If this job crashes the process, it must not take the last attempts of other jobs with it.
           yield* FiberSet.run(
             running,
@@ -125,10 +112,12 @@ export class JobWorker<T> {
       yield* Effect.forkScoped(Effect.forever(Effect.flatMap(consumer.take, (taken) => Effect.forEach(taken, start))))
       const onPull = this.#options[CONTROL]?.onPull
       onPull?.(() => request(0, 1))
-      request(this.#options.concurrency ?? 1, onPull === undefined ? Number.POSITIVE_INFINITY : 0)
+      request(concurrency, onPull === undefined ? Number.POSITIVE_INFINITY : 0)
       joined()
       yield* Deferred.await(this.#stopping)
       yield* Effect.forEach(yield* consumer.stopFetching, start)
+      // A handler that calls `stop` at once is not in the set yet.
+      yield* Effect.yieldNow
       yield* FiberSet.awaitEmpty(running)
     })
     const overdue = Effect.andThen(Deferred.await(this.#abandoned), Effect.sleep(CLOSE_MS_MAX))
@@ -136,19 +125,34 @@ export class JobWorker<T> {
   }
 
   #join(
-    client: KafkaClient
-  ): Effect.Effect<{ consumer: ShareConsumer; deliveryLimit: number }, ClientError | QueueError, Scope.Scope> {
+    delays: Delays
+  ): Effect.Effect<{ consumer: ShareConsumer; failed: FailedJobs }, ClientError | QueueError, Scope.Scope> {
     return Effect.gen({ self: this }, function* () {
+      const { client } = delays
       const topic = this.#topic
       const onError = this.#onError
-      const { group = topic, deadLetter = false, configureGroup = true } = this.#options
+      const { group = topic, deadLetter: wanted, configureGroup = true, retry } = this.#options
       yield* shareVersionOf(client)
       yield* ensureTopic(client, topic)
-      const { renew, deliveryLimit } = configureGroup
-        ? yield* prepareGroup(client, group, deadLetter, onError)
-        : DEFAULT_RULES
-      const consumer = yield* makeShareConsumer(client, { group, topic, renew, pauseAtCount: deliveryLimit, onError })
-      return { consumer, deliveryLimit }
+      // A worker that cannot start reports only why.
+      const warnings: Array<QueueError> = []
+      const warn = (warning: QueueError) => void warnings.push(warning)
+      const deadLetters = yield* prepareDeadLetters({ client, topic, group, wanted, configureGroup, warn })
+      const rules = configureGroup ? yield* prepareGroup(client, group, warn) : DEFAULT_RULES
+      const pausesAt = (delivery: Delivery): boolean => {
+        if (failed.isSuspect(delivery)) this.#isolated.add(delivery)
+        return this.#isolated.has(delivery)
+      }
+      const consumer = yield* makeShareConsumer(client, { group, topic, renew: rules.renew, pausesAt, onError })
+      for (const warning of warnings) onError(warning)
+      const common = { delays, group, topic, scope: yield* Effect.scope, onError }
+      // Only the broker can apply a delivery limit that the worker cannot read.
+      const sendsRetries = rules.areKnown || retry !== undefined
+      const policy = retryPolicyOf(retry, sendsRetries ? rules.chosenLimit : Number.POSITIVE_INFINITY)
+      const retryTopics = new RetryTopics({ ...common, sendsRetries, read: consumer.subscribe })
+      const failed = new FailedJobs({ ...common, rules, policy, retryTopics, deadLetters, stopping: this.#stopping })
+      yield* retryTopics.start
+      return { consumer, failed }
     })
   }
 
@@ -159,17 +163,29 @@ export class JobWorker<T> {
    * pass a job around until it is discarded. They therefore decline only its first delivery.
    */
   #declines({ deliveryCount }: Delivery): boolean {
-    return Deferred.isDoneUnsafe(deliveryCount === 1 ? this.#stopping : this.#abandoned)
+    return deliveryCount === 1 && Deferred.isDoneUnsafe(this.#stopping)
   }
 
   #report(error: QueueError, job?: Job<T | undefined>): void {
     callHook("onError", () => (this.#options.onError ?? print)(error, job))
   }
 
-  #process(delivery: Delivery): Effect.Effect<void> {
+  #process(delivery: Delivery, failed: FailedJobs, onHold: () => void): Effect.Effect<void> {
     const { timeoutMs = DEFAULT_TIMEOUT_MS, onAcknowledged } = this.#options
     const controller = new AbortController()
-    const job: StartedJob<T> = { ...jobOf(this.#topic, delivery), value: undefined, signal: controller.signal }
+    const { record, partition, deliveryCount } = delivery
+    const retried = delivery.topic === this.#topic ? undefined : splitHistory(record)
+    const content = retried?.content ?? record
+    const origin = retried?.history ?? {
+      topic: delivery.topic,
+      partition,
+      offset: record.offset,
+      timestamp: record.timestamp,
+      attempts: 0
+    }
+    const isRescued = failed.mustRescue(delivery)
+    const attempts = origin.attempts + deliveryCount - (isRescued ? 1 : 0)
+    const job: StartedJob<T> = { ...jobOf(origin, content, attempts), value: undefined, signal: controller.signal }
     const abort = (error: QueueError) => {
       controller.abort(error)
       this.#report(error, job)
@@ -179,21 +195,37 @@ export class JobWorker<T> {
     return Effect.gen({ self: this }, function* () {
       // A handler that has lost its lock keeps its slot, so that no more than `concurrency` handlers run.
       yield* Effect.forkChild(Effect.catch(delivery.lost, lose), { startImmediately: true })
+      const pauseMs = failed.pauseBeforeMs(delivery, attempts)
+      if (pauseMs > 0) yield* Effect.sleep(pauseMs)
       if (job.signal.aborted) return
-      const error = yield* Effect.raceAllFirst([
-        Effect.promise(() => runningHeaders.run(job.headers, () => this.#attempt(job, delivery))),
-        Effect.map(Effect.sleep(timeoutMs), () => jobError(job, "TIMED_OUT", `exceeded the timeoutMs of ${timeoutMs}`)),
-        Effect.map(Deferred.await(this.#abandoned), () =>
-          jobError(job, "CLOSED", "was still running when its worker stopped")
-        )
-      ])
+      const error = isRescued
+        ? jobError(job, "LOCK_LOST", "ended without an outcome. It may be crashing its workers")
+        : yield* Effect.raceAllFirst([
+            Effect.map(Deferred.await(this.#abandoned), () =>
+              jobError(job, "CLOSED", "was still running when its worker stopped")
+            ),
+            Effect.promise(() => runningHeaders.run(job.headers, () => this.#attempt(job, delivery))),
+            Effect.map(Effect.sleep(timeoutMs), () =>
+              jobError(job, "TIMED_OUT", `exceeded the timeoutMs of ${timeoutMs}`)
+            )
+          ])
       if (job.signal.aborted) return
       if (error?.code === "TIMED_OUT" || error?.code === "CLOSED") abort(error)
       else if (error !== undefined) this.#report(error, job)
       const outcome = outcomeOf(error)
+      const kind = outcome === "reject" ? "rejected" : error?.code === "CLOSED" ? "stopped" : "failed"
+      const settled =
+        error === undefined
+          ? delivery.acknowledge("accept")
+          : failed.settle({
+              delivery,
+              content,
+              history: { ...origin, attempts, error: storedReasonOf(error) },
+              kind,
+              onHold
+            })
       // `lose` reports a failure.
-      if (yield* Effect.isSuccess(delivery.acknowledge(outcome)))
-        callHook("onAcknowledged", () => onAcknowledged?.(job, outcome))
+      if (yield* Effect.isSuccess(settled)) callHook("onAcknowledged", () => onAcknowledged?.(job, outcome))
     })
   }
 

@@ -31,7 +31,7 @@ import type {
 } from "./Types.ts"
 
 export { QueueError, RejectJob } from "./index.ts"
-export type { Job, Outcome, QueueOptions, SendOptions, SentJob, StopOptions } from "./Types.ts"
+export type { Job, Outcome, QueueOptions, RetryOptions, SendOptions, SentJob, StopOptions } from "./Types.ts"
 
 export interface WorkerOptions<A> extends Omit<WorkOptions, "format" | "parse" | "onAcknowledged" | "onError"> {
   readonly onAcknowledged?: ((job: Job<A | undefined>, outcome: Outcome) => Effect.Effect<unknown>) | undefined

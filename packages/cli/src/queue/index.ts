@@ -8,7 +8,7 @@
  * ```
  */
 
-import { BatchingProducer, type Stored } from "@chronik-effect/client/BatchingProducer.ts"
+import { BatchingProducer } from "@chronik-effect/client/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type ClientTls, tlsProblem } from "@chronik-effect/client/io/NetClient.ts"
 import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -18,22 +18,28 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
 import { checkNode } from "../embedding/NodeVersion.ts"
+import { Delays } from "./Delays.ts"
 import { QueueError } from "./Errors.ts"
 import { callback, QUEUE_OPTIONS, SEND_OPTIONS, STOP_OPTIONS, WORK_OPTIONS } from "./OptionChecks.ts"
 import { recordOf } from "./Records.ts"
-import type { Queue, QueueOptions, TlsOptions, Worker } from "./Types.ts"
-import { JobWorker, queueErrorOf } from "./Worker.ts"
+import { queueErrorOf } from "./Reports.ts"
+import { type Send, topicOf } from "./Topic.ts"
+import type { Handler, Queue, QueueOptions, SentJob, TlsOptions, Worker, WorkOptions } from "./Types.ts"
+import { JobWorker } from "./Worker.ts"
 
 export { QueueError, type QueueErrorCode, RejectJob } from "./Errors.ts"
 export type {
   Handler,
   Job,
+  JobTopic,
   Outcome,
   Queue,
   QueueOptions,
+  RetryOptions,
   SaslOptions,
   SendOptions,
   SentJob,
+  StandardSchema,
   StopOptions,
   TlsOptions,
   Worker,
@@ -72,7 +78,7 @@ const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: Que
 })
 
 /** Starts a worker, and keeps it in `workers` until it has ended. */
-function start<T>(client: KafkaClient, jobs: JobWorker<T>, workers: Set<Worker>): Promise<Worker> {
+function start<T>(delays: Delays, jobs: JobWorker<T>, workers: Set<Worker>): Promise<Worker> {
   return new Promise((resolve, reject) => {
     const stop: Worker["stop"] = async (options = {}) => {
       checkArgument("stop()", "options", options, STOP_OPTIONS)
@@ -83,7 +89,7 @@ function start<T>(client: KafkaClient, jobs: JobWorker<T>, workers: Set<Worker>)
     }
     const worker: Worker = { stop, [Symbol.asyncDispose]: () => stop() }
     workers.add(worker)
-    const ended = run(jobs.run(client, () => resolve(worker)))
+    const ended = run(jobs.run(delays, () => resolve(worker)))
       .catch(reject)
       .finally(() => workers.delete(worker))
   })
@@ -91,34 +97,43 @@ function start<T>(client: KafkaClient, jobs: JobWorker<T>, workers: Set<Worker>)
 
 function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
   const producer = new BatchingProducer(client, scope)
+  const delays = new Delays(client, producer, scope)
   const workers = new Set<Worker>()
   /** The pending sends, each with the function that rejects it. */
   const sends = new Map<Promise<unknown>, (error: QueueError) => void>()
   let acceptsWorkers = true
   let acceptsJobs = true
+  const send: Send = async (topic, value, options = {}, check) => {
+    checkArgument("send()", "topic", topic, text)
+    checkArgument("send()", "options", options, SEND_OPTIONS)
+    if (!acceptsJobs) throw closed("send()")
+    const record = recordOf(value, options)
+    const store: Effect.Effect<Omit<SentJob, "topic">, ClientError> = options.delayMs
+      ? Effect.as(delays.send(topic, record, options.delayMs), { partition: -1, offset: -1 })
+      : producer.send(topic, record)
+    const { promise: stored, resolve, reject } = Promise.withResolvers<Omit<SentJob, "topic">>()
+    const sent = check === undefined ? run(store) : check(record.value).then(() => run(store))
+    sent.then(resolve, reject)
+    sends.set(stored, reject)
+    const { partition, offset } = await stored.finally(() => sends.delete(stored))
+    return { topic, partition, offset }
+  }
   const queue: Queue = {
-    send: async (topic, value, options = {}) => {
-      checkArgument("send()", "topic", topic, text)
-      checkArgument("send()", "options", options, SEND_OPTIONS)
-      if (!acceptsJobs) throw closed("send()")
-      const { promise: stored, resolve, reject } = Promise.withResolvers<Stored>()
-      run(producer.send(topic, recordOf(value, options))).then(resolve, reject)
-      sends.set(stored, reject)
-      return { topic, ...(await stored.finally(() => sends.delete(stored))) }
-    },
-    work: async (topic, handler, options = {}) => {
+    send: (topic, value, options) => send(topic, value, options),
+    topic: (name, schema) => topicOf(send, queue.work, name, schema),
+    work: async <T>(topic: string, handler: Handler<T>, options: WorkOptions<T> = {}) => {
       checkArgument("work()", "topic", topic, text)
       checkArgument("work()", "handler", handler, callback)
       checkArgument("work()", "options", options, WORK_OPTIONS)
       if (!acceptsWorkers) throw closed("work()")
-      return start(client, new JobWorker(topic, handler, options), workers)
+      return start(delays, new JobWorker(topic, handler, options), workers)
     },
     close: async (options = {}) => {
       checkArgument("close()", "options", options, STOP_OPTIONS)
       acceptsWorkers = false
       const deadlineMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY)
       // Running handlers may still send jobs.
-      await Promise.all([...workers].map((worker) => worker.stop(options)))
+      await Promise.all([...[...workers].map((worker) => worker.stop(options)), run(delays.stop)])
       acceptsJobs = false
       const settled = Effect.promise(() => Promise.allSettled(sends.keys()))
       await run(Effect.timeoutOption(settled, Math.max(0, deadlineMs - performance.now())))

@@ -1,12 +1,15 @@
 /** Creates the topics that hold copies of jobs, so that a copy is as safe as its original. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
 import { createTopic, type NewTopic, topicConfigs, validateTopic } from "../Admin.ts"
 import { brokerError, type ClientError, clientError } from "../ClientError.ts"
 import { describeConfigs } from "../ConfigAdmin.ts"
 import { type KafkaClient, retrying } from "../KafkaClient.ts"
 import { shareOffsets } from "../ShareGroupAdmin.ts"
+import { makeShareConsumer } from "../share/ShareConsumer.ts"
 import { retryTopicOf, STAY_MS, waitTopicOf } from "./JobTopics.ts"
 
 export type Configs = ReadonlyMap<string, string | null>
@@ -36,7 +39,7 @@ export const topicExists = (client: KafkaClient, topic: string): Effect.Effect<b
   client.atAny(() =>
     Effect.catchIf(
       Effect.as(client.placement(topic, true), true),
-      ({ code }) => code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      (error) => error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       () => Effect.succeed(false)
     )
   )
@@ -123,19 +126,21 @@ export const ensureRetryTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   group: string,
   topic: string
-): Effect.fn.Return<string, ClientError> {
+): Effect.fn.Return<string, ClientError, Scope.Scope> {
   const name = retryTopicOf(group, topic)
   yield* createLike(client, topic, { name, partitions: 1 })
   yield* requireAccess(client, name, "Write")
   const configs = yield* ifAllowed(describeConfigs(client, { kind: "group", name: group }), [])
   if (configs.some((one) => one.name === "share.auto.offset.reset" && one.value === "earliest")) return name
   // With another offset reset, the group skips what arrives before its first fetch.
-  yield* retrying(client.timeoutMs, () =>
-    Effect.filterOrFail(
-      shareOffsets(client, group),
-      (offsets) => offsets.some((one) => one.topic === name),
-      () => clientError("timeout", `Group ${group} has not begun to read ${name}. Start one of its workers.`)
-    )
-  )
+  const hasStarted = Effect.map(shareOffsets(client, group), (offsets) => offsets.some((one) => one.topic === name))
+  if (yield* hasStarted) return name
+  let problem = clientError("timeout", `Group ${group} did not begin to read ${name} in time.`)
+  const onError = (error: ClientError) => {
+    problem = error
+  }
+  const consumer = yield* makeShareConsumer(client, { group, topic: name, onError })
+  consumer.request(1)
+  yield* retrying(client.timeoutMs, () => Effect.flatMap(hasStarted, (has) => (has ? Effect.void : problem)))
   return name
-})
+}, Effect.scoped)

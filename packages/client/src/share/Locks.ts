@@ -3,7 +3,7 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ShareFetchResponse } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
-import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
+import { AcknowledgeType, STANDS_FOR } from "@chronik-effect/core/share/Acknowledgements.ts"
 import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -19,7 +19,11 @@ export const ACKNOWLEDGE_TYPES = {
 } as const
 export type Outcome = "accept" | "release" | "reject"
 
+/** What an accept stands for if the member has stored the record elsewhere. chronik-effect counts it as that. */
+export type StandsFor = keyof typeof STANDS_FOR
+
 export interface Delivery {
+  readonly topic: string
   readonly partition: number
   readonly record: ReadRecord
   /** Starts at 1. */
@@ -27,7 +31,7 @@ export interface Delivery {
   /** Fails if the member loses the record's lock, and otherwise never completes. */
   readonly lost: Effect.Effect<never, ClientError>
   /** Completes when the leader has confirmed the acknowledgement. Only the first outcome counts. */
-  readonly acknowledge: (outcome: Outcome) => Effect.Effect<void, ClientError>
+  readonly acknowledge: (outcome: Outcome, standsFor?: StandsFor) => Effect.Effect<void, ClientError>
 }
 
 /** The lock of one record, or of a range of offsets without readable records. */
@@ -37,6 +41,7 @@ export interface Lock extends SharePartitionId {
   readonly ended: Deferred.Deferred<void, ClientError>
   /** What to send next. It is `renew` until the record has an outcome. */
   type: keyof typeof ACKNOWLEDGE_TYPES
+  standsFor?: number
   lockedAtMs: number
   /** Whether it was part of a request that failed because one of its locks was lost. */
   isSuspect: boolean
@@ -84,7 +89,7 @@ export class Locks {
 
   /** Appends the acquired records of a response to `deliveries`. Returns an error if a batch is unreadable. */
   acquire(
-    topicId: string,
+    { topic, topicId }: { readonly topic: string; readonly topicId: string },
     fetched: FetchedPartition,
     nowMs: number,
     deliveries: Array<Delivery>
@@ -114,7 +119,7 @@ export class Locks {
       while (index < records.length && records[index]!.offset <= lastOffset) {
         const record = records[index++]!
         if (next < record.offset) hold(next, record.offset - 1, missing)
-        deliveries.push(this.#deliveryOf(hold(record.offset, record.offset, "renew"), record, deliveryCount))
+        deliveries.push(this.#deliveryOf(topic, hold(record.offset, record.offset, "renew"), record, deliveryCount))
         next = record.offset + 1
       }
       if (next <= lastOffset) hold(next, lastOffset, missing)
@@ -122,15 +127,23 @@ export class Locks {
     return typeof end === "number" ? undefined : end
   }
 
-  #deliveryOf(lock: Lock, record: ReadRecord, deliveryCount: number): Delivery {
+  #deliveryOf(topic: string, lock: Lock, record: ReadRecord, deliveryCount: number): Delivery {
     const ended = Deferred.await(lock.ended)
-    const acknowledge = (outcome: Outcome) =>
+    const acknowledge = (outcome: Outcome, standsFor?: StandsFor) =>
       Effect.suspend(() => {
-        if (lock.type === "renew") lock.type = outcome
+        if (lock.type === "renew")
+          Object.assign(lock, { type: outcome, standsFor: standsFor ? STANDS_FOR[standsFor] : 0 })
         this.#wake()
         return ended
       })
-    return { partition: lock.partition, record, deliveryCount, lost: Effect.andThen(ended, Effect.never), acknowledge }
+    return {
+      topic,
+      partition: lock.partition,
+      record,
+      deliveryCount,
+      lost: Effect.andThen(ended, Effect.never),
+      acknowledge
+    }
   }
 
   /** Returns the acknowledgements of the next request, in offset order. */

@@ -1,5 +1,5 @@
 /**
- * A share consumer for one topic (KIP-932). It acquires only as many records as its caller has requested, and renews
+ * A share consumer (KIP-932). It acquires only as many records as its caller has requested, and renews
  * their locks until they are acknowledged. Once it has joined its group, it reports errors and keeps retrying.
  *
  * A member with any assignment fetches from all partitions, which leaders allow. Otherwise, a member that hangs would
@@ -30,8 +30,8 @@ export interface ShareConsumerOptions {
   readonly topic: string
   /** Must be false if the group forbids renewing locks. */
   readonly renew?: boolean | undefined
-  /** Each record with at least this delivery count pauses fetching until one call of `resume`. */
-  readonly pauseAtCount?: number | undefined
+  /** Each record that this accepts pauses fetching until one call of `resume`. */
+  readonly pausesAt?: ((delivery: Delivery) => boolean) | undefined
   /** Receives the errors that the consumer retries, except leader changes. Must not throw. */
   readonly onError: (error: ClientError) => void
 }
@@ -40,6 +40,8 @@ export interface ShareConsumer {
   /** Allows the consumer to acquire `count` more records. */
   readonly request: (count: number) => void
   readonly resume: () => void
+  /** Also reads this topic, for as long as it exists. */
+  readonly subscribe: (topic: string) => void
   /** Waits for the next records. Returns an empty array once whenever all partitions have run out of them. */
   readonly take: Effect.Effect<ReadonlyArray<Delivery>>
   /** Stops fetching for good, waits for the fetches in flight, and returns the records that were not taken. */
@@ -54,9 +56,12 @@ class Consumer implements ShareConsumer, SessionOwner {
   readonly nowMs: () => number
   readonly take: ShareConsumer["take"]
   readonly demand = new Demand()
+  readonly topics: Set<string>
+  readonly topicNames = new Map<string, string>()
+  heartbeatNow: (() => void) | undefined
   isClosing = false
   readonly #onError: ShareConsumerOptions["onError"]
-  readonly #pauseAtCount: number
+  readonly #pausesAt: (delivery: Delivery) => boolean
   readonly #ready: Queue.Queue<ReadonlyArray<Delivery>>
   readonly #sessions = new Map<number, ShareSession>()
   readonly #fibers: Array<Fiber.Fiber<void>> = []
@@ -81,7 +86,8 @@ class Consumer implements ShareConsumer, SessionOwner {
     this.nowMs = () => Number((clock.monotonicTimeNanosUnsafe() - startNanos) / 1_000_000n)
     this.take = Queue.take(ready)
     this.#onError = options.onError
-    this.#pauseAtCount = options.pauseAtCount ?? Number.POSITIVE_INFINITY
+    this.#pausesAt = options.pausesAt ?? (() => false)
+    this.topics = new Set([options.topic])
     this.#ready = ready
   }
 
@@ -106,13 +112,18 @@ class Consumer implements ShareConsumer, SessionOwner {
     this.demand.wake()
   }
 
+  readonly subscribe = (topic: string): void => {
+    this.topics.add(topic)
+    this.heartbeatNow?.()
+  }
+
   readonly assigned = (partitions: ReadonlyArray<SharePartitionId>): void => {
     this.#assignment = partitions
     this.#stale.openUnsafe()
   }
 
   readonly fetched = (deliveries: ReadonlyArray<Delivery>): void => {
-    this.demand.pauses += deliveries.filter(({ deliveryCount }) => deliveryCount >= this.#pauseAtCount).length
+    this.demand.pauses += deliveries.filter(this.#pausesAt).length
     const isDrained = this.#isRouted && [...this.#sessions.values()].every((session) => session.isDrained)
     if (deliveries.length > 0 || (isDrained && !this.#wasDrained)) Queue.offerUnsafe(this.#ready, deliveries)
     this.#wasDrained = isDrained
@@ -137,12 +148,20 @@ class Consumer implements ShareConsumer, SessionOwner {
 
   /** Returns whether every partition has a leader. */
   readonly #route: Effect.Effect<boolean, ClientError, Scope.Scope> = Effect.gen({ self: this }, function* () {
-    const { client, topic } = this
-    const { topicId, partitions: all } = yield* client.atAny(() => client.placement(topic, true))
-    // An assignment shows that the group knows the topic under this id. Every heartbeat repeats this lookup.
-    const isAssigned = this.#assignment.some((assigned) => assigned.topicId === topicId)
+    const { client } = this
+    const all: Array<SharePartitionId & { readonly topic: string }> = []
+    const { topics } = yield* client.atAny(() => client.metadata([...this.topics]))
+    for (const topic of this.topics) {
+      const code = topics.find(({ name }) => name === topic)?.errorCode
+      if (topic !== this.topic && code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
+      const { topicId, partitions } = yield* client.atAny(() => client.placement(topic))
+      this.topicNames.set(topicId, topic)
+      for (const { partitionIndex: partition } of partitions) all.push({ topic, topicId, partition })
+    }
+    // An assignment shows that the group knows a topic under its current id. Every heartbeat repeats this lookup.
+    const isAssigned = this.#assignment.some((assigned) => all.some(({ topicId }) => topicId === assigned.topicId))
     const led: Array<SharePartitionId & { readonly leader: BrokerAddress }> = []
-    for (const { partitionIndex: partition } of isAssigned ? all : []) {
+    for (const { topic, topicId, partition } of isAssigned ? all : []) {
       const leader = yield* Effect.result(client.leaderAddress(topic, partition))
       if (leader._tag === "Success") led.push({ topicId, partition, leader: leader.success })
     }
@@ -173,7 +192,7 @@ export const makeShareConsumer = Effect.fnUntraced(function* (
 ): Effect.fn.Return<ShareConsumer, ClientError, Scope.Scope> {
   yield* shareVersionOf(client)
   const consumer = new Consumer(client, options, yield* Clock.Clock, yield* Queue.unbounded<ReadonlyArray<Delivery>>())
-  yield* joinShareGroup(consumer, consumer.assigned)
+  consumer.heartbeatNow = yield* joinShareGroup(consumer, consumer.topics, consumer.assigned)
   // This scope closes after the finalizer below, so the sessions can end by themselves before they are interrupted.
   const sessions = yield* Scope.fork(yield* Effect.scope)
   yield* Effect.addFinalizer(() => consumer.close)

@@ -5,6 +5,7 @@ import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/7
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import { brokerError, type ClientError, clientError } from "../ClientError.ts"
 import type { Connection } from "../Connection.ts"
@@ -34,17 +35,18 @@ export const shareVersionOf = Effect.fnUntraced(function* (client: KafkaClient):
   )
 })
 
-/** Joins the group, and sends heartbeats until the scope closes. */
+/** Joins the group, and sends heartbeats until the scope closes. Returns a function that sends one early. */
 export const joinShareGroup = Effect.fnUntraced(function* (
-  { client, member, topic, failed }: SessionOwner,
+  { client, member, failed }: SessionOwner,
+  topics: ReadonlySet<string>,
   assigned: (partitions: ReadonlyArray<SharePartitionId>) => void
-): Effect.fn.Return<void, ClientError, Scope.Scope> {
+): Effect.fn.Return<() => void, ClientError, Scope.Scope> {
   let memberEpoch = 0
   let intervalMs = 0
   let partitions: ReadonlyArray<SharePartitionId> = []
   const send = Effect.fnUntraced(function* (connection: Connection): Effect.fn.Return<void, ClientError> {
     // Naming the topics makes the coordinator repeat the assignment, in case a response was lost.
-    const request = { ...member, memberEpoch, subscribedTopicNames: [topic] }
+    const request = { ...member, memberEpoch, subscribedTopicNames: [...topics] }
     const { errorCode: code, errorMessage, ...response } = yield* connection.request(ShareGroupHeartbeatApi, request)
     const isForgotten =
       code === ErrorCode.UNKNOWN_MEMBER_ID ||
@@ -80,8 +82,13 @@ export const joinShareGroup = Effect.fnUntraced(function* (
   })
   // Kafka assigns a new topic's partitions a moment after the join, so a member without any asks again early.
   let earlyHeartbeats = 0
+  const hurried = Latch.makeUnsafe()
   const pause = Effect.suspend(() =>
-    Effect.sleep(partitions.length > 0 ? intervalMs : Math.min(intervalMs, backoffMs(earlyHeartbeats++)))
+    Effect.timeoutOption(
+      hurried.await,
+      partitions.length > 0 ? intervalMs : Math.min(intervalMs, backoffMs(earlyHeartbeats++))
+    )
   )
-  yield* Effect.forkScoped(Effect.forever(Effect.andThen(pause, reported)))
+  yield* Effect.forkScoped(Effect.forever(Effect.all([pause, hurried.close, reported])))
+  return () => void hurried.openUnsafe()
 })

@@ -24,6 +24,7 @@ export interface SessionOwner {
   readonly client: KafkaClient
   readonly member: { readonly groupId: string; readonly memberId: string }
   readonly topic: string
+  readonly topicNames: ReadonlyMap<string, string>
   readonly demand: Demand
   readonly renews: boolean
   readonly isClosing: boolean
@@ -261,10 +262,11 @@ export class ShareSession implements Fetcher {
     let hasFailed = false
     let isEmpty = true
     for (const { topicId, partitions } of responses) {
+      const named = { topicId, topic: this.#owner.topicNames.get(topicId)! }
       for (const fetched of partitions) {
         const at = { topicId, partition: fetched.partitionIndex }
         const error =
-          this.#errorOf("Fetching", fetched) ?? this.#locks.acquire(topicId, fetched, this.fetchedAtMs, deliveries)
+          this.#errorOf("Fetching", fetched) ?? this.#locks.acquire(named, fetched, this.fetchedAtMs, deliveries)
         if (error?.code === ErrorCode.NOT_LEADER_OR_FOLLOWER) {
           this.#locks.lose(error, (lock) => isSame(lock, at))
         }

@@ -8,7 +8,12 @@ function acquire(records: Uint8Array) {
   const locks = new Locks(true, () => {})
   const deliveries: Array<Delivery> = []
   const acquiredRecords = [{ firstOffset: 1, lastOffset: 9, deliveryCount: 1 }]
-  const error = locks.acquire("id", { partitionIndex: 0, records, acquiredRecords }, 0, deliveries)
+  const error = locks.acquire(
+    { topic: "jobs", topicId: "id" },
+    { partitionIndex: 0, records, acquiredRecords },
+    0,
+    deliveries
+  )
   const due = locks.due(0).map(({ type, firstOffset, lastOffset }) => `${type} ${firstOffset}-${lastOffset}`)
   return { offsets: deliveries.map(({ record }) => record.offset), due, error: error?.kind }
 }

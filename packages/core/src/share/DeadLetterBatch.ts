@@ -4,7 +4,7 @@ import { BatchBuilder } from "../record/BatchBuilder.ts"
 import type { ReadRecord, RecordHeader } from "../record/Records.ts"
 import type { DeadRange } from "./DeliveryState.ts"
 
-const PREFIX = "__dlq.errors."
+export const DEAD_LETTER_HEADER_PREFIX = "__dlq.errors."
 /** Dead letters share a connection with Raft's messages, so only a single large record exceeds this size. */
 const BATCH_BYTES = 256 * 1024
 /** Allowances for the length fields and deltas of a record, and of a header. */
@@ -12,7 +12,7 @@ const RECORD_OVERHEAD_BYTES = 40
 const HEADER_OVERHEAD_BYTES = 10
 
 /** Kafka's texts. Consumers compare them to tell the causes apart. */
-const MESSAGES: Readonly<Record<DeadRange["cause"], string>> = {
+export const DEAD_LETTER_MESSAGES: Readonly<Record<DeadRange["cause"], string>> = {
   rejected: "Offset rejected by client.",
   exhausted: "Offset delivery count exceeded the threshold."
 }
@@ -50,19 +50,20 @@ export class DeadLetterBatch {
    * cannot be copied, or undefined if the group wants no copies. The first dead letter may have any size.
    */
   add(offset: number, range: DeadRange, original: Content | string | undefined): boolean {
-    const message = MESSAGES[range.cause] + (typeof original === "string" ? ` It was not copied: ${original}.` : "")
+    const message =
+      DEAD_LETTER_MESSAGES[range.cause] + (typeof original === "string" ? ` It was not copied: ${original}.` : "")
     const { group, topic, partition } = this.#source
     const fields = { topic, partition, offset, group, "delivery.count": range.deliveryCount, message }
     const own = Object.entries(fields).map(
       ([name, value]): RecordHeader => ({
-        key: PREFIX + name,
-        keyBytes: this.#bytesOf(PREFIX + name),
+        key: DEAD_LETTER_HEADER_PREFIX + name,
+        keyBytes: this.#bytesOf(DEAD_LETTER_HEADER_PREFIX + name),
         value: this.#bytesOf(String(value))
       })
     )
     const copy = typeof original === "object" ? original : undefined
     // A producer must not be able to forge the headers that say where a dead letter came from.
-    const headers = [...(copy?.headers.filter(({ key }) => !key.startsWith(PREFIX)) ?? []), ...own]
+    const headers = [...(copy?.headers.filter(({ key }) => !key.startsWith(DEAD_LETTER_HEADER_PREFIX)) ?? []), ...own]
     const record = { key: copy?.key ?? null, value: copy?.value ?? null, headers }
     const { builder } = this
     if (builder.count > 0 && builder.sizeInBytes + sizeOf(record) > this.#bytesMax) return false

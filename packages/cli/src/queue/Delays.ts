@@ -1,0 +1,95 @@
+/** A queue's use of wait topics: it creates them at their first use, and runs a mover for each. */
+import { type BatchingProducer, ensureTopic } from "@chronik-effect/client/BatchingProducer.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { lookUpGroup } from "@chronik-effect/client/GroupAdmin.ts"
+import { Election } from "@chronik-effect/client/jobs/Election.ts"
+import type { Content } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { runMover, sendToWait } from "@chronik-effect/client/jobs/Mover.ts"
+import { ensureWaitTopic, isForbidden, requireAccess, topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { recover } from "@chronik-effect/client/share/ShareSession.ts"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import type * as Scope from "effect/Scope"
+import { print, queueErrorOf } from "./Reports.ts"
+import { Setup } from "./Setup.ts"
+
+const STOP_MS_MAX = 5_000
+const STAND_IN_INTERVAL_MS = 1_000
+
+export class Delays {
+  readonly client: KafkaClient
+  readonly producer: BatchingProducer
+  readonly #scope: Scope.Scope
+  readonly #stopped = Deferred.makeUnsafe<void>()
+  /** Both are keyed by the destination. */
+  readonly #movers = new Map<string, Fiber.Fiber<void>>()
+  readonly #setups = new Map<string, Setup>()
+
+  constructor(client: KafkaClient, producer: BatchingProducer, scope: Scope.Scope) {
+    this.client = client
+    this.producer = producer
+    this.#scope = scope
+  }
+
+  /** Stores a job that reaches `topic` after the delay. */
+  send(topic: string, job: Content, delayMs: number): Effect.Effect<unknown, ClientError> {
+    const { client } = this
+    return Effect.gen({ self: this }, function* () {
+      if (!this.#setups.has(topic)) {
+        const steps = [
+          ensureTopic(client, topic),
+          requireAccess(client, topic, "Write"),
+          ensureWaitTopic(client, topic)
+        ]
+        this.#setups.set(topic, new Setup(Effect.all(steps), this.#scope))
+        yield* Effect.forkIn(this.#standIn(topic), this.#scope)
+      }
+      yield* this.#setups.get(topic)!.before(() => sendToWait(this.producer, topic, job, { delayMs, sinceMs: 0 }))
+    })
+  }
+
+  /** A sender moves its own jobs if no worker does, because other Kafka clients may be their only readers. */
+  #standIn(topic: string): Effect.Effect<unknown> {
+    const onError = (error: ClientError) => print(queueErrorOf(error))
+    const name = waitTopicOf(topic)
+    return Effect.gen({ self: this }, function* () {
+      yield* Effect.sleep(STAND_IN_INTERVAL_MS)
+      if (this.#movers.has(topic) || (yield* lookUpGroup(this.client, name))?.members.length) return
+      if (yield* topicExists(this.client, name)) yield* this.move(topic, onError)
+    }).pipe(
+      // A sender needs no permission to move jobs.
+      Effect.catchIf(isForbidden, () => Effect.never),
+      recover(onError),
+      Effect.forever
+    )
+  }
+
+  /** Takes part in moving jobs to `destination` until the queue closes. Fails if the client could not do that. */
+  move(destination: string, onError: (error: ClientError) => void): Effect.Effect<void, ClientError> {
+    const { client, producer } = this
+    return Effect.gen({ self: this }, function* () {
+      if (this.#movers.has(destination)) return
+      yield* requireAccess(client, destination, "Write")
+      yield* requireAccess(client, waitTopicOf(destination), "Read", "Write")
+      yield* new Election(client, waitTopicOf(destination)).requireAccess
+      yield* Effect.sync(() => {
+        if (this.#movers.has(destination)) return
+        const fiber = Fiber.runIn(
+          Effect.runFork(runMover({ client, producer, destination, onError }, this.#stopped)),
+          this.#scope
+        )
+        this.#movers.set(destination, fiber)
+        fiber.addObserver(() => this.#movers.delete(destination))
+      })
+    })
+  }
+
+  /** Lets the movers commit their work, so that their successors repeat no job. */
+  readonly stop: Effect.Effect<unknown> = Effect.suspend(() => {
+    Deferred.doneUnsafe(this.#stopped, Effect.void)
+    return Effect.timeoutOption(Fiber.awaitAll([...this.#movers.values()]), STOP_MS_MAX)
+  })
+}

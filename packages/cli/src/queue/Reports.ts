@@ -1,0 +1,49 @@
+/** Builds and reports the errors of a queue. */
+import { inspect } from "node:util"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { escapedText } from "../render/escaped.ts"
+import { QueueError, type QueueErrorCode } from "./Errors.ts"
+import { runningHeaders } from "./Records.ts"
+import type { Job } from "./Types.ts"
+
+export const configError = (problem: string, cause: ClientError, advice: string): QueueError =>
+  new QueueError("CONFIG", `${problem}. ${cause.message.replace(/\.$/, "")}. ${advice}.`, cause)
+
+export const queueErrorOf = (error: ClientError | QueueError): QueueError =>
+  error instanceof QueueError ? error : new QueueError("BROKER", error.message, error)
+
+/** Describes whatever a handler throws. */
+export function reasonOf(thrown: unknown): string {
+  try {
+    const message: unknown = typeof thrown === "string" ? thrown : Object(thrown).message
+    return typeof message === "string" ? message : inspect(thrown, { breakLength: Number.POSITIVE_INFINITY })
+  } catch {
+    return "a value that cannot be printed"
+  }
+}
+
+export const jobError = (job: Job, code: QueueErrorCode, what: string, cause?: unknown): QueueError => {
+  const reason = cause === undefined ? "." : `: ${reasonOf(cause)}`
+  return new QueueError(
+    code,
+    `Job ${job.topic}-${job.partition}@${job.offset} (attempt ${job.attempt}) ${what}${reason}`,
+    cause
+  )
+}
+
+export const print = ({ code, message, cause }: QueueError): void =>
+  console.error("chronik-effect/queue:", escapedText(message), ...(code === "HANDLER_FAILED" ? ["\n", cause] : []))
+
+/** Calls a hook without waiting for it. Its failure must not affect a job. */
+export const callHook = (name: string, hook: () => unknown): void =>
+  void runningHeaders
+    .run(undefined, async () => hook())
+    .catch((cause) => console.error(`chronik-effect/queue: ${name} failed:`, cause))
+
+/** The text that a retry or a dead letter keeps. It includes causes, because "fetch failed" alone says little. */
+export function storedReasonOf({ message, cause }: QueueError): string {
+  const reasons = [cause === undefined ? "" : reasonOf(cause)]
+  for (let at = cause; at instanceof Error && at.cause instanceof Error && reasons.length < 4; at = at.cause)
+    reasons.push(reasonOf(at.cause))
+  return reasons.join(": ") || message
+}

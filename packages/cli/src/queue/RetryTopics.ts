@@ -1,0 +1,143 @@
+/**
+ * A worker's retry topic and wait topics. They are created when the first job needs them, so that a queue without
+ * failures and delays has none. Every worker therefore looks for those that others have created.
+ */
+import { validateTopic } from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { Election } from "@chronik-effect/client/jobs/Election.ts"
+import type { Content } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { sendToWait } from "@chronik-effect/client/jobs/Mover.ts"
+import {
+  ensureRetryTopic,
+  ensureWaitTopic,
+  isForbidden,
+  requireAccess,
+  topicExists
+} from "@chronik-effect/client/jobs/TopicSetup.ts"
+import { recover } from "@chronik-effect/client/share/ShareSession.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import type { Delays } from "./Delays.ts"
+import type { QueueError } from "./Errors.ts"
+import { configError } from "./Reports.ts"
+import { Setup } from "./Setup.ts"
+
+const LOOK_INTERVAL_MS = 500
+/** Brokers log each denied request. */
+const DENIED_INTERVAL_MS = 60_000
+const ADVICE =
+  'The worker needs Create, Read, Write, Delete and DescribeConfigs on the topics that start with "queue.", and Read on such groups'
+
+export interface RetryTopicsOptions {
+  readonly delays: Delays
+  readonly group: string
+  readonly topic: string
+  /** If not, the worker still reads the retries of other workers, and redriven jobs. */
+  readonly sendsRetries: boolean
+  /** Makes the worker read the retry topic. */
+  readonly read: (topic: string) => void
+  readonly scope: Scope.Scope
+  readonly onError: (error: ClientError | QueueError) => void
+}
+
+export class RetryTopics {
+  readonly name: string
+  readonly #options: RetryTopicsOptions
+  readonly #direct: Setup
+  readonly #delayed: Setup
+  #refusedAtMs = Number.NEGATIVE_INFINITY
+  #isRead = false
+
+  constructor(options: RetryTopicsOptions) {
+    const { delays, group, topic, scope, onError } = options
+    this.name = retryTopicOf(group, topic)
+    this.#options = options
+    const direct = [ensureRetryTopic(delays.client, group, topic), this.#read]
+    this.#direct = new Setup(Effect.all(direct), scope)
+    this.#delayed = new Setup(
+      Effect.all([...direct, ensureWaitTopic(delays.client, this.name), delays.move(this.name, onError)]),
+      scope
+    )
+  }
+
+  get areUsable(): boolean {
+    return this.#options.sendsRetries && performance.now() > this.#refusedAtMs + DENIED_INTERVAL_MS
+  }
+
+  readonly #read: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
+    if (this.#isRead) return
+    yield* requireAccess(this.#options.delays.client, this.name, "Read")
+    this.#isRead = true
+    this.#options.read(this.name)
+  })
+
+  readonly #refused = (cause: ClientError): Effect.Effect<false> =>
+    Effect.sync(() => {
+      const problem =
+        `Group ${this.#options.group} cannot store retries, so failed jobs wait in this worker. ` +
+        "A restart ends their waits early, and the group's delivery limit caps their attempts"
+      if (this.areUsable) this.#options.onError(configError(problem, cause, ADVICE))
+      this.#refusedAtMs = performance.now()
+      return false
+    })
+
+  /** Stores a job for another attempt. Returns false if the worker may not. */
+  send(job: Content, delayMs: number): Effect.Effect<boolean, ClientError> {
+    if (!this.areUsable) return Effect.succeed(false)
+    const { producer } = this.#options.delays
+    const sent =
+      delayMs > 0
+        ? this.#delayed.before(() => sendToWait(producer, this.name, job, { delayMs, sinceMs: 0 }))
+        : this.#direct.before(() => producer.send(this.name, job, { create: false, compress: true }))
+    return Effect.catchIf(Effect.as(sent, true), isForbidden, this.#refused)
+  }
+
+  /** Warns now if the first retry would fail, and looks for the topics until the scope closes. */
+  readonly start: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
+    const { delays, topic, sendsRetries, scope, onError } = this.#options
+    const { client } = delays
+    const waitTopic = waitTopicOf(this.name)
+    const creatable = (name: string) =>
+      Effect.flatMap(topicExists(client, name), (exists) =>
+        exists ? Effect.void : validateTopic(client, { name, partitions: 1, replicationFactor: 1 })
+      )
+    if (sendsRetries) {
+      // Other errors, such as a policy on replication, say nothing about the real topic. Its creation reports them.
+      yield* Effect.catch(
+        Effect.all([creatable(this.name), creatable(waitTopic), new Election(client, waitTopic).requireAccess]),
+        (error) => (isForbidden(error) ? this.#refused(error) : Effect.void)
+      )
+    }
+    const uses = [
+      { name: this.name, use: this.#read, nextAtMs: 0 },
+      { name: waitTopic, use: delays.move(this.name, onError), nextAtMs: 0 },
+      { name: waitTopicOf(topic), use: delays.move(topic, onError), nextAtMs: 0 }
+    ]
+    const look = Effect.gen(function* () {
+      const due = uses.filter(({ nextAtMs }) => nextAtMs <= performance.now())
+      if (due.length === 0) return
+      const { topics } = yield* client.atAny(() => client.metadata(due.map(({ name }) => name)))
+      for (const one of due) {
+        const code = topics.find(({ name }) => name === one.name)?.errorCode
+        if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) one.nextAtMs = performance.now() + DENIED_INTERVAL_MS
+        if (code !== ErrorCode.NONE) continue
+        yield* Effect.catchIf(one.use, isForbidden, (cause) =>
+          Effect.sync(() => {
+            one.nextAtMs = performance.now() + DENIED_INTERVAL_MS
+            onError(
+              configError(
+                `This worker cannot take the jobs in ${one.name}`,
+                cause,
+                `${ADVICE}, and Write on ${topic} for delayed jobs`
+              )
+            )
+          })
+        )
+      }
+    }).pipe(recover(onError))
+    yield* look
+    yield* Effect.forkIn(Effect.forever(Effect.delay(look, LOOK_INTERVAL_MS)), scope)
+  })
+}

@@ -1,0 +1,38 @@
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { isDeleted } from "@chronik-effect/client/jobs/Mover.ts"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+
+/** Prepares a topic once for any number of sends, and again after it was deleted. */
+export class Setup {
+  readonly #steps: Effect.Effect<unknown, ClientError>
+  readonly #scope: Scope.Scope
+  #current: Deferred.Deferred<unknown, ClientError> | undefined
+
+  constructor(steps: Effect.Effect<unknown, ClientError>, scope: Scope.Scope) {
+    this.#steps = steps
+    this.#scope = scope
+  }
+
+  /** Concurrent callers share one run, which continues if they are interrupted. */
+  readonly #run: Effect.Effect<unknown, ClientError> = Effect.suspend(() => {
+    if (this.#current !== undefined) return Deferred.await(this.#current)
+    const done = Deferred.makeUnsafe<unknown, ClientError>()
+    this.#current = done
+    const steps = Effect.onError(this.#steps, () => Effect.sync(() => this.#forget(done)))
+    return Effect.andThen(Effect.forkIn(Deferred.into(steps, done), this.#scope), Deferred.await(done))
+  })
+
+  #forget(run: unknown): void {
+    if (this.#current === run) this.#current = undefined
+  }
+
+  before(send: () => Effect.Effect<unknown, ClientError>): Effect.Effect<unknown, ClientError> {
+    const attempt = Effect.flatMap(this.#run, () => {
+      const used = this.#current
+      return Effect.tapError(send(), (error) => Effect.sync(() => isDeleted(error) && this.#forget(used)))
+    })
+    return Effect.catchIf(attempt, isDeleted, () => attempt)
+  }
+}
