@@ -37,7 +37,7 @@ const CHECK = ["POST /compatibility/subjects/SUBJECT/versions", "POST /compatibi
 const [OF_SUBJECT, OF_CLUSTER] = [["ALTER_CONFIGS subject"], ["ALTER_CONFIGS cluster"]] as const
 
 export const REGISTRY_ROWS: ReadonlyArray<RegistryRow> = [
-  ...rows([], ["GET /", "GET /schemas/types"]),
+  ...rows([], ["GET /", "GET /schemas/types", "GET /v1/metadata/id", "GET /v1/metadata/deployment"]),
   // GLOBAL_READ. Here, the lists are filtered by subject.
   ...rows(["DESCRIBE subject"], ["GET /subjects"], { lists: true }),
   ...rows(["DESCRIBE subject"], ["GET /contexts"], { lists: true, given: ["context", "schema"] }),

@@ -8,6 +8,7 @@ import type { AvroSchema } from "./AvroType.ts"
 const inlined = (schema: AvroSchema): AvroSchema => ({ ...schema, referenced: new Set() })
 
 export const avroFormat: SchemaFormat<AvroSchema> = {
+  fieldNames: ({ root }) => (root.kind === "record" ? root.fields.keys() : []),
   parse: parseAvro,
   print: printAvro,
   compare: compareAvro,

@@ -15,6 +15,7 @@ const areIdentical = (a: SchemaSource, b: SchemaSource): boolean =>
   )
 
 export const jsonFormat: SchemaFormat<ParsedJsonSchema> = {
+  fieldNames: ({ root }) => root.properties.keys(),
   parse: parseJsonSchema,
   print: (schema, normalize) => printJson(schema.json, normalize ? "sorted" : "given"),
   compare(reader, writer, lenient) {

@@ -38,6 +38,10 @@ export interface Incompatibility {
 export interface SchemaFormat<Parsed> {
   /** Throws `InvalidSchema`. */
   parse(source: SchemaSource): Parsed
+  /** Returns the names of the top-level fields. */
+  fieldNames(schema: Parsed): Iterable<string>
+  /** Throws `InvalidSchema` for a mistake that `parse` tolerates. */
+  validate?(schema: Parsed): void
   /**
    * Returns the text that the registry stores. Two schemas with the same text get the same id, and printing that text
    * again does not change it. `normalize` also removes differences of order that have no meaning.

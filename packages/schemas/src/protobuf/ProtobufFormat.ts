@@ -9,6 +9,7 @@ import { link, type ProtobufSchema } from "./Linker.ts"
 import { printFile } from "./Printer.ts"
 
 export const protobufFormat: SchemaFormat<ProtobufSchema> = {
+  fieldNames: ({ file }) => file.messages.flatMap(({ fields }) => fields.map(({ name }) => name)),
   parse: link,
   print: (schema, normalize) => printFile(schema.file, normalize),
   compare: (reader, writer) => compareFiles(reader.file, writer.file)

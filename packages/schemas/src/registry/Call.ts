@@ -1,7 +1,10 @@
 /** One request to the REST API: its parameters, and the permissions of its client. */
+
 import { repeatedKeyProblem } from "@chronik-effect/core/base/JsonKeys.ts"
 import { isObject, type JsonObject } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
+import type { RegistryState } from "./RegistryState.ts"
+import { aliasOf } from "./Settings.ts"
 import { qualify } from "./Subject.ts"
 
 export type Action = "describe" | "read" | "write" | "delete" | "alter-configs"
@@ -15,20 +18,31 @@ export interface Permissions {
 
 export const UNRESTRICTED: Permissions = { allows: () => true, demand: () => {} }
 
+/** What a route needs to know about the node that serves it. */
+export interface Serving {
+  readonly clusterId: string
+  /** Another node has already followed the subject's alias, and checked the client's permissions on the result. */
+  readonly isForwarded?: boolean
+}
+
 export class Call {
   /** The values of the route's placeholders. */
   readonly segments: ReadonlyArray<string>
   /** The context that the URL's prefix `/contexts/NAME` selects. */
   readonly context: string | undefined
   readonly permissions: Permissions
+  readonly serving: Serving
   readonly #query: URLSearchParams
   readonly #body: string | undefined
+  #target: string | undefined
 
   constructor(
     { segments, context, query }: Pick<Call, "segments" | "context"> & { readonly query: string },
     body: string | undefined,
-    permissions: Permissions
+    permissions: Permissions,
+    serving: Serving
   ) {
+    this.serving = serving
     this.segments = segments
     this.context = context
     this.permissions = permissions
@@ -36,11 +50,24 @@ export class Call {
     this.#body = body
   }
 
-  /** Returns the subject in the path, after checking that the client may perform the action on it. */
-  subject(action: Action): string {
-    const subject = qualify(this.segments[0] ?? "", this.context)
-    this.permissions.demand(action, subject)
-    return subject
+  /**
+   * Returns a function that finds the subject in the path, or its alias. The client must be allowed the action on both.
+   * The function always returns its first result.
+   */
+  subject(action: Action): (state: RegistryState) => string {
+    const named = qualify(this.segments[0] ?? "", this.context)
+    this.permissions.demand(action, named)
+    return (state) => {
+      this.#target ??= (this.serving.isForwarded ? undefined : aliasOf(state, named)) ?? named
+      if (this.#target !== named) this.permissions.demand(action, this.#target)
+      return this.#target
+    }
+  }
+
+  /** If `subject` has followed an alias, returns a URL for its target. `rest` is the path after the subject. */
+  aliasedUrl(rest: string): string | undefined {
+    if (this.#target === undefined || this.#target === qualify(this.segments[0]!, this.context)) return undefined
+    return `/subjects/${encodeURIComponent(this.#target)}${rest}?${this.#query}`
   }
 
   text(name: string): string | undefined {

@@ -1,15 +1,22 @@
 /** Checks a new schema against the versions of a subject, at the subject's compatibility level. */
+
 import { INCOMPATIBILITIES_MAX } from "../model/Limits.ts"
 import type { SchemaSource } from "../model/SchemaFormat.ts"
-import { type Content, isObject, type Version } from "./Records.ts"
+import { propertyOf } from "./Contracts.ts"
+import { optionalChecks } from "./OptionalChecks.ts"
+import type { Content, Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
 import type { RegistryState } from "./RegistryState.ts"
 import { levelOf } from "./Settings.ts"
 import { sourceOf } from "./Sources.ts"
 import type { Task } from "./Task.ts"
 
-export const propertyOf = ({ metadata }: Content, name: string): unknown =>
-  isObject(metadata?.properties) && Object.hasOwn(metadata.properties, name) ? metadata.properties[name] : undefined
+/** Confluent's registry ends its reasons with these. It shows the old text, which a writer here may not be allowed to read. */
+const detailsOf = ({ version, id }: Version, level: string): ReadonlyArray<string> => [
+  `{oldSchemaVersion: ${version}}`,
+  `{oldSchema: 'id ${id}'}`,
+  `{compatibility: '${level}'}`
+]
 
 /** Returns one message per reason why `content` may not follow `earlier`, whose versions are in ascending order. */
 export function* incompatibilities(
@@ -18,6 +25,8 @@ export function* incompatibilities(
   { content, source }: { readonly content: Content; readonly source: SchemaSource },
   earlier: ReadonlyArray<Version>
 ): Task<ReadonlyArray<string>> {
+  const broken = yield* optionalChecks(state, subject, { content, source }, earlier.at(-1))
+  if (broken.length > 0) return broken.slice(0, INCOMPATIBILITIES_MAX)
   const level = levelOf(state, subject)
   if (level === "NONE") return []
   const lenient = state.setting("configs", subject, "compatibilityPolicy") === "LENIENT"
@@ -29,7 +38,10 @@ export function* incompatibilities(
   for (const old of level.endsWith("_TRANSITIVE") ? inGroup.toReversed() : inGroup.slice(-1)) {
     const name = `version ${old.version}`
     if (old.schemaType !== type)
-      return [`The new schema is ${type}, but ${name} is ${old.schemaType} (SCHEMA_TYPE_CHANGED).`]
+      return [
+        `The new schema is ${type}, but ${name} is ${old.schemaType} (SCHEMA_TYPE_CHANGED).`,
+        ...detailsOf(old, level)
+      ]
     const oldSource = sourceOf(state, subject, old)
     const directions = [
       { skip: "FORWARD", source, writer: oldSource, roles: `The reader is the new schema, and the writer is ${name}.` },
@@ -47,7 +59,7 @@ export function* incompatibilities(
       if (found === undefined) fail(Code.INVALID_SCHEMA, `The schema cannot be compared with ${name}: ${invalid}`)
       messages.push(...found.map(({ path, rule, message }) => `${path} (${rule}): ${message} ${roles}`))
     }
-    if (messages.length > 0) return messages.slice(0, INCOMPATIBILITIES_MAX)
+    if (messages.length > 0) return [...messages.slice(0, INCOMPATIBILITIES_MAX), ...detailsOf(old, level)]
   }
   return []
 }

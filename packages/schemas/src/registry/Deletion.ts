@@ -11,6 +11,9 @@ import { checkWritable } from "./Settings.ts"
 import { contextOf } from "./Subject.ts"
 import { type Outcome, outcome } from "./Task.ts"
 
+const SOFT_DELETED = "was soft deleted. Set permanent=true to delete permanently"
+const NOT_SOFT_DELETED = "was not deleted first before being permanently deleted"
+
 /** A soft-deleted schema is still read by id, so its references may be hidden, but not removed. */
 const checkUnreferenced = (state: RegistryState, versions: ReadonlyArray<Version>, permanent: boolean): void => {
   const deleting = new Set(versions)
@@ -19,13 +22,18 @@ const checkUnreferenced = (state: RegistryState, versions: ReadonlyArray<Version
     if (referrer === undefined) continue
     fail(
       Code.REFERENCED,
-      `The schema with id ${referrer.id} references version ${version.version} of "${version.subject}". ` +
+      "One or more references exist to the schema. " +
+        `The schema with id ${referrer.id} references version ${version.version} of "${version.subject}". ` +
         `Delete that schema first${permanent ? ", permanently" : ""}.`
     )
   }
 }
 
-const tombstones = (state: RegistryState, subject: string, versions: ReadonlyArray<Version>): Array<RegistryRecord> => {
+export const tombstones = (
+  state: RegistryState,
+  subject: string,
+  versions: ReadonlyArray<Version>
+): Array<RegistryRecord> => {
   const context = contextOf(subject)
   return [
     { type: "HIGHEST_ID", context, value: state.highestIds.get(context) ?? 0 },
@@ -33,7 +41,7 @@ const tombstones = (state: RegistryState, subject: string, versions: ReadonlyArr
   ]
 }
 
-/** A subject loses its settings together with its last live version. */
+/** A subject loses its settings when its last version is deleted permanently. */
 const settingTombstones = ({ configs, modes }: RegistryState, subject: string): ReadonlyArray<RegistryRecord> => [
   ...(configs.has(subject) ? [{ type: "CONFIG", subject } as const] : []),
   ...(modes.has(subject) ? [{ type: "MODE", subject } as const] : [])
@@ -44,38 +52,33 @@ export const deleteSubject = (state: RegistryState, subject: string, permanent: 
   const live = state.versions(subject)
   checkWritable(state, subject)
   if (permanent && live.length > 0) {
-    fail(
-      Code.SUBJECT_NOT_SOFT_DELETED,
-      `Subject "${subject}" must be soft-deleted first. Delete it without ?permanent.`
-    )
+    fail(Code.SUBJECT_NOT_SOFT_DELETED, `Subject '${subject}' ${NOT_SOFT_DELETED}`)
   }
   if (!permanent && live.length === 0) {
-    fail(Code.SUBJECT_SOFT_DELETED, `Subject "${subject}" is already soft-deleted. Add ?permanent=true to remove it.`)
+    fail(Code.SUBJECT_SOFT_DELETED, `Subject '${subject}' ${SOFT_DELETED}`)
   }
   const versions = permanent ? all : live
   checkUnreferenced(state, versions, permanent)
   const numbers = versions.map(({ version }) => version)
   const records: ReadonlyArray<RegistryRecord> = permanent
-    ? [...tombstones(state, subject, all), { type: "DELETE_SUBJECT", subject }]
+    ? [...tombstones(state, subject, all), { type: "DELETE_SUBJECT", subject }, ...settingTombstones(state, subject)]
     : [{ type: "DELETE_SUBJECT", subject, value: all.at(-1)!.version }]
-  return outcome(numbers, [...records, ...settingTombstones(state, subject)])
+  return outcome(numbers, records)
 }
 
 export const deleteVersion = (state: RegistryState, subject: string, which: string, permanent: boolean): Outcome => {
   const found = findVersion(state, subject, which, permanent || /^\d+$/.test(which))
   const { version, deleted } = found
-  const name = `Version ${version} of "${subject}"`
+  const name = `Subject '${subject}' Version ${version}`
   checkWritable(state, subject)
-  if (permanent && !deleted)
-    fail(Code.VERSION_NOT_SOFT_DELETED, `${name} must be soft-deleted first. Delete it without ?permanent.`)
-  if (!permanent && deleted)
-    fail(Code.VERSION_SOFT_DELETED, `${name} is already soft-deleted. Add ?permanent=true to remove it.`)
+  if (permanent && !deleted) fail(Code.VERSION_NOT_SOFT_DELETED, `${name} ${NOT_SOFT_DELETED}`)
+  if (!permanent && deleted) fail(Code.VERSION_SOFT_DELETED, `${name} ${SOFT_DELETED}`)
   checkUnreferenced(state, [found], permanent)
-  if (permanent) return outcome(version, tombstones(state, subject, [found]))
-  const value = copyOf(found, { deleted: true })
-  const isLast = state.versions(subject).length === 1
+  if (!permanent)
+    return outcome(version, [{ type: "SCHEMA", subject, version, value: copyOf(found, { deleted: true }) }])
+  const isLast = state.versions(subject, true).length === 1
   return outcome(version, [
-    { type: "SCHEMA", subject, version, value },
+    ...tombstones(state, subject, [found]),
     ...(isLast ? settingTombstones(state, subject) : [])
   ])
 }

@@ -1,13 +1,15 @@
 /** Finds what an operator should know about a record that was mirrored from another registry. */
+
 import type { RegistryRecord } from "./Records.ts"
 import type { RegistryState } from "./RegistryState.ts"
+import { CONFIG_FIELDS } from "./Settings.ts"
 import { contextOf } from "./Subject.ts"
 
 /** Returns the end of a sentence about the record, if replaying it will not have the effect that its writer meant. */
 export const recordProblem = (state: RegistryState, record: RegistryRecord): string | undefined => {
   if (record.type === "CONFIG") {
     const ignored = Object.entries(record.value ?? {}).flatMap(([name, value]) =>
-      value === false || /^(normalize|compatibility\w+)$/.test(name) ? [] : [name]
+      value === false || name === "compatibilityLevel" || CONFIG_FIELDS.has(name) ? [] : [name]
     )
     return ignored.length === 0 ? undefined : `sets ${ignored.join(", ")}, which this registry does not support`
   }

@@ -23,6 +23,7 @@ class LazyVersion implements Version {
   readonly version: number
   readonly id: number
   readonly deleted = false
+  timestamp: number | undefined
   #rest: Rest | Uint8Array
 
   constructor(subject: string, version: number, id: number, value: Uint8Array) {
@@ -83,6 +84,19 @@ export const decodeLazily = (key: string, value: Uint8Array | null): RegistryRec
 }
 
 export const copyOf = (stored: Version, changes: Partial<Version>): Version => {
-  const { subject, version, id, guid, schemaType, schema, references, metadata, ruleSet, deleted } = stored
-  return { subject, version, id, guid, schemaType, schema, references, metadata, ruleSet, deleted, ...changes }
+  const { subject, version, id, guid, schemaType, schema, references, metadata, ruleSet, deleted, timestamp } = stored
+  return {
+    subject,
+    version,
+    id,
+    guid,
+    schemaType,
+    schema,
+    references,
+    metadata,
+    ruleSet,
+    deleted,
+    timestamp,
+    ...changes
+  }
 }

@@ -10,8 +10,8 @@ import { contextOf, DEFAULT_CONTEXT, localName, qualify } from "./Subject.ts"
 import type { Task } from "./Task.ts"
 
 export const versionFields = (state: RegistryState, stored: Version): JsonObject => {
-  const { subject, version, id, deleted } = stored
-  return { subject, version, id, guid: state.guidOf(stored), ...contentFields(stored), ...(deleted && { deleted }) }
+  const { subject, version, id, schemaType, timestamp: ts, deleted } = stored
+  return { subject, version, id, guid: state.guidOf(stored), ...contentFields(stored), schemaType, ts, deleted }
 }
 
 /** Returns the versions of a subject that must exist. */
@@ -20,16 +20,21 @@ export const versionsOf = (state: RegistryState, subject: string, withDeleted: b
   return versions.length > 0 ? versions : fail(Code.SUBJECT_NOT_FOUND, `Subject '${subject}' not found.`)
 }
 
-/** `which` is a number, or `latest` or -1. */
+/** `which` is a number, or `latest` or -1. The latest version is a deleted one only if all are deleted. */
 export const findVersion = (state: RegistryState, subject: string, which: string, withDeleted: boolean): Version => {
   const isLatest = which === "latest" || which === "-1"
   if (!isLatest && !(/^[1-9]\d{0,9}$/.test(which) && Number(which) < 2 ** 31)) {
-    fail(Code.INVALID_VERSION, `"${which}" is not a version. Use a number from 1 to 2147483647, or "latest".`)
+    fail(
+      Code.INVALID_VERSION,
+      `The specified version '${which}' is not a valid version id. Allowed values are between [1, 2^31-1] and the string "latest"`
+    )
   }
   const versions = versionsOf(state, subject, withDeleted)
-  const found = isLatest ? versions.at(-1) : state.version(subject, Number(which))
+  const found = isLatest
+    ? (versions.findLast(({ deleted }) => !deleted) ?? versions.at(-1))
+    : state.version(subject, Number(which))
   if (found !== undefined && (withDeleted || !found.deleted)) return found
-  return fail(Code.VERSION_NOT_FOUND, `Version ${which} of subject '${subject}' not found.`)
+  return fail(Code.VERSION_NOT_FOUND, `Version ${which} not found.`)
 }
 
 /**
@@ -47,11 +52,11 @@ export const versionsWith = (state: RegistryState, schema: SchemaHandle, subject
 }
 
 /** Returns the subjects that start with a prefix. The prefix `:*:` matches all contexts. */
-export const subjectsWithPrefix = (state: RegistryState, prefix: string): ReadonlyArray<string> => {
-  if (prefix === ":*:") return state.subjects
-  if (prefix.startsWith(":*:")) return state.subjects.filter((one) => localName(one).startsWith(prefix.slice(3)))
+export const withPrefix = (subjects: ReadonlyArray<string>, prefix: string): ReadonlyArray<string> => {
+  if (prefix === ":*:") return subjects
+  if (prefix.startsWith(":*:")) return subjects.filter((one) => localName(one).startsWith(prefix.slice(3)))
   const [context, start] = [contextOf(prefix), qualify(prefix)]
-  return state.subjects.filter((one) => one.startsWith(start) && contextOf(one) === context)
+  return subjects.filter((one) => one.startsWith(start) && contextOf(one) === context)
 }
 
 /** Returns the version with its schema in the requested format. `serialized` is a base64 descriptor for Protobuf. */

@@ -32,6 +32,8 @@ export interface Version extends Content {
   /** Another registry may have stored its own GUID. */
   readonly guid: string | undefined
   readonly deleted: boolean
+  /** The timestamp of its record, which the reader of the topic sets before the replay. */
+  timestamp?: number | undefined
 }
 
 /** A subject, a context such as `:.staging:`, or null for the whole registry. */

@@ -3,16 +3,29 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { SchemaSource } from "../model/SchemaFormat.ts"
 import { incompatibilities } from "./Compatibility.ts"
+import { checkShape, PARTS } from "./ContractShapes.ts"
+import {
+  byContract,
+  type Contract,
+  contractOf,
+  hasContractConfigs,
+  hasInlineTags,
+  isSameContract,
+  propertyOf,
+  VERSION_PROPERTY,
+  withVersion
+} from "./Contracts.ts"
+import { tombstones } from "./Deletion.ts"
 import { equivalent } from "./Identity.ts"
-import { findVersion, versionFields, versionsOf } from "./Queries.ts"
-import type { Content, JsonObject, Reference, Version } from "./Records.ts"
+import { findVersion, versionsOf } from "./Queries.ts"
+import type { Content, JsonObject, Reference, RegistryRecord, Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
 import { bytesOf, type RegistryState } from "./RegistryState.ts"
-import { canonicalText, checkSize, type SchemaRequest } from "./SchemaRequest.ts"
-import { checkWritable, levelOf, modeOf } from "./Settings.ts"
+import { checkSize, type SchemaRequest } from "./SchemaRequest.ts"
+import { checkWritable, isImporting } from "./Settings.ts"
 import { referenced, sourceOf, textOf } from "./Sources.ts"
 import { checkSubject, contextOf, localName } from "./Subject.ts"
-import { type Outcome, outcome, type Task } from "./Task.ts"
+import type { Task } from "./Task.ts"
 
 /** The estimated size of all versions, above which the registry accepts no more. */
 export const REGISTRY_BYTES_MAX = 256 * 1024 * 1024
@@ -40,6 +53,12 @@ const referencesKey = (references: ReadonlyArray<Reference>): string =>
 const nonEmpty = (value: JsonObject | undefined): JsonObject | undefined =>
   Object.keys(value ?? {}).length === 0 ? undefined : value
 
+/** Returns the request's metadata and rules as an import stores them. */
+const asGiven = ({ metadata, ruleSet }: SchemaRequest): Contract => ({
+  metadata: nonEmpty(metadata),
+  ruleSet: nonEmpty(ruleSet)
+})
+
 function* candidateOf(state: RegistryState, { subject, request, ...proposal }: Proposal): Task<Candidate> {
   const normalize = proposal.normalize || state.setting("configs", subject, "normalize") === true
   const latest = state.versions(subject).at(-1)
@@ -47,20 +66,14 @@ function* candidateOf(state: RegistryState, { subject, request, ...proposal }: P
   if (given === undefined) fail(Code.INVALID_SCHEMA, 'The request has no "schema", and the subject has no version.')
   const references = given.references.map((one) => ({ ...one, version: referenced(state, subject, one).version }))
   if (normalize) references.sort((a, b) => (a.name < b.name ? -1 : 1))
-  const inherited = modeOf(state, subject) === "IMPORT" ? undefined : latest
-  const content = {
-    schemaType: given.schemaType,
-    schema: given.schema,
-    references,
-    metadata: nonEmpty(request.metadata ?? inherited?.metadata),
-    ruleSet: nonEmpty(request.ruleSet ?? inherited?.ruleSet)
-  }
+  const contract = isImporting(state, subject) ? asGiven(request) : contractOf(state, subject, request, latest)
+  const content = { schemaType: given.schemaType, schema: given.schema, references, ...contract }
   const source = sourceOf(state, subject, content)
   const schema = yield* textOf({ kind: "print", type: content.schemaType, source, normalize })
   return { subject, request, normalize, content: { ...content, schema }, source }
 }
 
-/** Returns the newest of `versions` that is the candidate. Metadata and rules count only if the request has them. */
+/** Returns the one of `versions` that is the candidate. Among equally close ones, the newest wins. */
 function* matching(
   state: RegistryState,
   candidate: Candidate,
@@ -68,14 +81,11 @@ function* matching(
 ): Task<Version | undefined> {
   const { content, request } = candidate
   const references = referencesKey(content.references)
-  const similar = versions.toReversed().filter(
+  const similar = byContract(versions.toReversed(), request, content).filter(
     (version) =>
       version.schemaType === content.schemaType &&
       // A generated class has its references inlined.
-      (references === "" || referencesKey(version.references) === references) &&
-      (["metadata", "ruleSet"] as const).every(
-        (name) => request[name] === undefined || JSON.stringify(request[name]) === canonicalText(version[name] ?? {})
-      )
+      (references === "" || referencesKey(version.references) === references)
   )
   const same = similar.find((one) => isSame(one, content))
   return same ?? (yield* equivalent(state, candidate, similar))
@@ -98,38 +108,54 @@ export function* check(state: RegistryState, proposal: Proposal, version?: strin
 }
 
 function* registered(state: RegistryState, candidate: Candidate): Task<Version | undefined> {
-  const { id, version } = candidate.request
-  const asked = (one: Version) => (id ?? one.id) === one.id && (version ?? one.version) === one.version
-  return yield* matching(state, candidate, state.versions(candidate.subject).filter(asked))
+  const { subject, request, content } = candidate
+  const importing = isImporting(state, subject)
+  const id = importing ? request.id : request.id || undefined
+  let versions = state
+    .versions(subject)
+    .filter((one) => (id ?? one.id) === one.id && (request.version ?? one.version) === one.version)
+  if (!importing && request.asLatest) {
+    versions = versions.slice(-1).filter((one) => isSameContract(one, request) || propertyOf(one, VERSION_PROPERTY))
+  }
+  // A version from before these configs must not let a producer skip their rules.
+  if (!importing && hasContractConfigs(state, subject))
+    versions = versions.filter((one) => isSameContract(one, content))
+  return yield* matching(state, candidate, versions)
 }
 
-/** Returns the response to a registration that changes nothing, or else undefined. Any node can compute it. */
-export function* repeatedRegistration(state: RegistryState, proposal: Proposal): Task<Outcome | undefined> {
+/** Returns the version if its registration would change nothing. Any node can compute it. */
+export function* repeatedRegistration(state: RegistryState, proposal: Proposal): Task<Version | undefined> {
   if (state.versions(proposal.subject).length === 0) return undefined
-  const known = yield* registered(state, yield* candidateOf(state, proposal))
-  return known && outcome(versionFields(state, known))
+  return yield* registered(state, yield* candidateOf(state, proposal))
 }
 
-export function* register(state: RegistryState, proposal: Proposal): Task<Outcome> {
+interface Registered {
+  readonly version: Version
+  readonly records: ReadonlyArray<RegistryRecord>
+}
+
+export function* register(state: RegistryState, proposal: Proposal): Task<Registered> {
   const { subject } = proposal
   checkSubject(subject)
   if (localName(subject) === "") fail(Code.INVALID_SUBJECT, "The subject's name is empty.")
   const candidate = yield* candidateOf(state, proposal)
   const known = yield* registered(state, candidate)
-  if (known !== undefined) return outcome(versionFields(state, known))
+  if (known !== undefined) return { version: known, records: [] }
+  for (const part of PARTS) checkShape(part, proposal.request[part])
   const { content } = candidate
   checkWritable(state, subject)
   checkSize(content.schema)
   if (state.bytes + bytesOf(content) > REGISTRY_BYTES_MAX) {
     fail(Code.NOT_PERMITTED, `The registry is full (${REGISTRY_BYTES_MAX} bytes). Delete unused schemas permanently.`)
   }
-  const numbers = modeOf(state, subject) === "IMPORT" ? imported(state, candidate) : yield* assigned(state, candidate)
+  const numbers = isImporting(state, subject) ? imported(state, candidate) : yield* assigned(state, candidate)
   if (Math.max(numbers.id, numbers.version) > INT32_MAX) {
     fail(Code.NOT_PERMITTED, `An import has used the last id or version, ${INT32_MAX}. Use another context.`)
   }
   const value = { ...content, subject, ...numbers, guid: undefined, deleted: false }
-  const body = versionFields(state, value)
-  return outcome(body, [{ type: "SCHEMA", subject, version: value.version, value }])
+  const replaced = state.version(subject, value.version)
+  const removal = replaced === undefined || replaced.id === value.id ? [] : tombstones(state, subject, [replaced])
+  return { version: value, records: [...removal, { type: "SCHEMA", subject, version: value.version, value }] }
 }
 
 const nextVersion = (state: RegistryState, subject: string): number =>
@@ -138,35 +164,61 @@ const nextVersion = (state: RegistryState, subject: string): number =>
 const isSame = (a: Content, b: Content): boolean =>
   a.schemaType === b.schemaType && a.schema === b.schema && referencesKey(a.references) === referencesKey(b.references)
 
-function* assigned(state: RegistryState, candidate: Candidate): Task<Pick<Version, "id" | "version">> {
+type Numbered = Content & Pick<Version, "id" | "version">
+
+function* assigned(state: RegistryState, candidate: Candidate): Task<Numbered> {
   const { subject, request, content } = candidate
-  const context = contextOf(subject)
   const version = nextVersion(state, subject)
-  if (request.id !== undefined) {
+  if (request.id) {
     fail(Code.NOT_PERMITTED, `Subject "${subject}" is not in import mode. Omit "id", or set the mode to IMPORT.`)
   }
   if ((request.version ?? version) !== version) {
-    fail(Code.INVALID_SCHEMA, `The next version of "${subject}" is ${version}, not ${request.version}.`)
+    fail(
+      Code.INVALID_SCHEMA,
+      `Version is not one more than previous version. The next version of "${subject}" is ${version}, not ${request.version}.`
+    )
   }
   for (const reference of content.references) {
     if (!referenced(state, subject, reference).deleted) continue
     fail(Code.INVALID_SCHEMA, `The reference "${reference.name}" names a deleted version. Reference another version.`)
   }
-  const problems = yield* incompatibilities(state, subject, candidate, state.versions(subject))
+  const earlier = state.versions(subject)
+  if (request.propagatesTags && earlier.slice(-1).some(hasInlineTags)) {
+    fail(Code.INVALID_SCHEMA, '"propagateSchemaTags" is not supported. Omit it, and copy the tags into the schema.')
+  }
+  const problems = yield* incompatibilities(state, subject, candidate, earlier)
   if (problems.length > 0) {
     fail(
       Code.INCOMPATIBLE,
-      `The schema is incompatible with an earlier schema of subject "${subject}" at the compatibility level ` +
-        `${levelOf(state, subject)}:\n${problems.join("\n")}`
+      `Schema being registered is incompatible with an earlier schema for subject "${subject}", details:\n${problems.join("\n")}`
     )
   }
-  const elsewhere = state
-    .withGuid(state.hashOf(content))
-    .find((one) => contextOf(one.subject) === context && isSame(one, content))
-  const id = elsewhere?.id ?? (state.highestIds.get(context) ?? 0) + 1
-  const isTaken = elsewhere === undefined && state.withId(id).some((one) => contextOf(one.subject) === context)
+  if (request.asLatest || request.version !== undefined || propertyOf(content, VERSION_PROPERTY) !== undefined) {
+    return withId(state, subject, version, [{ ...content, metadata: withVersion(content.metadata, version) }])
+  }
+  // An import or an older release has stored the contract as its client wrote it.
+  const hasOtherSpelling = (request.metadata ?? request.ruleSet) !== undefined && isSameContract(request, content)
+  return withId(state, subject, version, hasOtherSpelling ? [content, { ...content, ...asGiven(request) }] : [content])
+}
+
+/** Takes the id that the context has for one of a schema's spellings, or else gives the first spelling a new one. */
+const withId = (
+  state: RegistryState,
+  subject: string,
+  version: number,
+  spellings: ReadonlyArray<Content>
+): Numbered => {
+  const context = contextOf(subject)
+  for (const content of spellings) {
+    const elsewhere = state
+      .withGuid(state.hashOf(content))
+      .find((one) => contextOf(one.subject) === context && isSame(one, content))
+    if (elsewhere !== undefined) return { ...content, id: elsewhere.id, version }
+  }
+  const id = (state.highestIds.get(context) ?? 0) + 1
+  const isTaken = state.withId(id).some((one) => contextOf(one.subject) === context)
   assert(!isTaken || id > INT32_MAX, "a new schema must get an id that no other schema has")
-  return { id, version }
+  return { ...spellings[0]!, id, version }
 }
 
 function imported(state: RegistryState, { subject, request, content }: Candidate): Pick<Version, "id" | "version"> {
@@ -174,13 +226,17 @@ function imported(state: RegistryState, { subject, request, content }: Candidate
   if (id === undefined) {
     fail(Code.NOT_PERMITTED, `Subject "${subject}" is in import mode. Give an "id", or set the mode to READWRITE.`)
   }
+  const taken = state.version(subject, version)
+  // An import may renumber a version that was deleted for that purpose.
+  const replaced = taken?.deleted === true && isSame(taken, content) ? taken : undefined
   const hash = state.hashOf(content)
   const differs = (one: Version) => !isSame(one, content) || state.hashOf(one) !== hash
-  if (state.withId(id).some((one) => contextOf(one.subject) === contextOf(subject) && differs(one))) {
+  if (
+    state.withId(id).some((one) => contextOf(one.subject) === contextOf(subject) && one !== replaced && differs(one))
+  ) {
     fail(Code.NOT_PERMITTED, `The id ${id} belongs to another schema. Import into an empty context or registry.`)
   }
-  const taken = state.version(subject, version)
-  if (taken !== undefined && taken.id !== id) {
+  if (taken !== undefined && taken !== replaced && taken.id !== id) {
     fail(Code.ID_DIFFERS, `Version ${version} of "${subject}" already exists with the id ${taken.id}, not ${id}.`)
   }
   return { id, version }

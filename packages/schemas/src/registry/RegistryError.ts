@@ -1,4 +1,7 @@
-/** The errors of the REST API. The HTTP status is the first three digits of the code. */
+/**
+ * The errors of the REST API. The HTTP status is the first three digits of the code. The common messages begin with
+ * Confluent's words, because clients and their tests compare them.
+ */
 
 export const Code = {
   BAD_REQUEST: 400,
@@ -28,6 +31,7 @@ export const Code = {
   ID_DIFFERS: 42207,
   INVALID_SUBJECT: 42208,
   SCHEMA_TOO_LARGE: 42209,
+  INVALID_RULE_SET: 42210,
   CONTEXT_NOT_EMPTY: 42211,
   STORE_FAILED: 50001,
   TIMED_OUT: 50002,

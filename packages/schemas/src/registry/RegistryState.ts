@@ -164,7 +164,7 @@ export class RegistryState {
   }
 
   #raiseId(context: string, id: number): void {
-    if (id > (this.highestIds.get(context) ?? 0)) this.highestIds.set(context, id)
+    if (id > (this.highestIds.get(context) ?? -1)) this.highestIds.set(context, id)
   }
 
   #put(subject: string, number: number, version: Version | undefined): void {

@@ -8,14 +8,21 @@ export type Step<A> = (state: RegistryState) => Task<A>
 export type Plan =
   /** Any node serves a read. What an `immutable` read finds never changes, so only a miss needs the latest state. */
   | { readonly kind: "read" | "immutable"; readonly run: Step<Outcome> }
-  /** Only the writer runs a write. If `repeated` returns an outcome, the write would change nothing. */
-  | { readonly kind: "write"; readonly run: Step<Outcome>; readonly repeated?: Step<Outcome | undefined> }
+  /** Only the writer runs a write. */
+  | {
+      readonly kind: "write"
+      readonly run: Step<Outcome>
+      /** Runs first, on the node that has the client. If it returns an outcome, the write would change nothing. */
+      readonly repeated?: Step<Outcome | undefined>
+      /** After `repeated`, returns the URL to forward to the writer, if that is not the request's. */
+      readonly url?: () => string | undefined
+    }
 
 /** Routes by method and path, such as `GET subjects/*`. Each `*` is a placeholder. */
 export type Routes = Readonly<Record<string, (call: Call) => Plan>>
 
 /** Returns a step that needs no job. */
-const immediate = <A>(compute: (state: RegistryState) => A): Step<A> =>
+export const immediate = <A>(compute: (state: RegistryState) => A): Step<A> =>
   // biome-ignore lint/correctness/useYield: the step is a task, although it has no job
   function* (state) {
     return compute(state)

@@ -1,11 +1,11 @@
 /** The REST API, which is compatible with Confluent's: finds the route of a request, and returns its plan. */
-import { type Action, Call, type Permissions } from "./Call.ts"
+import { type Action, Call, type Permissions, type Serving } from "./Call.ts"
 import type { Scope } from "./Records.ts"
 import { Code, fail, MethodNotAllowed } from "./RegistryError.ts"
 import { type Plan, type Routes, read, write } from "./Route.ts"
 import { SCHEMA_ROUTES } from "./SchemaRoutes.ts"
 import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./Settings.ts"
-import { localName, qualify, scopeNamed } from "./Subject.ts"
+import { contextOf, GLOBAL_SCOPE, localName, qualify, scopeNamed } from "./Subject.ts"
 import { SUBJECT_ROUTES } from "./SubjectRoutes.ts"
 
 /** Any client may read the settings of the registry and of a context. Changing them needs a cluster permission. */
@@ -23,6 +23,9 @@ const SETTING_ROUTES: Routes = {
   },
   "PUT config": (call) => {
     const [scope, body] = [scopeOf(call, "alter-configs"), call.body()]
+    // An alias directs the writes and deletions of other users to its target.
+    if (typeof body.alias === "string" && body.alias !== "" && scope !== null)
+      call.permissions.demand("alter-configs", qualify(body.alias, contextOf(scope)))
     return write((state) => putConfig(state, scope, body))
   },
   "DELETE config": (call) => {
@@ -35,20 +38,27 @@ const SETTING_ROUTES: Routes = {
   },
   "PUT mode": (call) => {
     const [scope, body] = [scopeOf(call, "alter-configs"), call.body()]
+    const mode = typeof body.mode === "string" ? body.mode.toUpperCase() : undefined
     // An import chooses ids, which all subjects share.
-    if (typeof body.mode === "string" && body.mode.toUpperCase() === "IMPORT")
-      call.permissions.demand("alter-configs", null)
+    if (mode === "IMPORT") call.permissions.demand("alter-configs", null)
+    if (mode === "FORWARD" && qualify(call.segments[0] ?? "", call.context) !== GLOBAL_SCOPE)
+      fail(Code.INVALID_MODE, "Forward mode only supported on global level")
     return write((state) => putMode(state, scope, body, call.flag("force")))
   },
   "DELETE mode": (call) => {
     const scope = scopeOf(call, "alter-configs")
-    return write((state) => deleteMode(state, scope))
+    return write((state) => deleteMode(state, scope, call.flag("recursive")))
   }
 }
 
 export const ROUTES: ReadonlyArray<{ method: string; pattern: ReadonlyArray<string>; route: Routes[string] }> =
   Object.entries<Routes[string]>({
     "GET ": () => read(() => ({})),
+    "GET v1/metadata/id": ({ serving }) => {
+      const clusters = { "kafka-cluster": serving.clusterId, "schema-registry-cluster": "schema-registry" }
+      return read(() => ({ scope: { path: [], clusters }, id: "" }))
+    },
+    "GET v1/metadata/deployment": () => read(() => ({ attributes: [] })),
     ...SCHEMA_ROUTES,
     ...SUBJECT_ROUTES,
     ...SETTING_ROUTES,
@@ -76,7 +86,8 @@ const segmentsOf = (path: string): Array<string> => {
 /** Throws `RegistryError` if the request is malformed or not permitted. */
 export const planOf = (
   { method, url, body }: { readonly method: string; readonly url: string; readonly body?: string | undefined },
-  permissions: Permissions
+  permissions: Permissions,
+  serving: Serving
 ): Plan => {
   const mark = url.includes("?") ? url.indexOf("?") : url.length
   const all = segmentsOf(url.slice(0, mark))
@@ -94,5 +105,5 @@ export const planOf = (
     )
   const { pattern, route } = match
   const segments = all.filter((_, i) => pattern[i] === "*")
-  return route(new Call({ segments, context, query: url.slice(mark + 1) }, body, permissions))
+  return route(new Call({ segments, context, query: url.slice(mark + 1) }, body, permissions, serving))
 }

@@ -12,8 +12,13 @@ export interface SchemaRequest {
   readonly references: ReadonlyArray<Reference>
   readonly metadata: JsonObject | undefined
   readonly ruleSet: JsonObject | undefined
+  /** The id 0 counts only in an import. Otherwise, clients send it for an id that they leave to the registry. */
   readonly id: number | undefined
   readonly version: number | undefined
+  /** Version -1 asks that the schema be the latest version, even if an earlier version has it. */
+  readonly asLatest: boolean
+  readonly changesTags: boolean
+  readonly propagatesTags: boolean
 }
 
 export const PROPERTIES_CHARACTERS_MAX = 64 * 1024
@@ -43,8 +48,11 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
     references: referencesOf(body.references ?? []),
     metadata,
     ruleSet,
-    id: positive(body, "id"),
-    version: positive(body, "version")
+    id: atLeast(0, body, "id"),
+    version: atLeast(1, body, "version"),
+    asLatest: numeric(body.version) === -1,
+    changesTags: [body.schemaTagsToAdd ?? [], body.schemaTagsToRemove ?? []].flat().length > 0,
+    propagatesTags: body.propagateSchemaTags === true
   }
 }
 
@@ -55,14 +63,20 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
 const withLineFeeds = (type: SchemaType, text: string): string =>
   type === "PROTOBUF" && text.includes("//") && !text.trim().includes("\n") ? text.replaceAll("\r", "\n") : text
 
-/** Clients send 0 or -1 for a number that they leave to the registry. */
-const positive = (body: JsonObject, name: string): number | undefined => {
-  const value = body[name] ?? 0
+/** Templates and shell scripts often put a number in quotes. */
+const numeric = (value: unknown): unknown =>
+  typeof value === "string" && /^-?\d+$/.test(value) ? Number(value) : value
+
+/** Clients send a lower number for one that they leave to the registry. */
+const atLeast = (lowest: number, body: JsonObject, name: string): number | undefined => {
+  const value = numeric(body[name] ?? -1)
   if (!isInt32(value)) return invalid(`"${name}" must be a 32-bit integer.`)
-  return value > 0 ? value : undefined
+  return value >= lowest ? value : undefined
 }
 
-const referencesOf = (value: unknown): ReadonlyArray<Reference> => {
+const referencesOf = (given: unknown): ReadonlyArray<Reference> => {
+  const value: unknown =
+    Array.isArray(given) && given.map((one) => isObject(one) && { ...one, version: numeric(one.version) })
   if (!Array.isArray(value) || !value.every(isReference)) {
     return invalid('"references" must be a list of objects with a name, a subject and a version, which is a number.')
   }
@@ -75,7 +89,7 @@ const referencesOf = (value: unknown): ReadonlyArray<Reference> => {
   return value.map(({ name, subject, version }) => ({ name, subject, version }))
 }
 
-const propertiesOf = (body: JsonObject, name: string): JsonObject | undefined => {
+export const propertiesOf = (body: JsonObject, name: string): JsonObject | undefined => {
   const value = body[name] ?? undefined
   if (value === undefined) return undefined
   if (!isObject(value)) return invalid(`"${name}" must be an object.`)
@@ -96,7 +110,7 @@ const propertiesOf = (body: JsonObject, name: string): JsonObject | undefined =>
 }
 
 /** Clients and registries differ in the order of keys and in writing nulls. Neither may change a schema's id. */
-export const canonicalText = (properties: JsonObject): string =>
+const canonicalText = (properties: JsonObject): string =>
   JSON.stringify(properties, (_, part: unknown) =>
     isObject(part)
       ? Object.fromEntries(

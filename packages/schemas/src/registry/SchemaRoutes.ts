@@ -1,13 +1,17 @@
 /** The routes that find schemas by id or GUID, and list them. */
+
 import { SCHEMA_TYPES } from "../model/SchemaFormat.ts"
 import type { Call } from "./Call.ts"
-import { formatted, subjectsWithPrefix, versionFields, versionsWith } from "./Queries.ts"
-import { contentFields, type JsonObject, type Version } from "./Records.ts"
+import { rulesOf } from "./Contracts.ts"
+import { versionFields, versionsWith, withPrefix } from "./Queries.ts"
+import type { JsonObject, Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
 import { bytesOf, type RegistryState } from "./RegistryState.ts"
 import { type Plan, type Routes, read } from "./Route.ts"
+import { aliasOf } from "./Settings.ts"
 import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
 import { outcome } from "./Task.ts"
+import { viewOf } from "./Views.ts"
 
 const LISTED_DEFAULT = 1_000
 export const LISTED_BYTES_MAX = 16 * 1024 * 1024
@@ -19,15 +23,17 @@ const found = (
   by: "id" | "guid"
 ): { all: ReadonlyArray<Version>; first: Version } => {
   const text = call.segments[0]!
-  const subject = qualify(call.text("subject") ?? "", call.context)
+  const named = qualify(call.text("subject") ?? "", call.context)
+  const subject = aliasOf(state, named) ?? named
   const all = versionsWith(state, by === "id" && /^-?\d+$/.test(text) ? Number(text) : text, subject)
-  if (all.length === 0) fail(Code.SCHEMA_NOT_FOUND, `Schema ${text} not found.`)
+  if (all.length === 0) fail(Code.SCHEMA_NOT_FOUND, `Schema ${text} not found`)
   const mayRead = (one: Version) => call.permissions.allows("read", one.subject)
+  const best = (some: ReadonlyArray<Version>) => some.find((one) => !one.deleted && mayRead(one)) ?? some.find(mayRead)
   // Thousands of subjects can share a schema, so the named one is tried first.
-  const first = all.find((one) => one.subject === subject && mayRead(one)) ?? all.find(mayRead)
+  const first = best(all.filter((one) => one.subject === subject)) ?? best(all)
   if (first !== undefined) return { all, first }
   // The error names a subject only if the client has named it, or may list it.
-  const known = all.find((one) => one.subject === subject || call.permissions.allows("describe", one.subject))
+  const known = all.find((one) => one.subject === named || call.permissions.allows("describe", one.subject))
   if (known !== undefined) call.permissions.demand("read", known.subject)
   return fail(Code.FORBIDDEN, `Reading schema ${text} requires the permission to read one of its subjects.`)
 }
@@ -36,35 +42,65 @@ const readable = (state: RegistryState, call: Call, by: "id" | "guid"): Readonly
   found(state, call, by).all.filter((one) => call.permissions.allows("read", one.subject))
 
 const schemaBy =
-  (by: "id" | "guid", bodyOf: (version: Version, state: RegistryState) => string) =>
+  (by: "id" | "guid", bodyOf: (version: Version, state: RegistryState, call: Call) => string) =>
   (call: Call): Plan => ({
-    kind: "immutable",
+    kind: call.flag("fetchMaxId") ? "read" : "immutable",
     *run(state) {
       return {
-        body: bodyOf(yield* formatted(state, found(state, call, by).first, call.text("format")), state),
+        body: bodyOf(yield* viewOf(state, call, found(state, call, by).first), state, call),
         records: []
       }
     }
   })
 
-const schemaBody = (version: Version, state: RegistryState): string =>
-  JSON.stringify({ guid: state.guidOf(version), ...contentFields(version) })
+const bodyById = (version: Version, state: RegistryState, call: Call): string => {
+  const maxId = call.flag("fetchMaxId") ? (state.highestIds.get(contextOf(version.subject)) ?? 0) : undefined
+  return JSON.stringify({ ...versionFields(state, version), id: undefined, maxId })
+}
+
+const bodyByGuid = (version: Version, state: RegistryState): string =>
+  JSON.stringify({ ...versionFields(state, version), id: undefined, subject: undefined, version: undefined })
 
 const usersOf = (state: RegistryState, call: Call): ReadonlyArray<Version> =>
   readable(state, call, "id").filter(({ deleted }) => !deleted || call.flag("deleted"))
 
 /** Returns the subjects that match the call's `subjectPrefix`. */
-export const listedSubjects = (state: RegistryState, call: Call): ReadonlyArray<string> => {
+export const listedSubjects = (
+  subjects: ReadonlyArray<string>,
+  call: Call,
+  defaultPrefix = ""
+): ReadonlyArray<string> => {
   const prefix = call.text("subjectPrefix")
-  return subjectsWithPrefix(state, call.context === undefined ? (prefix ?? ":*:") : qualify(prefix ?? "", call.context))
+  return withPrefix(
+    subjects,
+    call.context === undefined ? (prefix ?? defaultPrefix) : qualify(prefix ?? "", call.context)
+  )
 }
+
+/** Returns the aliases that the call asks for, by their target. */
+const listedAliases = (state: RegistryState, call: Call): ReadonlyMap<string, ReadonlyArray<string>> => {
+  const scopes = call.flag("aliases") ? [...state.configs.keys()].filter((scope) => scope !== null) : []
+  const aliases = listedSubjects(scopes, call).filter(
+    (one) => aliasOf(state, one) && call.permissions.allows("describe", one)
+  )
+  return Map.groupBy(aliases.sort(), (one) => aliasOf(state, one)!)
+}
+
+/** No subject has an association, so only the lifecycle NONE passes a filter on them. */
+const needsAssociation = (call: Call): boolean =>
+  ["resourceType", "associationType", "lifecycle"].some((name) => call.texts(name).some(Boolean)) &&
+  !call.texts("lifecycle").includes("NONE")
 
 const listSchemas = (call: Call): Plan => ({
   kind: "read",
   *run(state) {
     const [deleted, latestOnly] = [call.flag("deleted"), call.flag("latestOnly")]
-    const subjects = listedSubjects(state, call).filter((subject) => call.permissions.allows("read", subject))
-    const all = subjects.flatMap((subject) => state.versions(subject, deleted).slice(latestOnly ? -1 : 0))
+    if (needsAssociation(call)) return outcome([])
+    const [aliases, ruleType] = [listedAliases(state, call), call.text("ruleType")]
+    const all = [...new Set([...listedSubjects(state.subjects, call), ...aliases.keys()])]
+      .filter((subject) => call.permissions.allows("read", subject))
+      .flatMap((subject) => state.versions(subject, deleted).slice(latestOnly ? -1 : 0))
+      .filter((version) => !ruleType || rulesOf(version.ruleSet).some(({ type }) => type === ruleType))
     const page = call.page(all, LISTED_DEFAULT)
     if (page.reduce((sum, version) => sum + bytesOf(version), 0) > LISTED_BYTES_MAX) {
       fail(
@@ -73,7 +109,11 @@ const listSchemas = (call: Call): Plan => ({
       )
     }
     const listed: Array<JsonObject> = []
-    for (const version of page) listed.push(versionFields(state, yield* formatted(state, version, call.text("format"))))
+    for (const version of page)
+      listed.push({
+        ...versionFields(state, yield* viewOf(state, call, version)),
+        aliases: aliases.get(version.subject)
+      })
     return outcome(listed)
   }
 })
@@ -81,9 +121,9 @@ const listSchemas = (call: Call): Plan => ({
 export const SCHEMA_ROUTES: Routes = {
   "GET schemas": listSchemas,
   "GET schemas/types": () => read(() => SCHEMA_TYPES),
-  "GET schemas/ids/*": schemaBy("id", schemaBody),
+  "GET schemas/ids/*": schemaBy("id", bodyById),
   "GET schemas/ids/*/schema": schemaBy("id", ({ schema }) => schema),
-  "GET schemas/guids/*": schemaBy("guid", schemaBody),
+  "GET schemas/guids/*": schemaBy("guid", bodyByGuid),
   "GET schemas/guids/*/ids": (call) =>
     read((state) => {
       const ids = readable(state, call, "guid").map(({ subject, id }) => ({ context: contextOf(subject), id }))
@@ -98,7 +138,7 @@ export const SCHEMA_ROUTES: Routes = {
     call.permissions.demand("alter-configs", null)
     const prefix = `:.${call.segments[0]!.replaceAll(":", "").replace(/^\./, "")}:`
     return read((state) =>
-      subjectsWithPrefix(state, prefix).length === 0
+      withPrefix(state.subjects, prefix).length === 0
         ? {}
         : fail(Code.CONTEXT_NOT_EMPTY, "The context still has subjects. Delete them permanently first.")
     )
@@ -106,6 +146,7 @@ export const SCHEMA_ROUTES: Routes = {
   "GET contexts": (call) =>
     read((state) => {
       const others = state.subjects.filter((one) => one.startsWith(":") && call.permissions.allows("describe", one))
-      return call.page([...new Set([DEFAULT_CONTEXT, ...others.map(contextOf)])])
+      const contexts = [...new Set([DEFAULT_CONTEXT, ...others.map(contextOf)])].sort()
+      return call.page(contexts.filter((one) => one.startsWith(call.text("contextPrefix") ?? "")))
     })
 }

@@ -59,5 +59,5 @@ export const referenced = (state: RegistryState, owner: string, { name, subject,
 /** Runs a job that prints a schema. */
 export function* textOf(job: RuleJob): Task<string> {
   const { text, invalid } = yield job
-  return text ?? fail(Code.INVALID_SCHEMA, `Invalid ${job.type} schema: ${invalid}`)
+  return text ?? fail(Code.INVALID_SCHEMA, `Invalid schema of type ${job.type}, details: ${invalid}`)
 }

@@ -5,6 +5,7 @@
 import { Code, fail } from "./RegistryError.ts"
 
 export const DEFAULT_CONTEXT = "."
+export const GLOBAL_SCOPE = ":.__GLOBAL:"
 export const SUBJECT_CHARACTERS_MAX = 1_000
 
 const QUALIFIED = /^:(\.[^:]*)(?::|$)(.*)$/s
@@ -33,4 +34,4 @@ export const checkSubject = (subject: string): void => {
 
 /** Returns the scope of a setting. Null is the whole registry, which newer clients call `:.__GLOBAL:`. */
 export const scopeNamed = (subject: string): string | null =>
-  subject === "" || subject === ":.__GLOBAL:" ? null : subject
+  subject === "" || subject === GLOBAL_SCOPE ? null : subject

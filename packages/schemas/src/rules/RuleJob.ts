@@ -15,12 +15,14 @@ export type RuleJob = { readonly type: SchemaType; readonly source: SchemaSource
   | { readonly kind: "resolve" }
   | { readonly kind: "serialize"; readonly fileName: string }
   | { readonly kind: "compare"; readonly writer: SchemaSource; readonly lenient: boolean }
+  | { readonly kind: "validate" | "fields" }
 )
 
 export interface RuleResult {
   /** The result of every job except `compare`. */
   readonly text?: string
   readonly incompatibilities?: ReadonlyArray<Incompatibility>
+  readonly fields?: ReadonlyArray<string>
   /** The message of an `InvalidSchema`. */
   readonly invalid?: string
 }
@@ -47,6 +49,11 @@ export const jobRunner = <Parsed>(
     try {
       const schema = parse(job.source)
       switch (job.kind) {
+        case "validate":
+          format.validate?.(schema)
+          return { text: "" }
+        case "fields":
+          return { fields: [...format.fieldNames(schema)] }
         case "compare":
           return { incompatibilities: format.compare(schema, parse(job.writer), job.lenient) }
         case "print":

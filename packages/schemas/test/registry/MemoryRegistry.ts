@@ -32,7 +32,9 @@ export class MemoryRegistry {
   text(request: string, body?: unknown): string {
     const [method = "", url = ""] = request.split(" ")
     try {
-      const task = planOf({ method, url, body: JSON.stringify(body) }, UNRESTRICTED).run(this.state)
+      const task = planOf({ method, url, body: JSON.stringify(body) }, UNRESTRICTED, { clusterId: "memory" }).run(
+        this.state
+      )
       let step = task.next()
       while (step.done !== true) step = task.next(formats.get(step.value.type)!(step.value))
       for (const record of encodeRecords(step.value.records, this.state.keyAliases)) this.append(record)

@@ -25,11 +25,12 @@ describe("registering", () => {
     register("a%2Fb", '"string"')
     // The MD5 of the stored text.
     const guid = "095d71cf-1255-6b9d-5e33-0ad575b3df5d"
-    const version = { subject: "a/b", version: 1, id: 1, guid, schema: '"string"' }
+    const schema = { guid, schemaType: "AVRO", schema: '"string"', deleted: false }
+    const version = { subject: "a/b", version: 1, id: 1, ...schema }
     for (const which of ["1", "latest", "-1"]) expect(call(`GET /subjects/a%2Fb/versions/${which}`)).toEqual(version)
     expect(call("POST /subjects/a%2Fb?normalize=False", { schema: '{"type":"string"}' })).toEqual(version)
-    for (const path of ["ids/1", `guids/${guid}`])
-      expect(call(`GET /schemas/${path}`)).toEqual({ guid, schema: '"string"' })
+    expect(call("GET /schemas/ids/1")).toEqual({ subject: "a/b", version: 1, ...schema })
+    expect(call(`GET /schemas/guids/${guid}`)).toEqual(schema)
     expect(registry.text("GET /schemas/ids/1/schema")).toBe('"string"')
     expect(registry.text("GET /subjects/a%2Fb/versions/1/schema")).toBe('"string"')
   })
@@ -126,7 +127,12 @@ describe("compatibility", () => {
     const { messages } = call("POST /compatibility/subjects/a/versions/latest?verbose=true", {
       schema: avro("x", "price")
     })
-    expect(messages).toEqual([expect.stringMatching(/price.*READER_FIELD_MISSING_DEFAULT_VALUE/)])
+    expect(messages).toEqual([
+      expect.stringMatching(/price.*READER_FIELD_MISSING_DEFAULT_VALUE/),
+      "{oldSchemaVersion: 1}",
+      "{oldSchema: 'id 1'}",
+      "{compatibility: 'BACKWARD'}"
+    ])
     expect(registry.text("POST /subjects/a/versions", { schema: avro("x", "price") })).toContain(
       JSON.stringify(messages[0]).slice(1, -1)
     )
@@ -229,7 +235,7 @@ it.each([
   ["GET /subjects?deleted=perhaps", undefined, 400],
   ["PUT /subjects/a", {}, 405],
   ["PUT /config", { compatibility: "SIDEWAYS" }, 42203],
-  ["PUT /config/a", { alias: "b" }, 42203],
+  ["PUT /config/a", { aliasForDeks: "b" }, 42203],
   ["PUT /config/a", { validateNames: false }, 42203],
   ["PUT /mode", { mode: "x" }, 42204],
   ["POST /subjects/b/versions", [], 400],

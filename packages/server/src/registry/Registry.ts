@@ -90,13 +90,14 @@ const makeAdmission = () => {
 /** Returns both ends of forwarding, or undefined on a standalone node. */
 const makeForwarding = Effect.fnUntraced(function* (
   write: Write,
+  clusterId: string,
   fork: <A>(effect: Effect.Effect<A>) => Fiber.Fiber<A>
 ) {
   const tunnels = Option.getOrUndefined(yield* Effect.serviceOption(PeerTunnels))
   if (tunnels === undefined) return undefined
   const { acceptTunnel, makeForward } = yield* Effect.promise(() => import("./Forwarding.ts"))
   const handle = (request: RegistryRequest) =>
-    attempt(() => planOf(request, UNRESTRICTED)).pipe(
+    attempt(() => planOf(request, UNRESTRICTED, { clusterId, isForwarded: true })).pipe(
       Effect.flatMap(({ run }) => write(run)),
       Effect.map((body): RegistryResponse => ({ status: 200, body })),
       Effect.catch((error) => (error instanceof RegistryError ? Effect.succeed(error.response) : Effect.fail(error)))
@@ -110,6 +111,7 @@ const makeForwarding = Effect.fnUntraced(function* (
 export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
   const access = yield* AccessControl
   const store = yield* MetadataStore
+  const { clusterId } = store.image()
   const log = yield* SchemaLog.make(highestIds)
   const runners = yield* makeRunners
   const write = yield* makeWriter(log, runners.writes)
@@ -117,7 +119,7 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   const runFork = Effect.runForkWith(yield* Effect.context<Scope.Scope>())
   const inScope = Fiber.runIn(yield* Effect.scope)
   const fork = <A>(effect: Effect.Effect<A>): Fiber.Fiber<A> => inScope(runFork(effect))
-  const forwarding = yield* makeForwarding(write, fork)
+  const forwarding = yield* makeForwarding(write, clusterId, fork)
   const writeAtLeader = yield* makeWrites(log, write, forwarding?.send)
   const read = makeRead(log, runners.reads)
   const admit = makeAdmission()
@@ -133,10 +135,11 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
     // Every serializer registers its schema when it starts. That needs no writer.
     const repeated = plan.repeated && (yield* read.current(plan.repeated))
     if (repeated !== undefined) return { status: 200, body: repeated.body }
-    const what = `${request.method} ${request.url}`
+    const url = plan.url?.() ?? request.url
+    const what = `${request.method} ${url}`
     const audit = (outcome: string): void =>
       requester && access.audit?.logChange({ ...requester, clientId: null }, AUDITED_API, what, outcome)
-    const response = yield* writeAtLeader(request, plan.run).pipe(
+    const response = yield* writeAtLeader({ ...request, url }, plan.run).pipe(
       Effect.catch((error) => Effect.succeed(error.response)),
       Effect.onInterrupt(() => Effect.sync(() => audit("interrupted")))
     )
@@ -145,7 +148,7 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   })
   const respond: Registry["respond"] = (request, requester) =>
     withPermissions(access, store, requester, (permissions) =>
-      attempt(() => planOf(request, permissions)).pipe(
+      attempt(() => planOf(request, permissions, { clusterId })).pipe(
         Effect.flatMap((plan) => admit(plan, execute(plan, request, requester)))
       )
     ).pipe(

@@ -261,6 +261,7 @@ export class SchemaLog {
       try {
         const key = text.decode(reader.key() ?? undefined)
         const record = decodeLazily(key, reader.value())
+        if (record?.type === "SCHEMA" && record.value !== undefined) record.value.timestamp = reader.timestamp
         const problem = record && recordProblem(replayed.state, record)
         if (problem !== undefined) this.#warn(reader.offset, problem)
         if (record !== undefined) replayed.state.replay(record, key)

@@ -15,6 +15,7 @@ import { openRecords, type RecordReader } from "@chronik-effect/core/record/Reco
 import type { RecordError } from "@chronik-effect/core/record/Validation.ts"
 import { headerPrefix, type RecordPart, type SchemaHandle, schemaAt } from "@chronik-effect/schemas/records/Framing.ts"
 import type { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
+import { aliasOf } from "@chronik-effect/schemas/registry/Settings.ts"
 import { Effect } from "effect"
 import { decompressInThread } from "../io/CodecPool.ts"
 import type { RegistryPort, SchemaRejection, SchemaVerdict } from "../network/RegistryPort.ts"
@@ -79,7 +80,8 @@ class Scan {
         ? schemaAt(records.bytes, part === "key" ? records.keyStart : records.valueStart, length)
         : schemaAt(header, 0, header.length)
     if (schema !== undefined && this.#known[part].has(schema)) return undefined
-    const subject = `${this.#topic}-${part}`
+    const named = `${this.#topic}-${part}`
+    const subject = aliasOf(this.#state, named) ?? named
     if (schema === undefined)
       return `The record's ${part} has no schema id. Serialize it with a schema of the subject ${subject}.`
     const versions = typeof schema === "number" ? this.#state.withId(schema) : this.#state.withGuid(schema)

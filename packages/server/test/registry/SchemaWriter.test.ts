@@ -57,7 +57,7 @@ class ManualReader implements ReplayedLog {
 type Run = Parameters<Write>[0]
 
 const request = (method: string, url: string, body?: object): Run =>
-  planOf({ method, url, body: JSON.stringify(body) }, UNRESTRICTED).run
+  planOf({ method, url, body: JSON.stringify(body) }, UNRESTRICTED, { clusterId: "test" }).run
 const register = (name: string): Run => request("POST", `/subjects/${name}/versions`, { schema: avro(name) })
 const failed = (reason: string, isUnchanged = true) => ({
   _tag: "WriteFailed",

@@ -2,7 +2,7 @@
 import type { SchemaHandle } from "@chronik-effect/schemas/records/Framing.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { callsOver, ifMissing, type RegistryError, rejected, segmentOf } from "./RegistryCalls.ts"
+import { callsOver, ifMissing, RegistryError, rejected, segmentOf } from "./RegistryCalls.ts"
 import type { RegistryTransport } from "./RegistryTransport.ts"
 
 export interface Reference {
@@ -41,6 +41,9 @@ const Config = Schema.Struct({ compatibilityLevel: absent(Schema.String) })
 const Numbers = Schema.Array(Schema.Int)
 
 const SUBJECT_NOT_FOUND = 40401
+const INVALID_SCHEMA = 42201
+/** These follow the reasons for an incompatibility. */
+const DETAIL = /^\{(oldSchemaVersion|oldSchema|compatibility): /
 
 const bodyOf = ({ schema, schemaType, references }: typeof Body.Type): SchemaBody => ({
   type: schemaType ?? "AVRO",
@@ -76,6 +79,8 @@ export class RegistryClient {
     function* (subject: string, version?: number, deleted = false): Effect.fn.Return<SchemaVersion, RegistryError> {
       const url = `/subjects/${yield* segmentOf(subject)}/versions/${version ?? "latest"}`
       const found = yield* this.#call("GET", deleted ? `${url}?deleted=true` : url, Version)
+      // A registry also searches other contexts, but there the id means another schema. This request does not search.
+      if (found.subject.startsWith(":.") && found.subject !== subject && !deleted) yield* this.versions(subject)
       const guid = found.guid ? { guid: found.guid } : {}
       return { subject: found.subject, version: found.version, id: found.id, ...guid, ...bodyOf(found) }
     }
@@ -126,7 +131,11 @@ export class RegistryClient {
               : Effect.fail(error)
           )
         )
-    return { compatible: verdict.is_compatible, messages: verdict.messages ?? [] }
+    const messages = (verdict.messages ?? []).filter((message) => !DETAIL.test(message))
+    // With `verbose`, a registry calls an invalid schema incompatible.
+    if (messages[0]?.startsWith("Invalid schema"))
+      return yield* new RegistryError({ kind: "rejected", message: messages[0], code: INVALID_SCHEMA })
+    return { compatible: verdict.is_compatible, messages }
   })
 
   /** Registers a schema. If the subject has it already, returns that version. */
