@@ -157,6 +157,38 @@ async function pagesSubjects(session: Session): Promise<void> {
   await session.expectTexts("td:first-child", ["many-07"])
 }
 
+async function registersVersion(session: Session): Promise<void> {
+  await register(session, "size", { type: "enum", name: "Size", symbols: ["S", "L", "XL"] })
+  const page = await session.open("schemas", "subjects", SUBJECT)
+  const click = (name: string) => page.getByRole("button", { name }).click()
+  const text = page.getByLabel("Schema (AVRO)")
+  const check = async (field: object) => {
+    await text.fill(JSON.stringify(orderWith(...SECOND.fields, { name: "added", doc: MARKUP, ...field })))
+    await click("Check compatibility")
+  }
+  await click("New version")
+  expect(JSON.parse(await text.inputValue())).toEqual(SECOND)
+  await click("Check compatibility")
+  await click("Register")
+  await page.getByText("The subject already has this schema as version 2").waitFor()
+  await check({ type: "nothing" })
+  await session.expectTexts("dialog .problem", [expect.stringContaining("nothing")])
+  await check({ type: "int" })
+  await session.expectTexts("dialog .problem", [expect.stringMatching(/^Incompatible at the level BACKWARD.*added/)])
+  await check({ type: "int", default: 0 })
+  await session.expectTexts("dialog .good", ["Compatible at the level BACKWARD."])
+  await session.expectNoMarkup()
+  // Any edit needs another check.
+  await page.getByLabel("Version of the reference Size").fill("2")
+  await click("Check compatibility")
+  await page.getByText("From version 2: 7 lines added, 1 removed").waitFor()
+  expect(await session.call("Subject", { subject: SUBJECT })).toMatchObject({ versions: [1, 2] })
+  await click("Register")
+  await page.getByText("Registered version 3").waitFor()
+  await click("Close")
+  await session.expectTexts("td", ["Size", "size", "2"])
+}
+
 /** The tests depend on their order: the first one registers the subject and opens its page. */
 export function schemaCases(session: () => Session): void {
   it("lists subjects, and shows a version with its references", () => showsSubjects(session()))
@@ -165,6 +197,7 @@ export function schemaCases(session: () => Session): void {
   it("shows Protobuf records, schemas and diffs as text", () => showsFormat(session(), "PROTOBUF", "int32 added = 2;"))
   it("shows JSON Schema records, schemas and diffs as text", () =>
     showsFormat(session(), "JSON", '"added":{"type":"integer"},'))
+  it("registers a version only after it has shown the compatibility check", () => registersVersion(session()))
   it("hides the registry's topic", () => hidesSchemasTopic(session()))
   it("pages through subjects", () => pagesSubjects(session()))
 }

@@ -2,26 +2,23 @@
  * The pages of one subject and of one schema id. Schema text and subject names are untrusted, so they are rendered only
  * as text nodes.
  */
-import { useMemo } from "preact/hooks"
-import type { Success } from "../api/Calls.ts"
-import { useCall } from "../api/Hooks.ts"
+import { useMemo, useState } from "preact/hooks"
+import { call, type Success } from "../api/Calls.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
 import { bytes, plural } from "../Format.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
 import { CopyButton, download, LongText } from "../parts/LongText.tsx"
 import { Facts, Problem, Waiting } from "../parts/Notes.tsx"
 import { PAGE_SIZE, Table } from "../parts/Table.tsx"
 import { goTo, hrefOf } from "../Route.ts"
-import { prettyJson } from "../text/Json.ts"
 import { DiffView } from "./DiffView.tsx"
+import { NewVersion } from "./NewVersion.tsx"
+import { comparedText, prettyOf, type Stored } from "./SchemaTexts.ts"
 
 const POLL_MS = 5_000
 const EXTENSIONS: Readonly<Record<string, string>> = { AVRO: "avsc", PROTOBUF: "proto", JSON: "json" }
 
-type Stored = Omit<Success<"SchemaById">, "versions">
 type Version = Success<"SchemaVersion">
-
-/** Protobuf is not JSON, and the registry has formatted it already. */
-const prettyOf = ({ schema }: Stored): string => prettyJson(schema) ?? schema.trimEnd()
 
 const Heading = ({ title, note }: { readonly title: string; readonly note?: string | undefined }) => (
   <header>
@@ -42,18 +39,26 @@ interface SubjectProps {
 }
 
 export function SubjectPage({ subject, version: asked, base }: SubjectProps) {
-  const { value, error } = useCall("Subject", { subject }, POLL_MS)
+  const { value, error, refresh } = useCall("Subject", { subject }, POLL_MS)
+  const [edited, setEdited] = useState<Version>()
+  const opening = useAction()
   const version = asked ?? String(value?.versions.at(-1))
   const newestFirst = value?.versions.toReversed().map(String) ?? []
   const show = (next: string, nextBase = "") =>
     goTo("schemas", "subjects", subject, next, ...(nextBase === "" || nextBase === next ? [] : [nextBase]))
+  const edit = () =>
+    opening.run(async () => setEdited(await call("SchemaVersion", { subject, version: Number(version) })))
+  const showRegistered = (registered: number) => {
+    refresh()
+    show(String(registered))
+  }
   const others = newestFirst
     .filter((one) => one !== version)
     .map((one) => [one, `Compare with version ${one}`] as const)
   return (
     <>
       <Heading title={subject} note={value && plural(value.versions.length, "version")} />
-      <Problem error={error} />
+      <Problem error={error ?? opening.error} />
       {value === undefined && error === undefined && <Waiting />}
       {value !== undefined && (
         <>
@@ -72,7 +77,13 @@ export function SubjectPage({ subject, version: asked, base }: SubjectProps) {
                 onValue={(next) => show(version, next)}
               />
             )}
+            <button type="button" class="main" onClick={edit}>
+              New version
+            </button>
           </Bar>
+          {edited !== undefined && (
+            <NewVersion details={value} base={edited} onDone={showRegistered} onClose={() => setEdited(undefined)} />
+          )}
           <VersionView details={value} version={Number(version)} base={base} />
         </>
       )}
@@ -108,13 +119,6 @@ function VersionView({ details: { subject, compatibility, inherited }, version, 
     </>
   )
 }
-
-/** Includes the references, because two versions may differ only in them. */
-const comparedText = (one: Version): string =>
-  [
-    ...one.references.map(({ name, subject, version }) => `// Reference ${name}: version ${version} of ${subject}`),
-    prettyOf(one)
-  ].join("\n")
 
 function Comparison({ shown, base }: { readonly shown: Version; readonly base: number }) {
   const { value, error } = useCall("SchemaVersion", { subject: shown.subject, version: base })
