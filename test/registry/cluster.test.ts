@@ -105,3 +105,40 @@ it("validates a record on a node that has not yet seen its schema", async () => 
   await cluster.produce("orders", { value: Uint8Array.of(0, 0, 0, 0, id) })
   await expect(cluster.produce("orders", { value: Uint8Array.of(0, 0, 0, 0, 1) })).rejects.toThrow("INVALID_RECORD")
 })
+
+it("gives a burst through the followers consecutive versions, and one id per schema", async () => {
+  const follower = next(cluster.leaderOf("_schemas", 0))
+  const post = (i: number) =>
+    at(i % 3 === 0 ? follower : next(follower)).call("POST /subjects/burst/versions", { schema: avro(`b${i % 100}?`) })
+  const responses = await Promise.all(Array.from({ length: 200 }, (_, i) => post(i)))
+  const stored: Array<{ id: number; version: number; schema: string }> = await at(follower).call(
+    "GET /schemas?subjectPrefix=burst"
+  )
+  expect(stored.map(({ id, version }) => id - version)).toEqual(Array(100).fill(stored[0]!.id - 1))
+  for (const [i, { id, version }] of responses.entries())
+    expect(stored[version - 1]).toMatchObject({ id, schema: avro(`b${i % 100}?`) })
+})
+
+it("is not ready while it cannot read its topic, unless the node has started without it", async () => {
+  await using own = await startCluster({
+    schemaRegistry: true,
+    adminPort: 0,
+    config: { "offsets.topic.replication.factor": 1 }
+  })
+  const probe = async (node: number, path = "/ready") => {
+    const response = await fetch(`http://${own.node(node).admin}${path}`)
+    return [response.status, ...(JSON.parse(await response.text()).problems ?? [])]
+  }
+  await expect.poll(() => probe(1)).toEqual([200])
+  await restAt(own.node(1).schemaRegistryUrl).register("a", avro("a"))
+  const holder = own.leaderOf("_schemas", 0)
+  const other = next(holder)
+  await expect.poll(() => probe(other)).toEqual([200])
+  await own.kill(holder)
+  await expect.poll(() => probe(other)).toEqual([503, "registry-unavailable"])
+  expect(await probe(other, "/caught-up")).toEqual([200])
+  await own.restart(other)
+  await expect.poll(() => probe(other)).toEqual([200, "registry-unavailable"])
+  await own.restart(holder)
+  await expect.poll(() => probe(other)).toEqual([200])
+})

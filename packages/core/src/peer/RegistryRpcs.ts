@@ -7,8 +7,7 @@ import * as Schema from "effect/Schema"
 
 export const WriteSchemas = Rpc.make("WriteSchemas", {
   payload: { method: Schema.String, url: Schema.String, body: Schema.optional(Schema.String) },
-  /** With `isReusable`, the tunnel accepts another call. An older release would ignore that call. */
-  success: Schema.Struct({ status: Schema.Int, body: Schema.String, isReusable: Schema.optional(Schema.Boolean) }),
+  success: Schema.Struct({ status: Schema.Int, body: Schema.String }),
   /** No response is known. If `isUnchanged` is false, the write may still be committed. */
   error: Schema.TaggedStruct("WriteFailed", { isUnchanged: Schema.Boolean, reason: Schema.String })
 })

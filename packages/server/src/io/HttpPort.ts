@@ -135,8 +135,10 @@ class Connections {
       this.#all.delete(socket)
     })
     if (this.#all.size > this.#max) {
-      const first = (wanted: string) =>
-        this.#all.entries().find(([other, { state }]) => other !== socket && state() === wanted)?.[0]
+      const first = (wanted: string): net.Socket | undefined => {
+        for (const [other, { state }] of this.#all) if (other !== socket && state() === wanted) return other
+        return undefined
+      }
       const closed = first("idle") ?? first("waiting") ?? socket
       this.#all.delete(closed)
       closed.destroy()

@@ -2,116 +2,161 @@
  * Carries the `WriteSchemas` call between nodes. A call uses a tunnel over the peer port, so it needs no address or
  * credentials of the other node's registry. Only a cluster node loads this module.
  *
- * A tunnel carries one call at a time. It is kept for another call for as long as any write is being forwarded.
+ * A call has an id, which its reply repeats. An older release omits the id, and accepts only one call per tunnel. Calls
+ * therefore share a tunnel only after a reply with an id. The tunnel stays open while any write is being forwarded.
  */
 
 import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import { type WriteFailed, WriteSchemas } from "@chronik-effect/core/peer/RegistryRpcs.ts"
-import { Deferred, Effect, type Fiber, Schema, type Scope, Semaphore } from "effect"
+import { Effect, type Fiber, Result, Schema, Semaphore } from "effect"
 import type { RegistryRequest, RegistryResponse } from "../client/schemas/RegistryTransport.ts"
 import type { PeerTunnels } from "../peer/Peers.ts"
 import { writeFailed } from "./SchemaWriter.ts"
 import type { Forward } from "./Writes.ts"
 
-const Payload = Schema.fromJsonString(WriteSchemas.payloadSchema)
-const Reply = Schema.fromJsonString(Schema.Union([WriteSchemas.successSchema, WriteSchemas.errorSchema]))
+const ID = { id: Schema.optional(Schema.Int) }
+const Payload = Schema.fromJsonString(
+  Schema.Union([
+    Schema.Struct({ ...WriteSchemas.payloadSchema.fields, ...ID }),
+    Schema.Struct({ withdrawn: Schema.Int })
+  ])
+)
+const Reply = Schema.fromJsonString(
+  Schema.Union([
+    Schema.Struct({ ...WriteSchemas.successSchema.fields, ...ID }),
+    Schema.Struct({ ...WriteSchemas.errorSchema.fields, ...ID })
+  ])
+)
+const [encodePayload, decodePayload] = [Schema.encodeSync(Payload), Schema.decodeResult(Payload)]
+const [encodeReply, decodeReply] = [Schema.encodeSync(Reply), Schema.decodeResult(Reply)]
+
+/** A node closes connections if too many are in their handshake (`UNAUTHENTICATED_MAX`). */
+export const NEW_TUNNELS_MAX = 4
 
 const text = new TextDecoder()
 
-/** A node closes connections if too many are in their handshake (`UNAUTHENTICATED_MAX`). */
-const HANDSHAKES_MAX = 2
-
-class Tunnel {
-  readonly node: number
+/** The calling end of a tunnel. */
+class Tunnel implements ClientSocketHandlers {
   socket: ClientSocket | undefined
-  received = Deferred.makeUnsafe<Uint8Array, WriteFailed>()
-  isClosed = false
+  canBeShared = false
+  readonly #node: number
+  readonly #calls = new Map<number, (reply: Effect.Effect<RegistryResponse, WriteFailed>) => void>()
+  #nextId = 0
+  #failure: string | undefined
 
   constructor(node: number) {
-    this.node = node
+    this.#node = node
   }
 
-  readonly handlers: ClientSocketHandlers = {
-    data: (bytes) => Deferred.doneUnsafe(this.received, Effect.succeed(bytes)),
-    closed: (reason) => {
-      this.isClosed = true
-      Deferred.doneUnsafe(
-        this.received,
-        Effect.fail(writeFailed(`node ${this.node} did not respond: ${reason}`, false))
-      )
-    }
+  readonly data = (bytes: Uint8Array): void => {
+    const decoded = decodeReply(text.decode(bytes))
+    if (Result.isFailure(decoded)) return this.closed(decoded.failure.message)
+    const { id, ...reply } = decoded.success
+    this.canBeShared = id !== undefined && this.#failure === undefined
+    const resume = this.#calls.get(id ?? 0)
+    this.#calls.delete(id ?? 0)
+    resume?.("_tag" in reply ? Effect.fail(reply) : Effect.succeed(reply))
   }
+
+  readonly closed = (reason: string): void => {
+    this.canBeShared = false
+    this.#failure = `node ${this.#node} did not respond: ${reason}`
+    for (const resume of this.#calls.values()) resume(Effect.fail(writeFailed(this.#failure, false)))
+    this.#calls.clear()
+  }
+
+  call({ method, url, body }: RegistryRequest): Effect.Effect<RegistryResponse, WriteFailed> {
+    return Effect.callback((resume) => {
+      if (this.#failure !== undefined) return resume(Effect.fail(writeFailed(this.#failure)))
+      const id = this.#nextId++
+      this.#calls.set(id, resume)
+      this.#send({ id, method, url, ...(body !== undefined && { body }) })
+      return Effect.sync(() => {
+        this.#calls.delete(id)
+        if (this.canBeShared) this.#send({ withdrawn: id })
+      })
+    })
+  }
+
+  #send(payload: typeof Payload.Type): void {
+    this.socket!.write([Buffer.from(encodePayload(payload))])
+  }
+}
+
+const forwardTo = (tunnels: Pick<PeerTunnels["Service"], "open">, node: number) => {
+  const places = Semaphore.makeUnsafe(NEW_TUNNELS_MAX)
+  let shared: Tunnel | undefined
+  let calls = 0
+  const share = (tunnel: Tunnel | undefined): void => {
+    shared?.socket?.close()
+    shared = tunnel
+  }
+  /** Makes the call through a new tunnel, unless it can return a shared one. */
+  const callAlone = Effect.fnUntraced(
+    function* (request: RegistryRequest) {
+      if (shared?.canBeShared) return shared
+      const tunnel = new Tunnel(node)
+      tunnel.socket = yield* Effect.acquireRelease(
+        Effect.mapError(tunnels.open(node, "schemas", tunnel), ({ message }) =>
+          writeFailed(message.replace(/\.$/, ""))
+        ),
+        ({ close }) => Effect.sync(() => (tunnel.canBeShared && !shared?.canBeShared ? share(tunnel) : close())),
+        { interruptible: true }
+      )
+      return yield* tunnel.call(request)
+    },
+    Effect.scoped,
+    places.withPermits(1)
+  )
+  return (request: RegistryRequest): Effect.Effect<RegistryResponse, WriteFailed> =>
+    Effect.acquireUseRelease(
+      Effect.sync(() => calls++),
+      () =>
+        Effect.flatMap(callAlone(request), (got) => (got instanceof Tunnel ? got.call(request) : Effect.succeed(got))),
+      () => Effect.sync(() => --calls === 0 && share(undefined))
+    )
 }
 
 export const makeForward = (tunnels: Pick<PeerTunnels["Service"], "open">): Forward => {
-  const handshakes = Semaphore.makeUnsafe(HANDSHAKES_MAX)
-  const idle: Array<Tunnel> = []
-  let calls = 0
-  const reuse = (node: number): Tunnel | undefined => {
-    for (let tunnel = idle.pop(); tunnel !== undefined; tunnel = idle.pop()) {
-      if (tunnel.node === node && !tunnel.isClosed) return tunnel
-      tunnel.socket?.close()
-    }
-    return undefined
+  const byNode = new Map<number, ReturnType<typeof forwardTo>>()
+  return (node, request) => {
+    if (!byNode.has(node)) byNode.set(node, forwardTo(tunnels, node))
+    return byNode.get(node)!(request)
   }
-  return Effect.fnUntraced(function* (
-    node: number,
-    { method, url, body }: RegistryRequest
-  ): Effect.fn.Return<RegistryResponse, WriteFailed, Scope.Scope> {
-    let tunnel = new Tunnel(node)
-    let isReusable = false
-    yield* Effect.acquireRelease(
-      Effect.sync(() => calls++),
-      () =>
-        Effect.sync(() => {
-          if (isReusable) idle.push(tunnel)
-          else tunnel.socket?.close()
-          if (--calls === 0) for (const { socket } of idle.splice(0)) socket?.close()
-        })
-    )
-    const connect = Effect.gen(function* () {
-      tunnel = reuse(node) ?? tunnel
-      tunnel.socket ??= yield* tunnels.open(node, "schemas", tunnel.handlers)
-      return tunnel.socket
-    }).pipe(Effect.mapError(({ message }) => writeFailed(message.replace(/\.$/, ""))))
-    tunnel = reuse(node) ?? tunnel
-    const socket = tunnel.socket ?? (yield* handshakes.withPermit(connect))
-    socket.write([Buffer.from(Schema.encodeSync(Payload)({ method, url, ...(body !== undefined && { body }) }))])
-    const reply = Schema.decodeSync(Reply)(text.decode(yield* Deferred.await(tunnel.received)))
-    if ("_tag" in reply) return yield* Effect.fail(reply)
-    tunnel.received = Deferred.makeUnsafe()
-    isReusable = reply.isReusable === true
-    return { status: reply.status, body: reply.body }
-  }, Effect.scoped)
 }
 
-/** Returns the accepting end of a tunnel. The write is abandoned if the caller closes the tunnel. */
+/** Returns the accepting end of a tunnel. A write is abandoned if the caller withdraws it, or closes the tunnel. */
 export const acceptTunnel =
   (
     handle: (request: RegistryRequest) => Effect.Effect<RegistryResponse, WriteFailed>,
     fork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
   ) =>
   ({ data, closed }: ClientSocketHandlers): ClientSocket => {
-    let isBusy = false
-    let call: Fiber.Fiber<void> | undefined
-    const respond = (reply: RegistryResponse | WriteFailed): void => {
-      isBusy = false
-      data(Buffer.from(Schema.encodeSync(Reply)("_tag" in reply ? reply : { ...reply, isReusable: true })))
-    }
+    const calls = new Map<number | undefined, Fiber.Fiber<void>>()
     return {
-      write: ([payload]) => {
-        if (isBusy) return
-        isBusy = true
-        call = Schema.decodeEffect(Payload)(text.decode(payload)).pipe(
-          Effect.flatMap((request) => Effect.catch(handle(request), Effect.succeed)),
-          Effect.map(respond),
+      write: ([bytes]) => {
+        const decoded = decodePayload(text.decode(bytes))
+        if (Result.isFailure(decoded)) {
+          fork(Effect.logWarning(`A node forwarded a malformed write: ${decoded.failure.message}`))
+          return closed("the write is malformed")
+        }
+        if ("withdrawn" in decoded.success) {
+          const call = calls.get(decoded.success.withdrawn)
+          calls.delete(decoded.success.withdrawn)
+          return call?.interruptUnsafe()
+        }
+        const { id, ...request } = decoded.success
+        const call = Effect.catch(handle(request), Effect.succeed).pipe(
+          Effect.map((reply) => data(Buffer.from(encodeReply({ ...reply, ...(id !== undefined && { id }) })))),
           Effect.tapDefect((defect) => Effect.logError("A forwarded write to the schema registry failed", defect)),
-          Effect.catch(({ message }) => Effect.logWarning(`A node forwarded a malformed write: ${message}`)),
-          Effect.onError(() => Effect.sync(() => closed("the write has failed"))),
           fork
         )
+        calls.set(id, call)
+        call.addObserver((exit) => calls.delete(id) && exit._tag === "Failure" && closed("a write has failed"))
       },
       bufferedBytes: () => 0,
-      close: () => call?.interruptUnsafe()
+      close: () => {
+        for (const call of calls.values()) call.interruptUnsafe()
+      }
     }
   }

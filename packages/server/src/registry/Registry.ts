@@ -21,6 +21,7 @@ import { PeerTunnels } from "../peer/Peers.ts"
 import { AUDITED_API, withPermissions } from "./Access.ts"
 import { SchemaLog } from "./SchemaLog.ts"
 import { makeWriter, type Write } from "./SchemaWriter.ts"
+import { sharingRuns } from "./SharedRuns.ts"
 import { attempt, makeRunners, type RunTask } from "./Tasks.ts"
 import { makeValidate } from "./Validation.ts"
 import { makeWrites, WRITE_MS_MAX } from "./Writes.ts"
@@ -37,8 +38,8 @@ const CATCH_UP_MS = 5_000
 const CATCH_UPS_MAX = 128
 const PROBE_MS = 2_000
 const REQUEST_MS_MAX = 25_000
-/** This is below the port's limit of connections, so that reads are still served. */
-export const PENDING_WRITES_MAX = 2_500
+/** Leaves some of the port's 4,096 connections to reads while writes are stuck. */
+const PENDING_WRITES_MAX = 2_500
 
 export const NOT_RUNNING = new RegistryError(
   Code.UNAVAILABLE,
@@ -55,7 +56,7 @@ export const withinRequestTime = <A, E, R>(request: Effect.Effect<A, E, R>): Eff
   Effect.timeoutOrElse(request, { duration: REQUEST_MS_MAX, orElse: () => Effect.fail(TOO_SLOW) })
 
 const makeRead = (log: SchemaLog, runTask: RunTask) => {
-  const catchUp = Semaphore.makeUnsafe(CATCH_UPS_MAX).withPermit(log.catchUp)
+  const catchUp = Semaphore.makeUnsafe(CATCH_UPS_MAX).withPermit(sharingRuns(log.catchUp))
   const now = <A>(run: Step<A>) => Effect.suspend(() => runTask(run(log.replayed.state)))
   const current = Effect.fnUntraced(function* <A>(run: Step<A>) {
     const timeoutMs = log.replayed.isLoaded ? CATCH_UP_MS : WRITE_MS_MAX

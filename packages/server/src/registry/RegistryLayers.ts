@@ -69,7 +69,7 @@ export const layerPort = (connectionsMax: number) =>
           url: config.broker.text("schema.registry.url") || url,
           validate: (...batch) =>
             running.registry === undefined ? retriable("the node is starting") : running.registry.validate(...batch),
-          probe: Effect.suspend(() => running.registry?.probe ?? Effect.succeed("unreadable")),
+          probe: Effect.suspend(() => running.registry?.probe ?? Effect.succeed("unreadable" as const)),
           acceptTunnel: (handlers) => running.registry?.acceptTunnel(handlers)
         }),
         Context.add(BuiltInRegistry, (request) =>

@@ -134,7 +134,7 @@ class Round {
       this.waitsFor = "a schema is being checked"
       const { results, changes } = yield* this.#decide(partition.settings.maxMessageBytes, isCurrent)
       this.waitsFor = `the write to ${SCHEMAS_TOPIC} is not committed`
-      if (changes.size > 0) yield* append(partition, offset, changes)
+      if (changes.size > 0) yield* append(partition, offset!, changes)
       let replies = 0
       for (const [{ reply }, result] of results) {
         if (++replies % REPLIES_PER_TICK === 0) yield* nextPoll
@@ -180,7 +180,7 @@ class Round {
 /** Appends the changes as one batch if the log ends at `offset`, and waits for the commit. */
 const append = Effect.fnUntraced(function* (
   partition: Partition,
-  offset: number | undefined,
+  offset: number,
   changes: Group["changes"]
 ): Effect.fn.Return<void, string> {
   if (partition.lacksReplicas) return yield* Effect.fail(errorName(ErrorCode.NOT_ENOUGH_REPLICAS))

@@ -13,7 +13,7 @@ import { ensureTopic, topicProblem } from "./SchemasTopic.ts"
 import { type Write, writeFailed } from "./SchemaWriter.ts"
 
 export const WRITE_MS_MAX = 10_000
-/** Further writes wait before their time starts. This bounds the node's tunnels, and its retries during a failover. */
+/** Further writes wait before their time starts. This bounds the writer's mailbox, and the retries during a failover. */
 const IN_PROGRESS_MAX = 128
 const RETRIES = Schedule.min([Schedule.exponential("2 millis"), Schedule.spaced("100 millis")])
 
