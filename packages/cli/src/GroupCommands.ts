@@ -3,6 +3,12 @@ import type { Argument, Command } from "./args/Command.ts"
 import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 
 const GROUP: Argument = { name: "group", doc: "Group ID" }
+const DEAD_LETTER = {
+  name: "dead-letter",
+  value: "TOPIC",
+  doc: "Read the dead jobs from this topic",
+  fallback: "the group's dead-letter topic"
+}
 const ANY_CLUSTER = "These commands work with any Kafka-compatible cluster."
 
 export const group: Command = {
@@ -29,11 +35,43 @@ export const group: Command = {
       run: async (parsed) => (await import("./commands/Group.ts")).describe(parsed)
     },
     {
+      name: "jobs",
+      doc: "List a share group's waiting jobs and dead jobs, with their errors",
+      arguments: [GROUP],
+      flags: [
+        { name: "limit", value: "N", doc: "List at most this many jobs of each kind", fallback: "100" },
+        DEAD_LETTER,
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [["Show why jobs have failed", "chronik-effect group jobs mailer"]],
+      run: async (parsed) => (await import("./commands/GroupJobs.ts")).jobs(parsed)
+    },
+    {
+      name: "redrive",
+      doc: "Run a share group's dead jobs again",
+      notes: [
+        "The jobs get fresh attempts from the group's queue workers, and no other group repeats them. If the command is interrupted, run it again."
+      ],
+      arguments: [GROUP],
+      flags: [
+        { name: "id", value: "ID", doc: 'Redrive only this job, as "group jobs" lists it', fallback: "all dead jobs" },
+        DEAD_LETTER,
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [
+        ["Redrive all dead jobs", "chronik-effect group redrive mailer"],
+        ["Redrive one job", "chronik-effect group redrive mailer --id 0:12"]
+      ],
+      run: async (parsed) => (await import("./commands/GroupJobs.ts")).redrive(parsed)
+    },
+    {
       name: "reset",
       doc: "Reset a group's offsets",
       notes: [
         "Stop the group's consumers first. Specify the new offsets with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by. To set offsets for a group that does not exist yet, specify --topic.",
-        "For a share group, the command sets the start offsets. All records from there on are delivered again, including those that were accepted."
+        "For a share group, the command sets the start offsets. All records from there on are delivered again, including those that were accepted. The retry topics of a job queue are reset only if --topic names them."
       ],
       arguments: [GROUP],
       flags: [

@@ -1,6 +1,7 @@
 /**
  * Computes a group's offsets and lag per partition, and the target offsets of a reset.
  */
+
 import * as Effect from "effect/Effect"
 import * as Admin from "./Admin.ts"
 import { type ClientError, clientError } from "./ClientError.ts"
@@ -14,6 +15,7 @@ import {
   setGroupOffsets,
   type TopicPartition
 } from "./GroupAdmin.ts"
+import { withoutRetryTopics } from "./jobs/GroupTopics.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 import { lookUpShareGroup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
 
@@ -191,7 +193,14 @@ export const planReset = (
 ): Effect.Effect<ReadonlyArray<Reset>, ClientError> =>
   Effect.gen(function* () {
     const committed = yield* storedOffsets(client, group)
-    const places: Array<TopicPartition> = topics.length === 0 ? [...committed] : []
+    // Moving in a queue's retry topic would drop redriven jobs, or repeat every past attempt.
+    const own = new Set(
+      withoutRetryTopics(
+        group.groupId,
+        committed.map(({ topic }) => topic)
+      )
+    )
+    const places: Array<TopicPartition> = topics.length === 0 ? committed.filter(({ topic }) => own.has(topic)) : []
     for (const { name, partitions } of topics) {
       const wanted =
         partitions.length > 0

@@ -122,11 +122,11 @@ export const ADMIN_READS: ReadonlyArray<string> = `
   Status Cluster Topics Topic Configs Groups Group Quorum Transactions Transaction HangingTransactions Users Acls
   TestAcl DelegationTokens Quotas DiskUsage Features Producers Records SchemaRegistry Subjects Subject SchemaVersion
   SchemaById Traces FollowTraces ClusterTraces FollowClusterTraces
-  InFlight ReplicaWrites Events Fibers Metrics DevNodes`.match(/\w+/g)!
+  InFlight ReplicaWrites Events Fibers Metrics DevNodes Jobs`.match(/\w+/g)!
 
 export const ADMIN_POSTS: ReadonlyArray<string> = `
   CreateTopic DeleteTopic AddPartitions AlterConfigs ResetGroup DeleteGroup Reassign ElectPreferred ForgetNode AddNode
   RemoveNode TransferLeadership SpreadReplicas SetReplicationFactor AbortTransaction SetPassword DeleteUser CreateAcls
   DeleteAcls CreateDelegationToken RenewDelegationToken ExpireDelegationToken AlterQuotas DeleteOffsets ResetPartition
   UpdateFeature Produce ProduceWithSchema DeleteRecords CheckSchema RegisterSchema DeleteSubject DeleteSchemaVersion
-  SetCompatibility DevOrder`.match(/\w+/g)!
+  SetCompatibility DevOrder Redrive`.match(/\w+/g)!

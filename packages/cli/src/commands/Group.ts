@@ -11,18 +11,23 @@ import {
   resolveGroup,
   storeOffsets
 } from "@chronik-effect/client/GroupPositions.ts"
+import { countWaiting, jobGroupOf } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { ifAllowed } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
-import { print } from "../render/Output.ts"
+import { print, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { isSet } from "./Flags.ts"
 import { resetTargetOf } from "./ResetTarget.ts"
 import { withClient } from "./WithClient.ts"
+
+const COUNT_MS_MAX = 5_000
 
 export async function list(parsed: Parsed): Promise<number> {
   const { groups, isComplete } = await withClient(parsed, GroupAdmin.listReadableGroups)
@@ -44,9 +49,34 @@ function printGroups(groups: ReadonlyArray<GroupAdmin.GroupListing>): void {
   print(renderTable([{ title: "GROUP" }, { title: "TYPE" }, { title: "STATE" }, { title: "PROTOCOL" }], rows))
 }
 
+/** Describes the queue's jobs that are in none of the group's partitions yet. A failure must not stop the command. */
+const waitingJobs = (client: KafkaClient, groupId: string): Effect.Effect<string | undefined> =>
+  Effect.gen(function* () {
+    const group = yield* GroupAdmin.lookUpGroup(client, groupId)
+    if (group?.type !== "share") return undefined
+    const { topics } = yield* jobGroupOf(client, group)
+    const count = yield* countWaiting(
+      client,
+      topics.flatMap((topic) => [topic, retryTopicOf(groupId, topic)])
+    )
+    return count === 0 ? undefined : plural(count, "delayed or retrying job")
+  }).pipe(
+    (counted) => ifAllowed(counted, undefined),
+    Effect.timeoutOrElse({
+      duration: COUNT_MS_MAX,
+      orElse: () => Effect.fail({ message: "A broker did not respond." })
+    }),
+    Effect.catch(({ message }) => Effect.sync(() => void warn(`Cannot check for waiting jobs. ${message}`)))
+  )
+
 export async function describe(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  const { group, positions } = await withClient(parsed, (client) => groupPositions(client, groupId))
+  const [{ group, positions }, waiting] = await withClient(parsed, (client) =>
+    Effect.all([
+      groupPositions(client, groupId),
+      isSet(parsed, "json") ? Effect.undefined : waitingJobs(client, groupId)
+    ])
+  )
   if (isSet(parsed, "json")) {
     const shown = positions.map((position) => ({
       topic: position.topic,
@@ -76,6 +106,7 @@ export async function describe(parsed: Parsed): Promise<number> {
         `Retention or DeleteRecords removed ${plural(count, "record")} of ${topic} that the group had not finished.`
       ])
   }
+  if (waiting) print(["", `The lag does not include ${waiting}. See "group jobs".`])
   return 0
 }
 
@@ -173,6 +204,8 @@ export async function reset(parsed: Parsed): Promise<number> {
           yield* rejectLiveGroup(client, groupId)
           yield* storeOffsets(client, group, planned)
         }
+        const waiting = group.isShare && (yield* waitingJobs(client, groupId))
+        if (waiting) warn(`The group has ${waiting}, which a reset does not cancel. See "group jobs".`)
         return planned
       }),
     topics.map(({ name }) => name)
@@ -199,7 +232,10 @@ export async function reset(parsed: Parsed): Promise<number> {
 
 export async function remove(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  await withClient(parsed, (client) => GroupAdmin.deleteGroup(client, groupId))
+  const waiting = await withClient(parsed, (client) =>
+    client.atAny(() => waitingJobs(client, groupId)).pipe(Effect.tap(GroupAdmin.deleteGroup(client, groupId)))
+  )
+  if (waiting) warn(`The group had ${waiting}. Such jobs stay stored, and run if a worker uses this group ID again.`)
   print(`Group ${groupId} deleted.`)
   return 0
 }

@@ -10,6 +10,7 @@ export interface Clock {
   /**
    * Makes all data and the record locks of share groups older. Resolves once retention, compaction and expiry have caught
    * up and clients can see the results. Sessions and connections keep real time, so healthy members stay in their groups.
+   * It also shortens the job queue's delays and backoff, and waits until running workers can fetch the jobs that are due.
    */
   readonly advance: (duration: Duration, options?: AdvanceOptions) => Promise<void>
   /** The total time skipped so far, in milliseconds. */

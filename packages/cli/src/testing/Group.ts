@@ -13,6 +13,8 @@ import {
   waitUntilRebalancing
 } from "@chronik-effect/server/testing/GroupWaits.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { callClient } from "@chronik-effect/server/testing/KitClient.ts"
+import { pendingRetries } from "@chronik-effect/server/testing/Retries.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import { warn } from "./Warnings.ts"
@@ -75,6 +77,7 @@ export interface Group {
   /**
    * Waits until the group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. A group is not
    * caught up if it has committed beyond the end of a partition, or has skipped the test's records.
+   * Jobs that wait for a retry count as lag. Until the test advances the clock, this wait skips their backoff.
    */
   readonly waitUntilCaughtUp: (options?: CaughtUpOptions) => Promise<void>
   /** Waits until the group is rebalancing. Keep a member busy or hold its JoinGroup, or the rebalance may end unseen. */
@@ -125,7 +128,7 @@ export function groupOf(harness: Harness, id: string): Group {
       const view = await requireGroup(harness, id)
       const beyond = commitBeyondEnd(view)
       if (beyond !== undefined) throw new Error(beyond)
-      return totalLag(view)
+      return totalLag(view) + (await callClient(harness, (client) => pendingRetries(client, view)))
     }),
     deliveries: kitCall(harness, async () => totalDeliveries(await requireGroup(harness, id))),
     waitForDeliveries: kitCall(harness, (counts, options = {}) => {

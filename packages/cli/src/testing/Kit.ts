@@ -9,7 +9,7 @@ export interface Kit extends Requests {
   readonly faults: Faults
   /** The bootstrap addresses as a list, which is the form that most JavaScript clients take. */
   readonly brokers: Array<string>
-  /** Skips time, for retention, compaction and expiry. */
+  /** Skips time, for retention, compaction, expiry and waiting jobs. */
   readonly clock: Clock
   /** Writes one record or many, and returns the partition and offset of each. */
   readonly produce: Produce

@@ -1,4 +1,5 @@
 /** The page of one group: its lag over time, its offsets and its members. */
+
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
@@ -8,6 +9,7 @@ import { Confirm } from "../parts/Dialog.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 import { ConfigTable } from "./Configs.tsx"
+import { Jobs } from "./Jobs.tsx"
 import { ResetGroup } from "./ResetGroup.tsx"
 import { DeliveryTotals, SharePartitions } from "./ShareGroup.tsx"
 
@@ -52,6 +54,7 @@ export function GroupPage({ group }: { readonly group: string }) {
         <h2>{lag === 0 ? "No lag" : `Lag: ${plural(lag, "record")}`}</h2>
         <Chart points={points} label="Lag over time" text={count} />
       </section>
+      {isShare && <Jobs key={group} group={group} />}
       {isShare ? <SharePartitions view={value} /> : <Positions view={value} />}
       <Members view={value} />
       {isShare && (
@@ -61,7 +64,7 @@ export function GroupPage({ group }: { readonly group: string }) {
         </section>
       )}
       {open === "reset" && <ResetGroup view={value} onDone={refresh} onClose={() => setOpen(undefined)} />}
-      {open === "delete" && <DeleteGroup group={group} onClose={() => setOpen(undefined)} />}
+      {open === "delete" && <DeleteGroup view={value} onClose={() => setOpen(undefined)} />}
     </>
   )
 }
@@ -143,7 +146,7 @@ function Members({ view: { members } }: { readonly view: GroupView }) {
   )
 }
 
-function DeleteGroup({ group, onClose }: { readonly group: string; readonly onClose: () => void }) {
+function DeleteGroup({ view: { group, type }, onClose }: { readonly view: GroupView; readonly onClose: () => void }) {
   const remove = async () => {
     await call("DeleteGroup", { group })
     goTo("groups")
@@ -151,6 +154,8 @@ function DeleteGroup({ group, onClose }: { readonly group: string; readonly onCl
   return (
     <Confirm title={`Delete ${group}`} action="Delete" run={remove} onClose={onClose}>
       This deletes the group's offsets. Consumers that use this group id again will start from scratch.
+      {type === "share" &&
+        " Jobs that wait for a retry stay stored, but run only if a worker uses this group id again."}
     </Confirm>
   )
 }

@@ -4,6 +4,7 @@
  * The port serves the same calls in two ways: over `effect/rpc` (`POST /rpc`, NDJSON), and as plain JSON (`/api/<Tag>`)
  * for curl and web pages. Fields are only ever added, so that older clients can read the responses of newer nodes.
  */
+
 import { type Rpc, RpcGroup } from "effect/rpc"
 import { Acls, CreateAcls, DeleteAcls, DeleteUser, SetPassword, TestAcl, Users } from "./AccessRpcs.ts"
 import {
@@ -26,6 +27,7 @@ import { AlterConfigs, Configs } from "./ConfigRpcs.ts"
 import { DevNodes, DevOrder } from "./DevRpcs.ts"
 import { Events } from "./EventRpcs.ts"
 import { DeleteGroup, DeleteOffsets, Group, Groups, ResetGroup } from "./GroupRpcs.ts"
+import { Jobs, Redrive } from "./JobRpcs.ts"
 import { Fibers, Metrics } from "./NodeRpcs.ts"
 import { Produce, ProduceWithSchema } from "./ProduceRpcs.ts"
 import { AlterQuotas, Quotas } from "./QuotaRpcs.ts"
@@ -57,6 +59,7 @@ export class AdminViews extends RpcGroup.make(
   Configs,
   Groups,
   Group,
+  Jobs,
   Quorum,
   Transactions,
   Transaction,
@@ -94,6 +97,7 @@ export class AdminRpcs extends AdminViews.add(
   AlterConfigs,
   ResetGroup,
   DeleteGroup,
+  Redrive,
   Reassign,
   ElectPreferred,
   ForgetNode,

@@ -24,6 +24,7 @@ const SYNONYMS: Readonly<Record<string, Readonly<Record<string, RegExp>> | undef
   ElectPreferred: { topic: /^(topic|partition)s?$/i },
   Produce: { key: /^key_?base64$/i, valueSchema: /^(key|value)_?schema$/i },
   Reassign: { partitions: PARTITIONS },
+  Redrive: { id: /ids?$|^(job|letter|topic|partition|offset|limit)s?$/i, deadLetter: /^(dead|dlq)/i },
   ResetGroup: { topic: /topic(s|_?(names?|list|partitions))?$/i, partitions: PARTITIONS },
   SpreadReplicas: { topic: /^topics?$/i }
 } satisfies { [Tag in AdminRpc["_tag"]]?: unknown }

@@ -1,4 +1,5 @@
 /** The handlers of all admin calls. Each subject has its own file. */
+
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { nodeRegistry } from "../client/schemas/NodeRegistry.ts"
@@ -10,6 +11,7 @@ import { devHandlers } from "./DevHandlers.ts"
 import { eventHandlers } from "./EventHandlers.ts"
 import { groupHandlers } from "./GroupHandlers.ts"
 import { makeInternalClient } from "./InternalClient.ts"
+import { jobHandlers } from "./JobHandlers.ts"
 import { memberHandlers } from "./MemberHandlers.ts"
 import { nodeHandlers } from "./NodeHandlers.ts"
 import { produceHandlers } from "./ProduceHandlers.ts"
@@ -32,6 +34,7 @@ export const handlers = Effect.gen(function* () {
     ...(yield* topicHandlers(kafka)),
     ...configHandlers(kafka),
     ...groupHandlers(kafka, yield* ShareGroups),
+    ...jobHandlers(kafka),
     ...memberHandlers(kafka),
     ...transactionHandlers(kafka),
     ...accessHandlers(kafka),

@@ -7,6 +7,7 @@ import { Context } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Harness } from "./Harness.ts"
+import { noteQueueClient } from "./QueueClients.ts"
 import { beginHistory, HISTORY_APIS, noteHistory, noteJoin, noteLeave } from "./ReadHistory.ts"
 import type { LogEntry } from "./RequestLog.ts"
 
@@ -16,6 +17,7 @@ export function watchClaims(harness: Harness): void {
   harness.onReset(() => harness.claims.clear())
   harness.onSeed(() => beginHistory(harness))
   harness.requests.subscribe((entry) => {
+    if (entry.outcome === "pending") noteQueueClient(harness, entry)
     if (entry.outcome === "pending" && isNewMember(entry)) noteJoin(harness, entry.parts[0]?.group ?? "")
     if (entry.api === "Fetch" && entry.outcome === "pending") noteFetch(harness, entry)
     else if (MEMBERSHIP_APIS.has(entry.api)) noteMembership(harness, entry.view())

@@ -4,6 +4,7 @@
  *
  * An advance is one leap, or one per transaction timeout on the way, because an abort writes markers, which then age.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { checkLeap, logKey, nextStepMs, withEnds, withLeap } from "@chronik-effect/core/testing/Leaps.ts"
@@ -20,6 +21,7 @@ import type { LogCleaner } from "../storage/cleaning/LogCleaner.ts"
 import type { Retention } from "../storage/cleaning/Retention.ts"
 import type { Flusher } from "../storage/flush/Flusher.ts"
 import { abortTimedOut, awaitMarkers, expireOffsetsAndIds, transactionDeadlinesMs } from "./ClockCoordinators.ts"
+import { settleJobs, skipWaits } from "./ClockJobs.ts"
 import { ageLogs, canCommit, isCompacted } from "./ClockLogs.ts"
 import type { Harness } from "./Harness.ts"
 import { waitFor } from "./Wait.ts"
@@ -54,7 +56,10 @@ export function advanceClock(harness: Harness, { ms, transactions = false, timeo
     harness.servingNode()
     checkLeap(harness.clock.state.leaps, ms)
     await harness.clock.prepare(timeoutMs)
-    return run(harness, "the effects of the skipped time to be committed", advance, timeoutMs)
+    await settleJobs(harness)
+    await run(harness, "the effects of the skipped time to be committed", advance, timeoutMs)
+    // Waits end last, so that a job that becomes due is not aged by the time that it has waited.
+    await skipWaits(harness, ms, timeoutMs)
   })
 }
 

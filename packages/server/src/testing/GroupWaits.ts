@@ -2,6 +2,7 @@
 
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type DescribedGroup, lookUpGroup, membersOf } from "@chronik-effect/client/GroupAdmin.ts"
+import { RETRY_PREFIX, retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Deliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { Claims } from "@chronik-effect/core/testing/Claims.ts"
@@ -12,6 +13,7 @@ import type { Harness } from "./Harness.ts"
 import { withClient } from "./KitClient.ts"
 import { afterProducing } from "./Producing.ts"
 import { partitionsOf } from "./Ranges.ts"
+import { pendingRetries, skipBackoff } from "./Retries.ts"
 import { atMost, counted } from "./Text.ts"
 import { lookUpTopic } from "./Topics.ts"
 import { waitFor } from "./Wait.ts"
@@ -76,7 +78,10 @@ export const waitUntilRebalancing = (harness: Harness, id: string, timeoutMs?: n
 /** The first fetch of any member fixes where the whole share group starts in a partition. */
 const missingStarts = Effect.fnUntraced(function* (client: KafkaClient, harness: Harness, group: DescribedGroup) {
   const names = (yield* sharePositions(client, harness, group))
-    .filter(({ topic, committed }) => committed === null && group.subscribed.includes(topic))
+    .filter(
+      ({ topic, committed }) =>
+        committed === null && group.subscribed.includes(topic) && !topic.startsWith(RETRY_PREFIX)
+    )
     .map(({ topic, partition }) => `${topic}-${partition}`)
   if (names.length === 0) return undefined
   return `The group is Stable, but has not fetched ${atMost(5, names).join(", ")}. Is the consumer running?`
@@ -151,7 +156,9 @@ export async function waitUntilCaughtUp(
       const whole = yield* viewGroup(client, harness, id)
       if (whole === undefined) return yield* noSuchGroup(client, id)
       const { group } = whole
-      const positions = whole.positions.filter((one) => one.topic === (topic ?? one.topic))
+      const positions = whole.positions.filter(
+        (one) => topic === undefined || one.topic === topic || one.topic === retryTopicOf(id, topic)
+      )
       if (positions.length === 0 && whole.positions.length > 0) {
         return `The group reads only ${atMost(5, [...new Set(whole.positions.map((one) => `"${one.topic}"`))]).join(", ")}.`
       }
@@ -167,6 +174,11 @@ export async function waitUntilCaughtUp(
           ? " The group has not committed any offset. If it commits on a timer, shorten that with clientSettings."
           : ""
       if (lag > 0) return `Its lag is ${counted(lag, "record")}.${lost === undefined ? hint : ` ${lost.message}`}`
+      const retries = yield* pendingRetries(client, view)
+      if (retries > 0) {
+        yield* skipBackoff(client, harness, view)
+        return `It has ${counted(retries, "job")} waiting for a retry. Keep a worker running, and advance the clock with clock.advance().`
+      }
       const pending = group.type === "share" ? totalDeliveries(view).deadLettersPending : 0
       if (pending > 0) {
         return (
@@ -204,7 +216,9 @@ export function waitForDeliveries(
       const view = yield* viewGroup(client, harness, id)
       if (view === undefined) return yield* noSuchGroup(client, id)
       const counts = { deleted: 0, ...totalDeliveries(view) }
-      return names.every((name) => counts[name] === wanted[name]) ? undefined : `It has ${textOf(counts)}.`
+      if (names.every((name) => counts[name] === wanted[name])) return undefined
+      yield* skipBackoff(client, harness, view)
+      return `It has ${textOf(counts)}.`
     })
   )
 }

@@ -10,6 +10,8 @@ import {
   lookUpGroup,
   membersOf
 } from "@chronik-effect/client/GroupAdmin.ts"
+import { withoutRetryTopics } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
@@ -104,7 +106,9 @@ export const sharePositions = Effect.fnUntraced(function* (
   const byTopic = Map.groupBy(yield* client.atAny(() => completeProgress(harness, group.groupId)), ({ topic }) => topic)
   const membersAt = membersOf(group)
   const positions: Array<Position> = []
-  for (const topic of [...new Set([...group.subscribed, ...byTopic.keys()])].sort()) {
+  const topics = withoutRetryTopics(group.groupId, [...group.subscribed, ...byTopic.keys()])
+  // A retry topic can have jobs before any worker has found it.
+  for (const topic of [...topics, ...topics.map((one) => retryTopicOf(group.groupId, one))]) {
     const metadata = yield* lookUpTopic(client, topic)
     for (const partition of metadata === undefined ? [] : partitionsOf(metadata)) {
       const place = { topic, partition }
@@ -155,6 +159,12 @@ export const viewGroup = Effect.fnUntraced(function* (
   }
   return { group, positions }
 })
+
+/** Returns the retry topics that a share group would have as a job queue. */
+export const retryTopicsOf = ({ group: { groupId, type }, positions }: GroupView): ReadonlyArray<string> =>
+  withoutRetryTopics(groupId, type === "share" ? positions.map(({ topic }) => topic) : []).map((topic) =>
+    retryTopicOf(groupId, topic)
+  )
 
 export const totalLag = ({ positions }: GroupView): number => positions.reduce((sum, { lag }) => sum + lag, 0)
 

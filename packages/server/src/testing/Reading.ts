@@ -10,6 +10,7 @@ import { Effect } from "effect"
 import type { Harness } from "./Harness.ts"
 import { callClient, withClient } from "./KitClient.ts"
 import { boundsOf, partitionsOf, readRange } from "./Ranges.ts"
+import { deadLetterSources, skipBackoff } from "./Retries.ts"
 import type { Decode } from "./Schemas.ts"
 import { counted } from "./Text.ts"
 import { lookUpTopic, noSuchPartition, noSuchTopic, requireTopic } from "./Topics.ts"
@@ -155,6 +156,9 @@ export function waitForRecords<A>(
       yield* progress.advance(client, topic)
       return { value: progress.selected() }
     }
+    const sources = yield* deadLetterSources(client, harness, name)
+    if (sources.length > 0 && (yield* progress.advance(client, topic)) < count)
+      for (const view of sources) yield* skipBackoff(client, harness, view)
     const others = progress.leftOut === 0 ? "" : `, and ${progress.leftOut} that "where" rejected`
     const open = progress.hasOpenTransaction ? " An open transaction hides further records." : ""
     return { saw: `Found ${counted(found, "record")}${others}.${open}` }

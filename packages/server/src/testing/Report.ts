@@ -4,6 +4,9 @@
  */
 
 import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
+import { countWaiting } from "@chronik-effect/client/jobs/GroupTopics.ts"
+import { WAIT_PREFIX } from "@chronik-effect/client/jobs/JobTopics.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
@@ -63,18 +66,26 @@ const groupsLines = Effect.fnUntraced(function* (harness: Harness, first: string
   const joined = [...harness.claims.groups()].reverse()
   const ids = [
     ...new Set([...(first === undefined ? [] : [first]), ...joined, ...listed.map(({ groupId }) => groupId)])
-  ]
+  ].filter((id) => id === first || !id.startsWith(WAIT_PREFIX))
   const described = yield* Effect.forEach(
     ids.slice(0, GROUPS_MAX),
     (id) =>
       Effect.match(
-        ask((client) => viewGroup(client, harness, id), (withinMs * 2) / 3),
-        { onSuccess: (view) => (view ? groupLines(view) : []), onFailure: (why) => [`Group "${id}": ${why}`] }
+        ask((client) => describeGroup(client, harness, id), (withinMs * 2) / 3),
+        { onSuccess: (lines) => lines, onFailure: (why) => [`Group "${id}": ${why}`] }
       ),
     { concurrency: GROUPS_MAX }
   )
   const others = atMost(GROUPS_MAX, ids.slice(GROUPS_MAX))
   return [...described.flat(), ...(others.length === 0 ? [] : [`Other groups: ${others.join(", ")}`])]
+})
+
+const describeGroup = Effect.fnUntraced(function* (client: KafkaClient, harness: Harness, id: string) {
+  const view = yield* viewGroup(client, harness, id)
+  if (view === undefined) return []
+  const waiting = yield* countWaiting(client, [...new Set(view.positions.map(({ topic }) => topic))])
+  const hint = `  ${counted(waiting, "delayed or retrying job")}: advance the clock with clock.advance()`
+  return [...groupLines(view), ...(waiting === 0 ? [] : [hint])]
 })
 
 const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`

@@ -1,0 +1,64 @@
+/** `group jobs | redrive`, for share groups of any Kafka-compatible cluster. */
+import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/client/jobs/JobList.ts"
+import { redrive as redriveJobs } from "@chronik-effect/client/jobs/Redrive.ts"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
+import { plural } from "../render/plural.ts"
+import { renderTable } from "../render/table.ts"
+import { readInt } from "../settings/Setting.ts"
+import { isSet } from "./Flags.ts"
+import { withClient } from "./WithClient.ts"
+
+const VALUE_WIDTH = 40
+const ERROR_WIDTH = 100
+
+const cut = (text: string, width: number): string => (text.length > width ? `${text.slice(0, width - 1)}…` : text)
+const timeOf = (ms: number): string => new Date(ms).toJSON()?.replace(/\.\d+/, "") ?? `${ms}`
+
+function printJobs<A extends ListedJob>(
+  { count, jobs }: { readonly count: number; readonly jobs: ReadonlyArray<A> },
+  titles: ReadonlyArray<string>,
+  cellsOf: (job: A) => ReadonlyArray<string>
+): void {
+  const columns = [...titles, "TOPIC", "ATTEMPTS", "VALUE", "LAST ERROR"].map((title) => ({ title }))
+  const rows = jobs.map((job) => [
+    ...cellsOf(job),
+    job.topic,
+    `${job.attempts}`,
+    cut(job.value ?? "-", VALUE_WIDTH),
+    cut(job.error?.split("\n")[0] ?? "-", ERROR_WIDTH)
+  ])
+  if (rows.length > 0) print(renderTable(columns, rows))
+  if (count > rows.length) print(`${count - rows.length} more. Raise --limit to list them.`)
+}
+
+export async function jobs(parsed: Parsed): Promise<number> {
+  const limit = readInt(parsed.flags.get("limit")?.[0] ?? "100", "--limit", 0, LIMIT_MAX, "a number of jobs")
+  const options = { limit, deadLetter: parsed.flags.get("dead-letter")?.[0] }
+  const { waiting, dead } = await withClient(parsed, (client) => listJobs(client, parsed.arguments[0]!, options))
+  if (isSet(parsed, "json")) {
+    print(JSON.stringify({ waiting, dead }))
+    return 0
+  }
+  print(plural(waiting.count, "waiting job"))
+  printJobs(waiting, ["DUE"], ({ dueAtMs }) => [timeOf(dueAtMs)])
+  const where = dead.isComplete ? dead.topic : `the oldest part of ${dead.topic}. A higher --limit reads more of it.`
+  print(["", where === null ? "The group has no dead-letter topic." : `${plural(dead.count, "dead job")} in ${where}`])
+  printJobs(dead, ["ID", "FAILED"], ({ id, failedAtMs }) => [id, timeOf(failedAtMs)])
+  return 0
+}
+
+export async function redrive(parsed: Parsed): Promise<number> {
+  const group = parsed.arguments[0]!
+  const options = { id: parsed.flags.get("id")?.[0], deadLetter: parsed.flags.get("dead-letter")?.[0] }
+  const result = await withClient(parsed, (client) => redriveJobs(client, group, options))
+  const { redriven, failed, failures } = result
+  if (isSet(parsed, "json")) print(JSON.stringify(result))
+  else if (redriven + failed > 0) {
+    print(`${plural(redriven, "job")} redriven to the queue workers of group ${group}.`)
+    for (const { id, reason } of failures) print(`Job ${id}: ${reason}`)
+  } else print(options.id === undefined ? `Group ${group} has no dead jobs.` : `Job ${options.id} is already redriven.`)
+  if (failed > 0) throw new CliFailure(`${plural(failed, "job")} could not be redriven.`)
+  return 0
+}

@@ -1,0 +1,95 @@
+/** Finds the topics that hold a share group's jobs, and the offsets of the jobs that wait. */
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Effect from "effect/Effect"
+import { ClientError, clientError } from "../ClientError.ts"
+import { describeConfigs } from "../ConfigAdmin.ts"
+import { type DescribedGroup, groupOffsets, listReadableGroups, lookUpGroup } from "../GroupAdmin.ts"
+import type { KafkaClient } from "../KafkaClient.ts"
+import { shareOffsets } from "../ShareGroupAdmin.ts"
+import { CLOCK_PARTITION, retryTopicOf, waitTopicOf } from "./JobTopics.ts"
+import { type Range, rangesOf } from "./Pages.ts"
+import { ifAllowed, topicExists } from "./TopicSetup.ts"
+
+export interface JobGroup {
+  readonly name: string
+  /** The topics that the group reads, without their retry topics. */
+  readonly topics: ReadonlyArray<string>
+}
+
+export const notFound = (code: ErrorCode, message: string): ClientError =>
+  new ClientError({ kind: "broker", code, message, retriable: false })
+
+export const jobGroupOf = (client: KafkaClient, group: DescribedGroup): Effect.Effect<JobGroup, ClientError> =>
+  Effect.map(shareOffsets(client, group.groupId), (offsets) => {
+    const all = [...group.subscribed, ...offsets.map(({ topic }) => topic)]
+    return { name: group.groupId, topics: withoutRetryTopics(group.groupId, all) }
+  })
+
+export function withoutRetryTopics(group: string, topics: ReadonlyArray<string>): ReadonlyArray<string> {
+  const all = new Set(topics)
+  for (const topic of [...all]) all.delete(retryTopicOf(group, topic))
+  return [...all].sort()
+}
+
+/** Fails unless `name` is a share group. */
+export const findJobGroup = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  name: string
+): Effect.fn.Return<JobGroup, ClientError> {
+  const group = yield* lookUpGroup(client, name)
+  if (group?.type === "share") return yield* jobGroupOf(client, group)
+  if (group !== undefined)
+    return yield* clientError("unsupported", `Group ${name} is a ${group.type} group. Only a share group has jobs.`)
+  const known = (yield* listReadableGroups(client)).groups.map(({ groupId }) => groupId)
+  const advice = didYouMean(name, known) || " Use the group of the workers, which is their topic's name by default."
+  return yield* notFound(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${name} does not exist.${advice}`)
+})
+
+/** Returns the topic that was given, or else the group's dead-letter topic if that exists. */
+export const findDeadLetterTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  group: string,
+  given: string | undefined
+): Effect.fn.Return<string | undefined, ClientError> {
+  if (given !== undefined) {
+    if (yield* topicExists(client, given)) return given
+    return yield* notFound(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The dead-letter topic ${given} does not exist.`)
+  }
+  const configs = yield* ifAllowed(describeConfigs(client, { kind: "group", name: group }), [])
+  const topic = configs.find(({ name }) => name === "errors.deadletterqueue.topic.name")?.value || `dlq.${group}`
+  return /^[\w.-]{1,249}$/.test(topic) && (yield* topicExists(client, topic)) ? topic : undefined
+})
+
+export interface Waiting {
+  readonly clock: ReadonlyArray<Range>
+  readonly jobs: ReadonlyArray<Range>
+  /** A job that is being moved can count twice. */
+  readonly count: number
+}
+
+/** Returns the offsets of a wait topic, which need not exist, that are not moved yet. */
+export const waitingIn = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string
+): Effect.fn.Return<Waiting, ClientError> {
+  if (!(yield* topicExists(client, topic))) return { clock: [], jobs: [], count: 0 }
+  const moved = (yield* groupOffsets(client, topic)).filter((one) => one.topic === topic)
+  const ranges = yield* rangesOf(client, topic)
+  const clock = ranges.splice(CLOCK_PARTITION, 1)
+  const jobs = ranges.map((range) => ({
+    ...range,
+    from: Math.max(range.from, moved.find(({ partition }) => partition === range.partition)?.offset ?? 0)
+  }))
+  return { clock, jobs, count: jobs.reduce((sum, { from, end }) => sum + Math.max(0, end - from), 0) }
+})
+
+/** Counts the jobs that wait for these job topics or retry topics. */
+export const countWaiting = (
+  client: KafkaClient,
+  destinations: ReadonlyArray<string>
+): Effect.Effect<number, ClientError> =>
+  Effect.map(
+    Effect.forEach(destinations, (destination) => waitingIn(client, waitTopicOf(destination))),
+    (all) => all.reduce((sum, { count }) => sum + count, 0)
+  )

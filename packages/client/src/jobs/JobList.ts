@@ -1,0 +1,122 @@
+/** Lists a group's waiting jobs and dead jobs. It only reads, and the limit bounds how much. */
+import * as Effect from "effect/Effect"
+import type { ClientError } from "../ClientError.ts"
+import type { KafkaClient } from "../KafkaClient.ts"
+import { findDeadLetterTopic, findJobGroup, type JobGroup, waitingIn } from "./GroupTopics.ts"
+import { type Content, type History, splitHistory, splitWait } from "./JobHeaders.ts"
+import { retryTopicOf, waitTopicOf } from "./JobTopics.ts"
+import { letterOf } from "./Letters.ts"
+import { rangesOf, scan } from "./Pages.ts"
+import { loadRedriveLog } from "./RedriveLog.ts"
+import { WaitTimes } from "./WaitTimes.ts"
+
+const LIMIT = 100
+export const LIMIT_MAX = 10_000
+const SCAN_BYTES_PER_JOB = 64 * 1024
+const PREVIEW_BYTES = 1_000
+
+export interface ListedJob {
+  readonly topic: string
+  /** The first 1,000 bytes as text. */
+  readonly key: string | null
+  readonly value: string | null
+  readonly attempts: number
+  readonly error: string | null
+}
+
+export interface JobList {
+  readonly waiting: {
+    readonly count: number
+    readonly jobs: ReadonlyArray<ListedJob & { readonly dueAtMs: number }>
+  }
+  readonly dead: {
+    readonly topic: string | null
+    readonly count: number
+    /** Whether all letters were read. Otherwise `count` is a lower bound. */
+    readonly isComplete: boolean
+    readonly jobs: ReadonlyArray<ListedJob & { readonly id: string; readonly failedAtMs: number }>
+  }
+}
+
+const decoder = new TextDecoder()
+
+const previewOf = (bytes: Uint8Array | null): string | null =>
+  bytes && decoder.decode(bytes.subarray(0, PREVIEW_BYTES)) + (bytes.length > PREVIEW_BYTES ? "…" : "")
+
+const listed = (topic: string, { key, value }: Content, history: History | undefined): ListedJob => ({
+  topic,
+  key: previewOf(key),
+  value: previewOf(value),
+  attempts: history?.attempts ?? 0,
+  error: history?.error ?? null
+})
+
+/** Inserts a job into a list that keeps the `limit` earliest ones. */
+function keepEarliest<A>(jobs: Array<A>, job: A, limit: number, timeOf: (job: A) => number): void {
+  jobs.splice(jobs.findLastIndex((one) => timeOf(one) <= timeOf(job)) + 1, 0, job)
+  if (jobs.length > limit) jobs.pop()
+}
+
+const scanBytesOf = (limit: number): number => Math.max(limit, LIMIT) * SCAN_BYTES_PER_JOB
+
+const listWaiting = Effect.fnUntraced(function* (client: KafkaClient, { name, topics }: JobGroup, limit: number) {
+  const jobs: Array<JobList["waiting"]["jobs"][number]> = []
+  let count = 0
+  for (const topic of topics) {
+    for (const destination of [topic, retryTopicOf(name, topic)]) {
+      const waiting = yield* waitingIn(client, waitTopicOf(destination))
+      if (waiting.count === 0) continue
+      count += waiting.count
+      const times = new WaitTimes()
+      yield* scan(client, waiting.clock, (record) => times.add(record), scanBytesOf(limit))
+      yield* scan(
+        client,
+        waiting.jobs,
+        (record) => {
+          const { content, wait } = splitWait(record)
+          const history = destination === topic ? undefined : splitHistory(content)?.history
+          const job = { ...listed(topic, content, history), dueAtMs: times.endOf(wait) }
+          keepEarliest(jobs, job, limit, ({ dueAtMs }) => dueAtMs)
+        },
+        scanBytesOf(limit)
+      )
+    }
+  }
+  return { count, jobs }
+})
+
+const listDead = Effect.fnUntraced(function* (client: KafkaClient, group: JobGroup, topic: string, limit: number) {
+  const log = yield* loadRedriveLog(client, group.name, topic)
+  const jobs: Array<JobList["dead"]["jobs"][number]> = []
+  let count = 0
+  const isComplete = yield* scan(
+    client,
+    (yield* rangesOf(client, topic)).flatMap((range) => log.remaining(range)),
+    (record, { partition }) => {
+      const letter = letterOf(group, record)
+      if (letter === undefined) return
+      count++
+      const job = listed(letter.history.topic, letter.content, letter.history)
+      const id = `${partition}:${record.offset}`
+      keepEarliest(jobs, { id, ...job, failedAtMs: record.timestamp }, limit, ({ failedAtMs }) => failedAtMs)
+    },
+    scanBytesOf(limit)
+  )
+  return { topic, count, isComplete, jobs }
+})
+
+export const listJobs = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  name: string,
+  { limit = LIMIT, deadLetter }: { readonly limit?: number | undefined; readonly deadLetter?: string | undefined } = {}
+): Effect.fn.Return<JobList, ClientError> {
+  const group = yield* findJobGroup(client, name)
+  const topic = yield* findDeadLetterTopic(client, name, deadLetter)
+  return {
+    waiting: yield* listWaiting(client, group, limit),
+    dead:
+      topic === undefined
+        ? { topic: null, count: 0, isComplete: true, jobs: [] }
+        : yield* listDead(client, group, topic, limit)
+  }
+})

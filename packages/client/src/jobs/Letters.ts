@@ -1,0 +1,111 @@
+/** Turns dead letters back into jobs. A worker's letter has the whole job, but a broker's may lack parts of it. */
+import { EMPTY_BYTES, equalBytes } from "@chronik-effect/core/base/Bytes.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import * as Effect from "effect/Effect"
+import type { ClientError } from "../ClientError.ts"
+import type { KafkaClient } from "../KafkaClient.ts"
+import type { JobGroup } from "./GroupTopics.ts"
+import { type Content, type History, headerText, splitHistory } from "./JobHeaders.ts"
+import { retryTopicOf } from "./JobTopics.ts"
+import { type Range, rangesOf, readPage } from "./Pages.ts"
+import { topicExists } from "./TopicSetup.ts"
+
+const PREFIX = "__dlq.errors."
+/** How far a sender's clock may be ahead of the broker's. */
+const CLOCK_SKEW_MS = 1_000
+/** Apache Kafka's brokers offer this API to each other. chronik-effect has no use for it. */
+const WRITE_SHARE_GROUP_STATE = { key: 85, name: "WriteShareGroupState", maxVersion: 0x7fff, serves: () => true }
+
+export interface Letter {
+  readonly content: Content
+  readonly history: History
+  /** The record that failed, if the letter has none of its headers. */
+  readonly original: Pick<History, "topic" | "partition" | "offset"> | undefined
+}
+
+/** Returns undefined unless the record is a dead letter of the group. `copy` replaces the letter's copy of the job. */
+export function letterOf(group: JobGroup, record: ReadRecord, copy?: ReadRecord): Letter | undefined {
+  const field = (name: string) => headerText(record.headers, PREFIX + name)
+  const number = (name: string) => Number(/^\d{1,15}$/.exec(field(name) ?? "")?.[0] ?? 0)
+  if (field("group") !== group.name) return undefined
+  const place = { topic: field("topic") ?? "", partition: number("partition"), offset: number("offset") }
+  // A job that was itself a dead letter keeps its own headers of these names.
+  const headers = record.headers.filter(
+    ({ key }, at, all) => !key.startsWith(PREFIX) || all.findLastIndex((one) => one.key === key) !== at
+  )
+  const content = copy ?? { ...record, headers }
+  const split = splitHistory(content)
+  const { topic, partition, offset } = split?.history ?? {}
+  if (split && topic === place.topic && partition === place.partition && offset === place.offset)
+    return { ...split, original: undefined }
+  const jobTopic = group.topics.find((one) => retryTopicOf(group.name, one) === place.topic)
+  const retry = topic === jobTopic ? split : undefined
+  const origin = retry?.history ?? {
+    ...place,
+    topic: jobTopic ?? place.topic,
+    timestamp: content.timestamp,
+    attempts: 0
+  }
+  return {
+    content: retry?.content ?? content,
+    history: { ...origin, attempts: origin.attempts + number("delivery.count"), error: field("message") ?? "" },
+    original: headers.length === 0 ? place : undefined
+  }
+}
+
+const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean => equalBytes(a ?? EMPTY_BYTES, b ?? EMPTY_BYTES)
+
+/** Completes letters from their original records. */
+export class Originals {
+  readonly #client: KafkaClient
+  readonly #group: JobGroup
+  readonly #ranges = new Map<string, ReadonlyArray<Range>>()
+  /** Consecutive letters often have their originals in one page. */
+  #last: { readonly range: Range; readonly records: ReadonlyArray<ReadRecord> } | undefined
+
+  constructor(client: KafkaClient, group: JobGroup) {
+    this.#client = client
+    this.#group = group
+  }
+
+  /** Returns the whole letter, or the reason why there is none. */
+  complete(record: ReadRecord, letter: Letter): Effect.Effect<Letter | string, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const { original } = letter
+      if (original === undefined) return letter
+      const found = yield* this.#read(original)
+      const hasPayload = record.key !== null || record.value !== null
+      // A topic that was created again has other records at the same offsets.
+      const matches = ({ key, value, timestamp }: ReadRecord) =>
+        hasPayload
+          ? isSame(key, record.key) && isSame(value, record.value)
+          : timestamp <= record.timestamp + CLOCK_SKEW_MS
+      if (found !== undefined && matches(found)) return letterOf(this.#group, record, found)!
+      // chronik-effect copies the headers with the payload, so this job had none.
+      if (hasPayload && typeof (yield* this.#client.any).versionOf(WRITE_SHARE_GROUP_STATE) !== "number") return letter
+      const { topic, partition, offset } = original
+      return (
+        `The letter lacks the job's ${hasPayload ? "headers" : "payload"}, and the record at ` +
+        `${topic}-${partition}@${offset} is ${found === undefined ? "deleted" : "newer than the letter"}.`
+      )
+    })
+  }
+
+  #read({
+    topic,
+    partition,
+    offset
+  }: NonNullable<Letter["original"]>): Effect.Effect<ReadRecord | undefined, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const client = this.#client
+      if (!this.#ranges.has(topic))
+        this.#ranges.set(topic, (yield* topicExists(client, topic)) ? yield* rangesOf(client, topic) : [])
+      const range = this.#ranges.get(topic)![partition]
+      if (range === undefined || offset < range.from || offset >= range.end) return undefined
+      const find = () =>
+        this.#last?.range === range ? this.#last.records.find((one) => one.offset === offset) : undefined
+      if (find() === undefined) this.#last = { range, ...(yield* readPage(client, { ...range, from: offset })) }
+      return find()
+    })
+  }
+}

@@ -1,0 +1,101 @@
+/** Reads ranges of offsets one fetch at a time, so that memory does not depend on their size. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import * as Effect from "effect/Effect"
+import { EARLIEST, lastStableOffset, listOffset } from "../Admin.ts"
+import { type ClientError, clientError } from "../ClientError.ts"
+import { collectRecords, fetchOnce, visitBatches } from "../Fetch.ts"
+import type { KafkaClient } from "../KafkaClient.ts"
+
+const FETCH = { maxBytes: 256 * 1024, minBytes: 0, maxWaitMs: 0 }
+/** A page ends after the batch that reaches this size, however well the batches were compressed. */
+const PAGE_BYTES = 1024 * 1024
+const RECORD_OVERHEAD_BYTES = 64
+
+/** The offsets from `from` up to `end` (exclusive). */
+export interface Range {
+  readonly topic: string
+  readonly partition: number
+  readonly from: number
+  readonly end: number
+}
+
+export interface Page {
+  readonly records: ReadonlyArray<ReadRecord>
+  readonly bytes: number
+  /** Where the next page begins. */
+  readonly end: number
+}
+
+export const sizeOf = ({ key, value, headers }: Pick<ReadRecord, "key" | "value" | "headers">): number =>
+  headers.reduce(
+    (sum, header) => sum + header.key.length + (header.value?.length ?? 0),
+    RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  )
+
+/** Returns each partition's offsets. All starts are read before any end, so a job that moves is in at least one range. */
+export const rangesOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string
+): Effect.fn.Return<Array<Range>, ClientError> {
+  const { partitions } = yield* client.atAny(() => client.placement(topic, true))
+  const each = (read: (partition: number) => Effect.Effect<number, ClientError>) =>
+    Effect.forEach(partitions.keys(), read, { concurrency: 16 })
+  const starts = yield* each((partition) => listOffset(client, topic, partition, EARLIEST))
+  const ends = yield* each((partition) => lastStableOffset(client, topic, partition))
+  return starts.map((from, partition) => ({ topic, partition, from, end: ends[partition]! }))
+})
+
+/** Reads the first committed records of a range. It passes over offsets that were deleted. */
+export const readPage = (
+  client: KafkaClient,
+  { topic, partition, from, end }: Range
+): Effect.Effect<Page, ClientError> =>
+  client.atLeader(
+    topic,
+    partition,
+    Effect.fnUntraced(function* (connection) {
+      const { topicId } = yield* client.placement(topic)
+      const fetched = yield* Effect.catchIf(
+        fetchOnce(connection, { topic, topicId, partition, offset: from, ...FETCH }),
+        ({ code }) => code === ErrorCode.OFFSET_OUT_OF_RANGE,
+        () => Effect.undefined
+      )
+      const records: Array<ReadRecord> = []
+      const collect = collectRecords(records, (offset) => offset >= from && offset < end)
+      let bytes = 0
+      const next =
+        fetched === undefined
+          ? yield* listOffset(client, topic, partition, EARLIEST)
+          : visitBatches(fetched, from, (batch, pos) => {
+              const before = records.length
+              const problem = bytes < PAGE_BYTES ? collect(batch, pos) : undefined
+              for (const record of records.slice(before)) bytes += sizeOf(record)
+              return problem
+            })
+      if (typeof next !== "number") return yield* next
+      if (bytes >= PAGE_BYTES) return { records, bytes, end: records.at(-1)!.offset + 1 }
+      if (next > from) return { records, bytes, end: Math.min(next, end) }
+      // Compaction can leave no batch before the end. Otherwise the response was throttled, or its leader is new.
+      if (fetched !== undefined && fetched.highWatermark >= end) return { records, bytes, end }
+      return yield* clientError("timeout", `The broker returned no records of ${topic}-${partition} at offset ${from}.`)
+    })
+  )
+
+/** Visits the records of ranges, which share `bytesMax`. Returns whether that was enough for all of them. */
+export const scan = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  ranges: ReadonlyArray<Range>,
+  visit: (record: ReadRecord, range: Range) => void,
+  bytesMax: number = Number.POSITIVE_INFINITY
+): Effect.fn.Return<boolean, ClientError> {
+  const unread = ranges.filter(({ from, end }) => from < end)
+  for (let bytes = 0; unread.length > 0 && bytes < bytesMax; ) {
+    const range = unread.shift()!
+    const page = yield* readPage(client, range)
+    for (const record of page.records) visit(record, range)
+    bytes += page.bytes
+    if (page.end < range.end) unread.push({ ...range, from: page.end })
+  }
+  return unread.length === 0
+})

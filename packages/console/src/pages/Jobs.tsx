@@ -1,0 +1,138 @@
+/** A share group's dead jobs and waiting jobs, with the buttons that redrive the dead ones. */
+import { useState } from "preact/hooks"
+import { call, type Success } from "../api/Calls.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
+import { count, formatTime, plural } from "../Format.ts"
+import { Confirm } from "../parts/Dialog.tsx"
+import { Problem } from "../parts/Notes.tsx"
+import { RowButton, Table } from "../parts/Table.tsx"
+import { hrefOf } from "../Route.ts"
+import { withVisibleControls } from "../text/Bytes.ts"
+
+const POLL_MS = 5_000
+const LIMITS = [10, 100, 1_000]
+const SUMMARY_LENGTH = 80
+const COLUMNS = ["Topic", "Attempts", "Value", "Last error"]
+
+type JobList = Success<"Jobs">
+
+function Text({ text }: { readonly text: string }) {
+  const summary = text.split("\n")[0]!.slice(0, SUMMARY_LENGTH)
+  return (
+    <td class="code name">
+      {summary === text ? (
+        withVisibleControls(text)
+      ) : (
+        <details>
+          <summary>{withVisibleControls(summary)}</summary>
+          <pre class="text">{withVisibleControls(text)}</pre>
+        </details>
+      )}
+    </td>
+  )
+}
+
+const Cells = ({ atMs, job }: { readonly atMs: number; readonly job: JobList[keyof JobList]["jobs"][number] }) => (
+  <>
+    <td>{formatTime(atMs)}</td>
+    <td class="code">{job.topic}</td>
+    <td class="number">{count(job.attempts)}</td>
+    <Text text={job.value ?? "–"} />
+    <Text text={job.error ?? "–"} />
+  </>
+)
+
+const Outcome = ({ redriven, failed, failures: [first] }: Success<"Redrive">) => (
+  <p role="status" class={failed > 0 ? "warn" : "soft"}>
+    {plural(redriven, "job")} will run again.
+    {first && ` ${plural(failed, "job")} cannot be retried. Job ${first.id}: ${first.reason}`}
+  </p>
+)
+
+function DeadJobs(props: { readonly group: string; readonly dead: JobList["dead"]; readonly refresh: () => void }) {
+  const { group, dead, refresh } = props
+  const [outcome, setOutcome] = useState<Success<"Redrive"> | undefined>(undefined)
+  const [isAsking, setAsking] = useState(false)
+  const { busy, error, run } = useAction()
+  const redrive = async (id?: string) => {
+    setOutcome(undefined)
+    setOutcome(await call("Redrive", { group, id }).finally(refresh))
+  }
+  return (
+    <>
+      <div class="line heading">
+        <h2>
+          {plural(dead.count, "dead job")} in {!dead.isComplete && "the oldest part of "}
+          <a class="code" href={hrefOf("topics", dead.topic ?? "")}>
+            {dead.topic}
+          </a>
+        </h2>
+        <button type="button" disabled={dead.count === 0 && dead.isComplete} onClick={() => setAsking(true)}>
+          Retry all
+        </button>
+      </div>
+      <Problem error={error} />
+      {outcome && <Outcome {...outcome} />}
+      {dead.jobs.length > 0 && (
+        <Table columns={["Id", "Failed", ...COLUMNS, ""]} numbers={["Attempts"]}>
+          {dead.jobs.map((job) => (
+            <tr key={job.id}>
+              <td class="code">{job.id}</td>
+              <Cells atMs={job.failedAtMs} job={job} />
+              <td class="actions">
+                <RowButton
+                  text="Retry"
+                  label={`Retry job ${job.id}`}
+                  onClick={() => busy || run(() => redrive(job.id))}
+                />
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {isAsking && (
+        <Confirm title="Retry all dead jobs" action="Retry" run={redrive} onClose={() => setAsking(false)}>
+          The queue workers of {group} will run each dead job again, with fresh attempts. Other groups will not.
+        </Confirm>
+      )}
+    </>
+  )
+}
+
+export function Jobs({ group }: { readonly group: string }) {
+  const [step, setStep] = useState(0)
+  const { value, error, refresh } = useCall("Jobs", { group, limit: LIMITS[step] }, POLL_MS)
+  const more = (list: JobList[keyof JobList]) =>
+    list.count > list.jobs.length && (
+      <p class="more">
+        {count(list.count - list.jobs.length)} more.{" "}
+        <button type="button" disabled={step === LIMITS.length - 1} onClick={() => setStep(step + 1)}>
+          Show more
+        </button>
+      </p>
+    )
+  return (
+    <>
+      <Problem error={error} />
+      {value?.dead.topic && (
+        <section aria-label="Dead jobs">
+          <DeadJobs group={group} dead={value.dead} refresh={refresh} />
+          {more(value.dead)}
+        </section>
+      )}
+      {value !== undefined && value.waiting.count > 0 && (
+        <section aria-label="Waiting jobs">
+          <h2>{plural(value.waiting.count, "waiting job")}</h2>
+          <Table columns={["Due", ...COLUMNS]} numbers={["Attempts"]}>
+            {value.waiting.jobs.map((job, at) => (
+              <tr key={`${at} ${job.dueAtMs}`}>
+                <Cells atMs={job.dueAtMs} job={job} />
+              </tr>
+            ))}
+          </Table>
+          {more(value.waiting)}
+        </section>
+      )}
+    </>
+  )
+}
