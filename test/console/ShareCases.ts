@@ -1,5 +1,7 @@
 /** The browser test for share groups. `console.test.ts` runs it in a shared tab. */
-import { it } from "vitest"
+
+import { expect, it } from "vitest"
+import { connectQueue, RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { REJECT, RELEASE, shareMember } from "../testkit/ShareWire.ts"
 import { MARKUP, type Session } from "./Browser.ts"
 
@@ -26,5 +28,34 @@ export function shareCases(sessionOf: () => Session): void {
     await page.getByText("has yet to take 2 records").waitFor()
     await page.getByText("removed 1 record that").waitFor()
     await page.getByText("dlq.missing").waitFor()
+  })
+
+  it("lists waiting and dead jobs, and retries one or all", async () => {
+    const session = sessionOf()
+    await using queue = await connectQueue({ brokers: [session.node.bootstrap] })
+    const done: Array<unknown> = []
+    let [isDown, ended] = [true, 0]
+    await queue.work(
+      "emails",
+      ({ value }) => {
+        if (value === "busy") throw new Error("The mailbox is busy.")
+        if (isDown) throw new RejectJob(MARKUP)
+        done.push(value)
+      },
+      { retry: { delaysMs: [3_600_000] }, onError: () => {}, onAcknowledged: () => ended++ }
+    )
+    for (const value of ["a", "b", "c", "busy"]) await queue.send("emails", value, { key: "k" })
+    await expect.poll(() => ended).toBe(4)
+    isDown = false
+    const page = await session.open("groups", "emails")
+    await session.expectTexts('[aria-label="Waiting jobs"] .name', ['"busy"', "The mailbox is busy."])
+    await page.getByRole("row", { name: '"b"' }).getByRole("button").click()
+    await session.expectTexts('[aria-label="Dead jobs"] .name', ['"a"', MARKUP, '"c"', MARKUP])
+    await session.expectNoMarkup()
+    await page.getByRole("button", { name: "Retry all" }).click()
+    await page.getByRole("dialog").getByRole("button", { name: "Retry" }).click()
+    await page.getByText("2 jobs will run again.").waitFor()
+    await page.getByRole("heading", { name: "0 dead jobs" }).waitFor()
+    await expect.poll(() => done).toEqual(["b", "a", "c"])
   })
 }

@@ -2,13 +2,13 @@
 
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import { alterConfigs, describeConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
-import { listFeatures } from "@chronik-effect/client/FeatureAdmin.ts"
 import { topicNameOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import {
   configsOf,
   configsToKeep,
   createLike,
   ifAllowed,
+  isChronik,
   isForbidden,
   requireAccess,
   topicExists
@@ -67,10 +67,6 @@ const prefixOf = (client: KafkaClient): Effect.Effect<string | undefined, Client
       ),
       Effect.map((configs) => configs.find(({ name }) => name === PREFIX)?.value?.trim())
     )
-
-/** Tells chronik-effect from Apache Kafka, which always has this feature. */
-const isChronik = (client: KafkaClient): Effect.Effect<boolean, ClientError> =>
-  Effect.map(listFeatures(client), (all) => all.every(({ feature }) => feature !== "kraft.version"))
 
 export const createDeadLetterTopic = Effect.fnUntraced(function* (
   client: KafkaClient,

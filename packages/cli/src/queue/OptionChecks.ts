@@ -1,4 +1,5 @@
 /** Checks the arguments of the queue's functions. */
+
 import {
   boolean,
   type Check,
@@ -14,6 +15,7 @@ import {
 } from "@chronik-effect/core/base/Arguments.ts"
 import type {
   QueueOptions,
+  RedriveOptions,
   RetryOptions,
   SaslOptions,
   SendOptions,
@@ -78,6 +80,8 @@ export const SEND_OPTIONS: Check = fields({
   key: string,
   headers: recordOf(string)
 } satisfies Checks<SendOptions>)
+
+export const REDRIVE_OPTIONS: Check = fields({ id: text, deadLetter: text } satisfies Checks<RedriveOptions>)
 
 export const STOP_OPTIONS: Check = fields({ timeoutMs: integer(0, TIMER_MS_MAX) } satisfies Checks<StopOptions>)
 

@@ -145,6 +145,21 @@ interface Work {
   ): Promise<Worker>
 }
 
+export interface RedriveOptions {
+  /** One dead job, as the partition and the offset of its dead letter, such as `"0:12"`. Default: all dead jobs. */
+  readonly id?: string | undefined
+  /** The topic to read. Default: the group's dead-letter topic. */
+  readonly deadLetter?: string | undefined
+}
+
+export interface RedriveResult {
+  readonly redriven: number
+  /** The number of jobs that could not be redriven. They remain dead jobs. */
+  readonly failed: number
+  /** The first 100 of those jobs. */
+  readonly failures: ReadonlyArray<{ readonly id: string; readonly reason: string }>
+}
+
 export interface Queue extends AsyncDisposable {
   /** Sends a value as JSON, or a `Uint8Array` as it is. Resolves when the job is committed. */
   readonly send: (topic: string, value: unknown, options?: SendOptions) => Promise<SentJob>
@@ -152,6 +167,8 @@ export interface Queue extends AsyncDisposable {
   readonly work: Work
   /** Names a topic whose jobs are JSON of one type. A schema validates them when they are sent, and before they run. */
   readonly topic: <T = unknown, Input = T>(name: string, schema?: StandardSchema<Input, T>) => JobTopic<T, Input>
+  /** Gives a group's dead jobs fresh attempts. No other group repeats them. */
+  readonly redrive: (group: string, options?: RedriveOptions) => Promise<RedriveResult>
   /** Stops all workers, waits for pending sends and disconnects. */
   readonly close: (options?: StopOptions) => Promise<void>
 }

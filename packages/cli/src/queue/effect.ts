@@ -17,13 +17,15 @@ import * as Stream from "effect/Stream"
 import * as Tracer from "effect/Tracer"
 import { CONTROL, type Control } from "./Control.ts"
 import { connectQueue, QueueError, RejectJob } from "./index.ts"
-import { SEND_OPTIONS, WORKER_CHECKS } from "./OptionChecks.ts"
+import { REDRIVE_OPTIONS, SEND_OPTIONS, WORKER_CHECKS } from "./OptionChecks.ts"
 import type {
   Handler,
   Job,
   Outcome,
   Queue,
   QueueOptions,
+  RedriveOptions,
+  RedriveResult,
   SendOptions,
   SentJob,
   StopOptions,
@@ -31,7 +33,17 @@ import type {
 } from "./Types.ts"
 
 export { QueueError, RejectJob } from "./index.ts"
-export type { Job, Outcome, QueueOptions, RetryOptions, SendOptions, SentJob, StopOptions } from "./Types.ts"
+export type {
+  Job,
+  Outcome,
+  QueueOptions,
+  RedriveOptions,
+  RedriveResult,
+  RetryOptions,
+  SendOptions,
+  SentJob,
+  StopOptions
+} from "./Types.ts"
 
 export interface WorkerOptions<A> extends Omit<WorkOptions, "format" | "parse" | "onAcknowledged" | "onError"> {
   readonly onAcknowledged?: ((job: Job<A | undefined>, outcome: Outcome) => Effect.Effect<unknown>) | undefined
@@ -69,6 +81,8 @@ export interface JobTopic<A> {
 export interface JobQueue {
   /** Names a topic whose payloads are the JSON form of `schema`. */
   readonly topic: <A, I>(name: string, schema: Schema.Codec<A, I>) => JobTopic<A>
+  /** Gives a group's dead jobs fresh attempts. No other group repeats them. */
+  readonly redrive: (group: string, options?: RedriveOptions) => Effect.Effect<RedriveResult, QueueError>
 }
 
 /** An invalid argument is a defect. */
@@ -221,7 +235,14 @@ export const JobQueue: Context.Service<JobQueue, JobQueue> & {
           attempt(() => connectQueue(options)),
           (queue) => Effect.promise(() => queue.close())
         ),
-        (queue): JobQueue => ({ topic: (name, schema) => topicOf(queue, name, schema) })
+        (queue): JobQueue => ({
+          topic: (name, schema) => topicOf(queue, name, schema),
+          redrive: (group, options = {}) =>
+            attempt((signal) => {
+              checkArgument("redrive()", "options", options, REDRIVE_OPTIONS)
+              return queue.redrive(group, { ...options, ...{ [CONTROL]: { signal } satisfies Control } })
+            })
+        })
       )
     )
 })

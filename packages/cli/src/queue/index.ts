@@ -11,16 +11,19 @@
 import { BatchingProducer } from "@chronik-effect/client/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type ClientTls, tlsProblem } from "@chronik-effect/client/io/NetClient.ts"
+import { redrive } from "@chronik-effect/client/jobs/Redrive.ts"
 import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
 import { checkNode } from "../embedding/NodeVersion.ts"
+import { CONTROL, type Control } from "./Control.ts"
 import { Delays } from "./Delays.ts"
 import { QueueError } from "./Errors.ts"
-import { callback, QUEUE_OPTIONS, SEND_OPTIONS, STOP_OPTIONS, WORK_OPTIONS } from "./OptionChecks.ts"
+import { callback, QUEUE_OPTIONS, REDRIVE_OPTIONS, SEND_OPTIONS, STOP_OPTIONS, WORK_OPTIONS } from "./OptionChecks.ts"
 import { recordOf } from "./Records.ts"
 import { queueErrorOf } from "./Reports.ts"
 import { type Send, topicOf } from "./Topic.ts"
@@ -35,6 +38,8 @@ export type {
   Outcome,
   Queue,
   QueueOptions,
+  RedriveOptions,
+  RedriveResult,
   RetryOptions,
   SaslOptions,
   SendOptions,
@@ -101,6 +106,7 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
   const workers = new Set<Worker>()
   /** The pending sends, each with the function that rejects it. */
   const sends = new Map<Promise<unknown>, (error: QueueError) => void>()
+  const redrives = Scope.makeUnsafe()
   let acceptsWorkers = true
   let acceptsJobs = true
   const send: Send = async (topic, value, options = {}, check) => {
@@ -128,6 +134,17 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
       if (!acceptsWorkers) throw closed("work()")
       return start(delays, new JobWorker(topic, handler, options), workers)
     },
+    redrive: async (group, options = {}) => {
+      checkArgument("redrive()", "group", group, text)
+      checkArgument("redrive()", "options", options, REDRIVE_OPTIONS)
+      if (!acceptsJobs) throw closed("redrive()")
+      const { signal } = (options as { [CONTROL]?: Control })[CONTROL] ?? {}
+      const exit = await run(
+        Fiber.await(Fiber.runIn(Effect.runFork(redrive(client, group, options), { signal }), redrives))
+      )
+      if (Exit.hasInterrupts(exit)) throw closed("redrive()")
+      return run(exit)
+    },
     close: async (options = {}) => {
       checkArgument("close()", "options", options, STOP_OPTIONS)
       acceptsWorkers = false
@@ -135,6 +152,7 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
       // Running handlers may still send jobs.
       await Promise.all([...[...workers].map((worker) => worker.stop(options)), run(delays.stop)])
       acceptsJobs = false
+      await run(Scope.close(redrives, Exit.void))
       const settled = Effect.promise(() => Promise.allSettled(sends.keys()))
       await run(Effect.timeoutOption(settled, Math.max(0, deadlineMs - performance.now())))
       for (const reject of sends.values()) {

@@ -1,6 +1,8 @@
 /** Turns dead letters back into jobs. A worker's letter has the whole job, but a broker's may lack parts of it. */
+
 import { EMPTY_BYTES, equalBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { DEAD_LETTER_HEADER_PREFIX as PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import * as Effect from "effect/Effect"
 import type { ClientError } from "../ClientError.ts"
 import type { KafkaClient } from "../KafkaClient.ts"
@@ -8,13 +10,10 @@ import type { JobGroup } from "./GroupTopics.ts"
 import { type Content, type History, headerText, splitHistory } from "./JobHeaders.ts"
 import { retryTopicOf } from "./JobTopics.ts"
 import { type Range, rangesOf, readPage } from "./Pages.ts"
-import { topicExists } from "./TopicSetup.ts"
+import { isChronik, topicExists } from "./TopicSetup.ts"
 
-const PREFIX = "__dlq.errors."
 /** How far a sender's clock may be ahead of the broker's. */
 const CLOCK_SKEW_MS = 1_000
-/** Apache Kafka's brokers offer this API to each other. chronik-effect has no use for it. */
-const WRITE_SHARE_GROUP_STATE = { key: 85, name: "WriteShareGroupState", maxVersion: 0x7fff, serves: () => true }
 
 export interface Letter {
   readonly content: Content
@@ -29,10 +28,7 @@ export function letterOf(group: JobGroup, record: ReadRecord, copy?: ReadRecord)
   const number = (name: string) => Number(/^\d{1,15}$/.exec(field(name) ?? "")?.[0] ?? 0)
   if (field("group") !== group.name) return undefined
   const place = { topic: field("topic") ?? "", partition: number("partition"), offset: number("offset") }
-  // A job that was itself a dead letter keeps its own headers of these names.
-  const headers = record.headers.filter(
-    ({ key }, at, all) => !key.startsWith(PREFIX) || all.findLastIndex((one) => one.key === key) !== at
-  )
+  const headers = record.headers.filter(({ key }) => !key.startsWith(PREFIX))
   const content = copy ?? { ...record, headers }
   const split = splitHistory(content)
   const { topic, partition, offset } = split?.history ?? {}
@@ -82,7 +78,7 @@ export class Originals {
           : timestamp <= record.timestamp + CLOCK_SKEW_MS
       if (found !== undefined && matches(found)) return letterOf(this.#group, record, found)!
       // chronik-effect copies the headers with the payload, so this job had none.
-      if (hasPayload && typeof (yield* this.#client.any).versionOf(WRITE_SHARE_GROUP_STATE) !== "number") return letter
+      if (hasPayload && (yield* isChronik(this.#client))) return letter
       const { topic, partition, offset } = original
       return (
         `The letter lacks the job's ${hasPayload ? "headers" : "payload"}, and the record at ` +

@@ -2,9 +2,11 @@
  * Sends a group's dead jobs to its retry topics, with fresh attempts. A letter is marked as redriven only after its job
  * is stored, so a crash can repeat a job, but cannot lose it. Letters that arrive meanwhile are left for the next redrive.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
 import * as Semaphore from "effect/Semaphore"
 import { BatchingProducer } from "../BatchingProducer.ts"
 import { type ClientError, clientError } from "../ClientError.ts"
@@ -19,6 +21,7 @@ import { createLike, ensureRetryTopic, requireAccess, topicExists } from "./Topi
 
 const FAILURES_MAX = 100
 const ROUND_BYTES = 4 * 1024 * 1024
+const STOP_MS_MAX = 1_000
 const QUEUE_CLIENT_ID = "chronik-effect-queue"
 const SUBSCRIBE_MS_MAX = 10_000
 
@@ -92,7 +95,9 @@ class Redrive {
         letters.set(record.offset, whole)
         if (typeof whole !== "string") bytes += sizeOf(whole.content)
       }
-      yield* Effect.uninterruptible(this.#store({ ...range, end }, letters))
+      // An interruption lets the round finish if it can, so that the next redrive does not repeat its jobs.
+      const storing = yield* Effect.forkChild(this.#store({ ...range, end }, letters))
+      yield* Effect.onInterrupt(Fiber.join(storing), () => Effect.timeoutOption(Fiber.await(storing), STOP_MS_MAX))
       return end
     })
   }

@@ -7,6 +7,7 @@ import type * as Scope from "effect/Scope"
 import { createTopic, type NewTopic, topicConfigs, validateTopic } from "../Admin.ts"
 import { brokerError, type ClientError, clientError } from "../ClientError.ts"
 import { describeConfigs } from "../ConfigAdmin.ts"
+import { listFeatures } from "../FeatureAdmin.ts"
 import { type KafkaClient, retrying } from "../KafkaClient.ts"
 import { shareOffsets } from "../ShareGroupAdmin.ts"
 import { makeShareConsumer } from "../share/ShareConsumer.ts"
@@ -34,6 +35,10 @@ export const ifAllowed = <A, B>(call: Effect.Effect<A, ClientError>, fallback: B
 /** Returns a topic's configs, or none if the client may not read them. */
 export const configsOf = (client: KafkaClient, topic: string): Effect.Effect<Configs, ClientError> =>
   Effect.map(ifAllowed(topicConfigs(client, topic), []), (all) => new Map(all.map(({ name, value }) => [name, value])))
+
+/** Tells chronik-effect from Apache Kafka, which always has this feature. */
+export const isChronik = (client: KafkaClient): Effect.Effect<boolean, ClientError> =>
+  Effect.map(listFeatures(client), (all) => all.every(({ feature }) => feature !== "kraft.version"))
 
 export const topicExists = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
   client.atAny(() =>

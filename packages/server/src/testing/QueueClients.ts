@@ -9,7 +9,7 @@ const members = new WeakMap<ClientConnection, Map<unknown, string>>()
 
 export function noteQueueClient(harness: Harness, { api, clientId, connection: id, request }: LogEntry): void {
   if (api !== "ApiVersions" && api !== "JoinGroup" && api !== "ShareGroupHeartbeat") return
-  const connection = harness.connections.values().find((one) => one.id === id)
+  const connection = [...harness.connections].find((one) => one.id === id)
   if (connection === undefined) return
   if (api !== "ApiVersions") {
     if (request.memberEpoch === -1) members.get(connection)?.delete(request.memberId)

@@ -1,0 +1,117 @@
+/** Listing and redriving jobs on any broker. `npm run test:queue:kafka` runs this file against Apache Kafka. */
+import { deleteRecords, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import { listJobs } from "@chronik-effect/client/jobs/JobList.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { describe, expect, it } from "vitest"
+import { RejectJob } from "../../packages/cli/src/queue/index.ts"
+import { commandLine, rowsOf } from "../../packages/cli/test/commands/CommandLine.ts"
+import { anyBroker, setUp } from "./Fixture.ts"
+
+const broker = await anyBroker()
+const HOUR_MS = 3_600_000
+const reject = () => Promise.reject(new RejectJob("no such user"))
+const cli = (...words: Array<string>) => commandLine("group", ...words, "-b", broker.brokers.join())
+
+async function start() {
+  const t = await setUp(broker)
+  await t.create(1)
+  const list = (group = t.topic, limit?: number) => t.withClient((client) => listJobs(client, group, { limit }))
+  return {
+    ...t,
+    list,
+    dlq: `dlq.${t.topic}`,
+    endOf: (topic: string) => t.withClient((client) => listOffset(client, topic, 0, LATEST)),
+    untilDead: (count: number, group?: string) =>
+      expect.poll(async () => (await list(group)).dead.count, { interval: 100 }).toBe(count)
+  }
+}
+
+describe("a redrive", () => {
+  it("runs one or all jobs once, with fresh attempts, and leaves other groups and a shared topic alone", async () => {
+    const t = await start()
+    const other = `${t.topic}b`
+    let isDown = true
+    await t.work(() => isDown && Promise.reject(new Error("down")), { retry: { delaysMs: [0] } })
+    await t.queue.work(t.topic, reject, { group: other, deadLetter: t.dlq, onError: () => {} })
+    for (const value of "abc") await t.queue.send(t.topic, value, { key: "k", headers: { type: value } })
+    await t.untilDead(3)
+    await t.untilDead(3, other)
+    const job = (await t.list()).dead.jobs.find(({ value }) => value === '"b"')!
+    expect(job).toMatchObject({ topic: t.topic, key: "k", attempts: 2, error: "down" })
+    expect((await t.list(t.topic, 1)).dead).toMatchObject({ count: 3, isComplete: true, jobs: [{}] })
+    await expect(t.queue.redrive(other, { id: job.id })).rejects.toThrow(`has no dead job "${job.id}"`)
+
+    isDown = false
+    expect(await t.queue.redrive(t.topic, { id: job.id })).toEqual({ redriven: 1, failed: 0, failures: [] })
+    await t.untilStarted(7)
+    expect(t.started[6]).toMatchObject({ topic: t.topic, offset: 1, key: "k", value: "b", attempt: 1 })
+    expect(t.started[6]!.headers).toEqual({ type: "b" })
+    expect((await cli("redrive", t.topic, "--id", job.id)).stdout).toContain("is already redriven")
+    expect((await t.list()).dead.jobs.map(({ value }) => value).sort()).toEqual(['"a"', '"c"'])
+    const both = await Promise.all([t.queue.redrive(t.topic), t.queue.redrive(t.topic)])
+    expect(both.map(({ redriven }) => redriven)).toEqual([2, 0])
+    await t.untilStarted(9)
+    expect([(await t.list()).dead.count, (await t.list(other)).dead.count]).toEqual([0, 3])
+    expect(await Promise.all([t.topic, t.dlq, retryTopicOf(t.topic, t.topic)].map(t.endOf))).toEqual([3, 6, 3])
+  })
+
+  it.each(["true", "false"])("restores the broker's letters, also of a retry, with copies: %s", async (copies) => {
+    const t = await start()
+    await t.configure("errors.deadletterqueue.copy.record.enable", copies)
+    await (await t.work()).stop()
+    await t.work(reject, { deadLetter: false })
+    await t.queue.send(t.topic, "a", { headers: { type: "mail" } })
+    for (const runs of [2, 3]) {
+      await t.untilDead(1)
+      expect((await t.queue.redrive(t.topic)).redriven).toBe(1)
+      await t.untilStarted(runs)
+    }
+    expect(t.started.map(({ value, headers, attempt, offset }) => [value, headers, attempt, offset])).toEqual(
+      Array(3).fill(["a", { type: "mail" }, 1, 0])
+    )
+  })
+
+  it("reports the letters that it cannot restore, and keeps them listed", async () => {
+    const t = await start()
+    await t.configure("errors.deadletterqueue.copy.record.enable", "false")
+    await t.work(({ value }) => t.started.filter((job) => job.value === value).length === 1 && reject())
+    await t.send("a", "b")
+    await t.untilDead(2)
+    await t.withClient((client) => deleteRecords(client, t.topic, 0, 1))
+    await t.queue.send(t.dlq, "foreign", { headers: { "__dlq.errors.group": t.topic, "__dlq.errors.topic": t.dlq } })
+    const { code, stdout, stderr } = await cli("redrive", t.topic)
+    expect([code, stderr]).toEqual([1, expect.stringContaining("2 jobs could not be redriven")])
+    expect(stdout).toMatch(/^1 job redriven.*\n.*lacks the job's payload.*-0@0 is deleted.*\n.*does not read the job's/)
+    expect((await t.list()).dead.count).toBe(2)
+  })
+})
+
+it("lists waiting jobs, names them in the other group commands, and rejects wrong names", async () => {
+  const t = await start()
+  const worker = await t.work(() => Promise.reject(new Error("down")), { retry: { delaysMs: [300, HOUR_MS] } })
+  const beforeMs = Date.now()
+  await t.queue.send(t.topic, "later", { delayMs: 48 * HOUR_MS })
+  await t.send("a")
+  await t.untilConfirmed("release a#1", "release a#2")
+  await worker.stop()
+  await expect.poll(async () => (await t.list()).waiting.count).toBe(2)
+  expect((await t.list()).waiting.jobs.map(({ dueAtMs }) => Math.round((dueAtMs - beforeMs) / HOUR_MS))).toEqual([
+    1, 48
+  ])
+  expect(
+    rowsOf((await cli("jobs", t.topic)).stdout)
+      .slice(2, 4)
+      .map((row) => row.slice(1))
+  ).toEqual([
+    [t.topic, "2", '"a"', "down"],
+    [t.topic, "0", '"later"', "-"]
+  ])
+  await expect(t.queue.redrive(`${t.topic}x`)).rejects.toThrow(/does not exist. Did you mean/)
+  await expect(t.queue.redrive(t.topic, { deadLetter: "dlq.no" })).rejects.toThrow("dlq.no does not exist")
+  expect(await cli("jobs", "nobody")).toMatchObject({ code: 1, stderr: expect.stringContaining("does not exist") })
+  expect((await cli("describe", t.topic)).stdout).toContain("does not include 2 delayed or retrying jobs")
+  const reset = await cli("reset", t.topic, "--to-earliest")
+  expect(rowsOf(reset.stdout).slice(1, -1)).toEqual([[t.topic, "0", "1", "0"]])
+  expect(reset.stderr).toContain("a reset does not cancel")
+  expect((await cli("delete", t.topic)).stderr).toContain("had 2 delayed or retrying jobs")
+})

@@ -1,0 +1,136 @@
+/** The job queue with the test kit's clock, waits, faults and snapshots. */
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
+import { connectQueue, type Handler, RejectJob } from "../../packages/cli/src/queue/index.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
+import { shareMember } from "../testkit/ShareWire.ts"
+import { range } from "./Fixture.ts"
+
+const broker = await startBroker({ topics: ["jobs"], waitTimeout: 60_000 })
+afterAll(() => broker.close())
+beforeEach(() => broker.reset())
+const { clock, adminClient: admin } = broker
+const group = broker.group("jobs")
+const JOBS = { group: "jobs" }
+const RETRIES = retryTopicOf("jobs", "jobs")
+const down = () => Promise.reject(new Error("down"))
+const reject = () => Promise.reject(new RejectJob("invalid"))
+
+async function deploy(handler: Handler<number>, { brokers } = broker) {
+  const queue = await connectQueue({ brokers, clientId: "app" })
+  onTestFinished(() => queue.close({ timeoutMs: 0 }))
+  await queue.work("jobs", handler, { onError: () => {} })
+  return queue
+}
+
+describe("the clock", () => {
+  it("skips an outage of 10 minutes, in which three deploys lose no job", async () => {
+    const calls = range(20).map(() => 0)
+    const done: Array<number> = []
+    const handler: Handler<number> = ({ value }) => {
+      calls[value]!++
+      return clock.elapsed <= 600_000 ? down() : done.push(value)
+    }
+    let queue = await deploy(handler)
+    await Promise.all(range(20).map((value) => queue.send("jobs", value)))
+    for (const step of range(10)) {
+      await clock.advance("1 minute")
+      if (![0, 2, 6].includes(step)) continue
+      await queue.close()
+      queue = await deploy(handler)
+    }
+    await expect.poll(async () => (await admin.jobs(JOBS)).waiting.count).toBe(20)
+    expect(await group.lag()).toBe(20)
+    await expect(group.waitUntilCaughtUp({ topic: "jobs", timeout: 0 })).rejects.toThrow(
+      /20 jobs waiting for a retry.*advance the clock/
+    )
+    await clock.advance("2 hours")
+    await group.waitUntilCaughtUp()
+    expect(done.sort((a, b) => a - b)).toEqual(range(20))
+    expect(Math.max(...calls)).toBeLessThanOrEqual(10)
+    expect(await group.deliveries()).toMatchObject({ deadLettered: 0, discarded: 0 })
+  })
+
+  it("ends a delay of days on time, also in a fork and without a worker", async () => {
+    const queue = await deploy(() => {})
+    await queue.send("jobs", 1, { delayMs: 60_000 })
+    await queue.send("jobs", 2, { delayMs: 10 * 86_400_000 })
+    await clock.advance("1 minute")
+    expect(await broker.topic("jobs").records()).toHaveLength(1)
+    await clock.advance("239 hours")
+    await queue.send("jobs", 3, { delayMs: 86_400_000 })
+    expect(await broker.topic("jobs").records()).toEqual([])
+    expect(await broker.report()).toContain("2 delayed or retrying jobs: advance the clock")
+    await using fork = await broker.fork()
+    await clock.advance("1 hour")
+    expect(await broker.topic("jobs").records()).toMatchObject([{ offset: 1 }])
+
+    await fork.clock.advance("1 hour")
+    const values: Array<number> = []
+    const forked = await deploy(({ value }) => values.push(value), fork)
+    await fork.clock.advance(0)
+    await fork.group("jobs").waitUntilCaughtUp()
+    expect(values).toEqual([2])
+    await forked.close()
+  })
+})
+
+it("skips backoff in a wait, but no delay, until the test advances the clock", async () => {
+  const attempts: Array<number> = []
+  const queue = await deploy(({ attempt, value }) => attempts.push(attempt) && attempt < value && down())
+  await queue.send("jobs", 0, { delayMs: 600_000 })
+  await queue.send("jobs", 99)
+  await group.waitForDeliveries({ redelivered: 6 })
+  expect(attempts).toEqual([1, 2, 3, 4, 5, 6])
+  await broker.topic("dlq.jobs").waitForRecords(1)
+  await queue.send("jobs", 6)
+  await group.waitUntilCaughtUp()
+  expect([attempts.length, clock.elapsed]).toEqual([16, 0])
+})
+
+describe("a redrive", () => {
+  it("loses nothing if it fails, and is remembered for weeks, but not for a new dead-letter topic", async () => {
+    await admin.alterConfigs({ kind: "topic", name: "jobs", set: { "retention.ms": "-1" } })
+    let isDown = true
+    const queue = await deploy(() => isDown && reject())
+    await queue.send("jobs", 1)
+    await group.waitUntilCaughtUp()
+    isDown = false
+    broker.faults.on("Produce", { topic: RETRIES }).times(1).error("TOPIC_AUTHORIZATION_FAILED")
+    await expect(queue.redrive("jobs")).rejects.toThrow("TOPIC_AUTHORIZATION_FAILED")
+    expect((await queue.redrive("jobs")).redriven).toBe(1)
+    await group.waitUntilCaughtUp()
+    await queue.close()
+    await clock.advance("60 days")
+    expect(await broker.topic("dlq.jobs").records()).toHaveLength(1)
+    expect((await admin.redrive(JOBS)).redriven).toBe(0)
+
+    await admin.deleteTopic({ topic: "dlq.jobs" })
+    await (await deploy(reject)).send("jobs", 2)
+    await group.waitUntilCaughtUp()
+    expect((await admin.jobs(JOBS)).dead.jobs).toMatchObject([{ id: "0:0", value: "2" }])
+    await expect(admin.redrive({ ...JOBS, ...{ offset: 0 } })).rejects.toThrow('no input field "offset"')
+  })
+
+  it("ends although its jobs die again, and covers more than a list reads", async () => {
+    const queue = await deploy(reject)
+    await Promise.all(range(12).map(() => queue.send("jobs", "x".repeat(800_000))))
+    await group.waitUntilCaughtUp()
+    const { dead } = await admin.jobs(JOBS)
+    expect([dead.isComplete, dead.count < 12, dead.jobs[0]!.value!.length]).toEqual([false, true, 1_001])
+    expect((await queue.redrive("jobs")).redriven).toBe(12)
+    await group.waitUntilCaughtUp()
+    expect((await admin.jobs({ ...JOBS, limit: 200 })).dead).toMatchObject({ count: 12, isComplete: true })
+  })
+
+  it("is rejected if the group's consumers would never get the jobs", async () => {
+    const queue = await deploy(reject)
+    await queue.send("jobs", 1)
+    await group.waitUntilCaughtUp()
+    await queue.close()
+    await shareMember(broker.bootstrap, "jobs", "jobs")
+    await using hurried = await connectQueue({ brokers: broker.brokers, requestTimeoutMs: 3_000 })
+    await expect(hurried.redrive("jobs")).rejects.toThrow(`no member of group jobs reads ${RETRIES}`)
+    expect((await admin.jobs(JOBS)).dead.count).toBe(1)
+  })
+})
