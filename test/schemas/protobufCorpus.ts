@@ -11,7 +11,8 @@ import { dirname, join } from "node:path"
 import { isDeepStrictEqual } from "node:util"
 import { createFileRegistry, fromBinary, type JsonValue, toBinary, toJson } from "@bufbuild/protobuf"
 import { type FileDescriptorProto, FileDescriptorProtoSchema, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt"
-import { protobufFormat, serializeProtobuf } from "@chronik-effect/schemas/protobuf/ProtobufFormat.ts"
+import { writeDescriptor } from "@chronik-effect/schemas/protobuf/DescriptorWriter.ts"
+import { protobufFormat } from "@chronik-effect/schemas/protobuf/ProtobufFormat.ts"
 
 const [directory, setPath, output] = process.argv.slice(2) as [string, string, string?]
 const set = fromBinary(FileDescriptorSetSchema, readFileSync(setPath))
@@ -52,7 +53,7 @@ function check(name: string, text: string): Record<string, boolean> {
   const [printed, normalized] = [protobufFormat.print(fromText, false), protobufFormat.print(fromText, true)]
   const expected = comparable(protos.get(name)!)
   const describes = (schema: typeof fromText): boolean => {
-    const ours = fromBinary(FileDescriptorProtoSchema, Buffer.from(serializeProtobuf(schema, name), "base64"))
+    const ours = fromBinary(FileDescriptorProtoSchema, Buffer.from(writeDescriptor(schema.file, name), "base64"))
     return isDeepStrictEqual(comparable(ours), expected)
   }
   if (output !== undefined) {

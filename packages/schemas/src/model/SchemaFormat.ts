@@ -35,6 +35,9 @@ export interface Incompatibility {
   readonly message: string
 }
 
+/** Where a schema comes from. A lookup stores nothing, so it may ignore more differences than a registration. */
+export type Role = "registration" | "lookup" | "version"
+
 export interface SchemaFormat<Parsed> {
   /** Throws `InvalidSchema`. */
   parse(source: SchemaSource): Parsed
@@ -49,9 +52,12 @@ export interface SchemaFormat<Parsed> {
   print(schema: Parsed, normalize: boolean): string
   /**
    * Returns a text that does not change when a client's library prints the schema in its own way. A lookup finds a
-   * version with the same identity. The text is never stored. Default: `print`.
+   * version with the same identity. If they have several, one in common is enough, and the request's first one is
+   * preferred. The text is never stored. Default: `print`.
    */
-  identify?(schema: Parsed, normalize: boolean): string
+  identify?(schema: Parsed, normalize: boolean, role: Role): string | ReadonlyArray<string>
+  /** Returns the text for `format=ignore_extensions`. Default: `print`. */
+  withoutExtensions?(schema: Parsed): string
   /** Returns a text that needs no references, for `format=resolved`. Throws `InvalidSchema`. Default: `print`. */
   resolve?(schema: Parsed): string
   /**

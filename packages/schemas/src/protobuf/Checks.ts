@@ -13,6 +13,7 @@ import {
   FIELD_NUMBER_MAX,
   type Field,
   invalid,
+  isEdition,
   isMap,
   isNumeric,
   type Message,
@@ -28,13 +29,15 @@ import {
 export function checkFile(file: ProtoFile): void {
   checkContainer(file, [], file)
   for (const message of allMessages(file)) {
-    if (message.mapEntry) checkMapEntry(message)
-    else {
-      checkContainer(message, message.fields, file)
-      checkMessage(message, file)
-    }
+    if (message.mapEntry) continue
+    checkContainer(message, message.fields, file)
+    checkMessage(message, file)
   }
 }
+
+/** Confluent's Java library names the entry of `tags` as `tagsEntry`. */
+const namesEntry = (name: string, field: Field): boolean =>
+  name.toLowerCase() === mapEntryName(field.name).toLowerCase()
 
 function checkContainer(container: Container, fields: ReadonlyArray<Field>, file: ProtoFile): void {
   const unclaimed = new Set(container.messages)
@@ -44,7 +47,7 @@ function checkContainer(container: Container, fields: ReadonlyArray<Field>, file
     const type = messageOf(field)
     const fits = field.isGroup
       ? type && !type.mapEntry && /^[A-Z]/.test(type.name) && type.name.toLowerCase() === field.name
-      : field.label === "repeated" && field.extendee === undefined && type!.name === mapEntryName(field.name)
+      : field.label === "repeated" && field.extendee === undefined && namesEntry(type!.name, field)
     if (fits && unclaimed.delete(type!)) continue
     invalid(
       field.isGroup
@@ -56,7 +59,7 @@ function checkContainer(container: Container, fields: ReadonlyArray<Field>, file
   for (const type of container.enums) checkEnum(type, file)
 }
 
-function checkMapEntry(entry: Message): void {
+export function checkMapEntry(entry: Message): void {
   const [key, value] = entry.fields
   const others = [entry.messages, entry.enums, entry.extensions, entry.oneofs, entry.extensionRanges]
   const isPlain = (field: Field | undefined, name: string, number: number): boolean =>
@@ -86,7 +89,7 @@ function fieldProblem(field: Field, { syntax }: ProtoFile): string | undefined {
   if (syntax !== "proto2" && (label === "required" || field.isGroup)) {
     return `is ${field.isGroup ? "a group" : label}, which only proto2 allows`
   }
-  if (syntax === "2023" && label === "optional") return "cannot be optional in an edition. Remove the label"
+  if (isEdition(syntax) && label === "optional") return "cannot be optional in an edition. Remove the label"
   if (field.extendee !== undefined && label === "required") return "is an extension, so it cannot be required"
   if (standardOption(field.options, "packed") === true && !(label === "repeated" && isNumeric(field))) {
     return "cannot be packed, because it is not a repeated number, bool or enum"
@@ -116,12 +119,6 @@ function checkMessage(message: Message, file: ProtoFile): void {
   const used = new Set(fields.map((field) => field.oneof))
   for (const oneof of message.oneofs)
     if (!used.has(oneof)) invalid(`The oneof ${fullName}.${oneof.name} has no fields.`)
-  if (file.syntax !== "proto3" || standardOption(message.options, "deprecated_legacy_json_field_conflicts")) return
-  const jsonNames = new Set<string>()
-  for (const { jsonName } of fields) {
-    if (jsonNames.has(jsonName)) invalid(`Two fields of ${fullName} have the JSON name ${quote(jsonName)}. Rename one.`)
-    jsonNames.add(jsonName)
-  }
 }
 
 function checkEnum(type: Enum, file: ProtoFile): void {
@@ -130,9 +127,9 @@ function checkEnum(type: Enum, file: ProtoFile): void {
   if (file.syntax === "proto3" && values[0]!.number !== 0) {
     invalid(`The first value of the enum ${fullName} must be 0 in proto3.`)
   }
-  for (const { name, number } of values) {
+  if (enumIndex(type).numbers.size < values.length) invalid(`Two values of the enum ${fullName} have the same name.`)
+  for (const { name } of values) {
     if (name === "option" || name === "reserved") invalid(`The enum ${fullName} cannot have a value named ${name}.`)
-    if ((number | 0) !== number) invalid(`The value ${name} of the enum ${fullName} is not a 32-bit integer.`)
   }
   if (enumIndex(type).names.size < values.length && standardOption(type.options, "allow_alias") !== true) {
     invalid(`Two values of the enum ${fullName} have the same number. Change one, or set option allow_alias = true.`)

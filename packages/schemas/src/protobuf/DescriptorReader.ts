@@ -18,6 +18,7 @@ import {
   MethodOptionsSchema,
   OneofOptionsSchema,
   ServiceOptionsSchema,
+  SymbolVisibility,
   FieldDescriptorProto_Type as Type
 } from "@bufbuild/protobuf/wkt"
 import { NESTING_MAX } from "../model/Limits.ts"
@@ -26,7 +27,9 @@ import {
   type Enum,
   emptyMessage,
   type Field,
+  type Import,
   invalid,
+  isEdition,
   type Literal,
   type Message,
   type Oneof,
@@ -34,11 +37,16 @@ import {
   type ProtoFile,
   quote,
   SCALARS,
-  type Scalar
+  type Scalar,
+  SYNTAX_ADVICE,
+  type Syntax
 } from "./ProtoFile.ts"
 import { encodeUtf8, unescapeBytes } from "./Scalars.ts"
 
-type Syntax = ProtoFile["syntax"]
+const VISIBILITIES: Partial<Record<SymbolVisibility, Message["visibility"]>> = {
+  [SymbolVisibility.VISIBILITY_LOCAL]: "local",
+  [SymbolVisibility.VISIBILITY_EXPORT]: "export"
+}
 
 const SCALAR_NAMES = new Map(Object.entries(SCALARS).map(([name, type]) => [type as number, name as Scalar]))
 
@@ -55,15 +63,15 @@ export function readDescriptor(proto: FileDescriptorProto): ProtoFile {
   const syntax = syntaxOf(proto)
   const publicOnes = new Set(proto.publicDependency)
   const weakOnes = new Set(proto.weakDependency)
+  const imports = proto.dependency.map(
+    (name, at): Import => ({ name, modifier: publicOnes.has(at) ? "public" : weakOnes.has(at) ? "weak" : "" })
+  )
   return {
     syntax,
     package: proto.package,
-    imports: proto.dependency.map((name, at) => ({
-      name,
-      modifier: publicOnes.has(at) ? "public" : weakOnes.has(at) ? "weak" : ""
-    })),
+    imports: [...imports, ...proto.optionDependency.map((name): Import => ({ name, modifier: "option" }))],
     messages: proto.messageType.map((message) => readMessage(message, syntax, 1)),
-    enums: proto.enumType.map(readEnum),
+    enums: proto.enumType.map((type) => readEnum(type, syntax)),
     extensions: proto.extension.map((field) => readField(field, syntax, undefined, field.extendee)),
     services: proto.service.map((service) => ({
       name: service.name,
@@ -82,9 +90,10 @@ export function readDescriptor(proto: FileDescriptorProto): ProtoFile {
 function syntaxOf({ syntax, edition }: FileDescriptorProto): Syntax {
   if (syntax === "" || syntax === "proto2") return "proto2"
   if (syntax === "proto3") return "proto3"
-  if (syntax === "editions" && edition === Edition.EDITION_2023) return "2023"
-  const found = syntax === "editions" ? Edition[edition] : `syntax ${quote(syntax)}`
-  return invalid(`The descriptor's ${found} is not supported. Use proto2, proto3 or edition 2023.`)
+  const name = Edition[edition]?.replace("EDITION_", "") ?? String(edition)
+  if (syntax === "editions" && isEdition(name)) return name
+  const found = syntax === "editions" ? `edition ${name}` : `syntax ${quote(syntax)}`
+  return invalid(`The descriptor's ${found} is not supported. ${SYNTAX_ADVICE}.`)
 }
 
 function readOptions<Schema extends DescMessage>(schema: Schema, options: MessageShape<Schema> | undefined): Options {
@@ -112,10 +121,11 @@ function readMessage(proto: DescriptorProto, syntax: Syntax, depth: number): Mes
   const used = new Set(fields.map((field) => field.oneof))
   return {
     ...emptyMessage(proto.name),
+    visibility: visibilityOf(proto, syntax),
     fields,
     oneofs: declared.filter((oneof) => used.has(oneof)),
     messages: proto.nestedType.map((nested) => readMessage(nested, syntax, depth + 1)),
-    enums: proto.enumType.map(readEnum),
+    enums: proto.enumType.map((type) => readEnum(type, syntax)),
     extensions: proto.extension.map((field) => readField(field, syntax, undefined, field.extendee)),
     extensionRanges: proto.extensionRange.map(({ start, end, options }) => ({
       first: start,
@@ -156,10 +166,14 @@ function readDefault(text: string, scalar: Scalar | undefined): Literal {
   return scalar === "bytes" ? { kind: "string", bytes: unescapeBytes(text) } : { kind: "word", text }
 }
 
-const readEnum = (proto: EnumDescriptorProto): Enum => ({
+const visibilityOf = (proto: DescriptorProto | EnumDescriptorProto, syntax: Syntax): Message["visibility"] =>
+  isEdition(syntax) && syntax !== "2023" ? VISIBILITIES[proto.visibility] : undefined
+
+const readEnum = (proto: EnumDescriptorProto, syntax: Syntax): Enum => ({
   kind: "enum",
   name: proto.name,
   fullName: proto.name,
+  visibility: visibilityOf(proto, syntax),
   values: proto.value.map(({ name, number, options }) => ({
     name,
     number,

@@ -24,12 +24,16 @@ import {
   MethodOptionsSchema,
   OneofOptionsSchema,
   ServiceOptionsSchema,
+  SymbolVisibility,
   FieldDescriptorProto_Type as Type
 } from "@bufbuild/protobuf/wkt"
 import { NESTING_MAX } from "../model/Limits.ts"
 import {
+  type Container,
+  ENUM_NUMBER_MAX,
   type Enum,
   type Field,
+  isEdition,
   isMap,
   type Message,
   messageOf,
@@ -43,19 +47,29 @@ import { optionEntries, writeValues } from "./Values.ts"
 
 type FieldInit = MessageInitShape<typeof FieldDescriptorProtoSchema>
 
+/** Returns the nested messages in the order that a descriptor gives them. */
+export type MessageOrder = (container: Container) => ReadonlyArray<Message>
+
+export const compilerOrder: MessageOrder = ({ messages }) => messages
+
+const VISIBILITIES = { local: SymbolVisibility.VISIBILITY_LOCAL, export: SymbolVisibility.VISIBILITY_EXPORT }
+
 /** Returns the descriptor in base64. */
-export function writeDescriptor(file: ProtoFile, name: string): string {
+export function writeDescriptor(file: ProtoFile, name: string, order = compilerOrder): string {
+  // A client cannot load a descriptor whose dependency it cannot get.
+  const imports = file.imports.filter((one) => !one.isMissing && one.modifier !== "option")
   const importsWith = (modifier: string): Array<number> =>
-    file.imports.flatMap((one, at) => (one.modifier === modifier ? [at] : []))
+    imports.flatMap((one, at) => (one.modifier === modifier ? [at] : []))
   const proto = create(FileDescriptorProtoSchema, {
     name,
     ...(file.package !== "" && { package: file.package }),
     ...(file.syntax === "proto3" && { syntax: "proto3" }),
-    ...(file.syntax === "2023" && { syntax: "editions", edition: Edition.EDITION_2023 }),
-    dependency: file.imports.map((one) => one.name),
+    ...(isEdition(file.syntax) && { syntax: "editions", edition: Edition[`EDITION_${file.syntax}`] }),
+    dependency: imports.map((one) => one.name),
+    optionDependency: file.imports.filter((one) => one.modifier === "option").map((one) => one.name),
     publicDependency: importsWith("public"),
     weakDependency: importsWith("weak"),
-    messageType: file.messages.map((message) => writeMessage(message, file)),
+    messageType: file.messages.map((message) => writeMessage(message, file, order)),
     enumType: file.enums.map(writeEnum),
     extension: file.extensions.map((field) => writeField(field, file)),
     service: file.services.map((service) => ({
@@ -81,10 +95,16 @@ function writeOptions<Schema extends DescMessage>(schema: Schema, options: Optio
   return bytes.length === 0 ? undefined : fromBinary(schema, bytes, { recursionLimit: NESTING_MAX + 10 })
 }
 
+const endAfter = (last: number): number => Math.min(last + 1, ENUM_NUMBER_MAX)
+
 const isProto3Optional = (field: Field, file: ProtoFile): boolean =>
   file.syntax === "proto3" && field.label === "optional"
 
-function writeMessage(message: Message, file: ProtoFile): MessageInitShape<typeof DescriptorProtoSchema> {
+function writeMessage(
+  message: Message,
+  file: ProtoFile,
+  order: MessageOrder
+): MessageInitShape<typeof DescriptorProtoSchema> {
   const oneofDecl = message.oneofs.map(({ name, options }) => ({
     name,
     options: writeOptions(OneofOptionsSchema, options)
@@ -102,19 +122,20 @@ function writeMessage(message: Message, file: ProtoFile): MessageInitShape<typeo
   const mapFields = new Map(message.fields.filter(isMap).map((one) => [messageOf(one), one]))
   return {
     name: message.name,
+    ...(message.visibility && { visibility: VISIBILITIES[message.visibility] }),
     field,
     oneofDecl,
-    nestedType: message.messages.map((nested) =>
-      nested.mapEntry ? writeMapEntry(nested, mapFields.get(nested)!, file) : writeMessage(nested, file)
+    nestedType: order(message).map((nested) =>
+      mapFields.has(nested) ? writeMapEntry(nested, mapFields.get(nested)!, file) : writeMessage(nested, file, order)
     ),
     enumType: message.enums.map(writeEnum),
     extension: message.extensions.map((one) => writeField(one, file)),
     extensionRange: message.extensionRanges.map(({ first, last, options }) => ({
       start: first,
-      end: last + 1,
+      end: endAfter(last),
       options: writeOptions(ExtensionRangeOptionsSchema, options)
     })),
-    reservedRange: message.reservedRanges.map(({ first, last }) => ({ start: first, end: last + 1 })),
+    reservedRange: message.reservedRanges.map(({ first, last }) => ({ start: first, end: endAfter(last) })),
     reservedName: message.reservedNames,
     options: writeOptions(MessageOptionsSchema, message.options)
   }
@@ -153,6 +174,7 @@ function writeDefault(field: Field): string {
 
 const writeEnum = (type: Enum): MessageInitShape<typeof EnumDescriptorProtoSchema> => ({
   name: type.name,
+  ...(type.visibility && { visibility: VISIBILITIES[type.visibility] }),
   value: type.values.map(({ name, number, options }) => ({
     name,
     number,

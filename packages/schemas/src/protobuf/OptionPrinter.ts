@@ -25,6 +25,9 @@ export function optionTexts({ written, linked }: Options, normalize: boolean, sp
   return [...texts, ...others.map(({ name, value }) => `${name} = ${literalText(value)}`)]
 }
 
+/** Tells whether a printed option is an extension. Confluent's own options count as standard ones. */
+export const isCustomOption = (text: string): boolean => /^\((?!\.?confluent\.)/.test(text)
+
 const braces = (parts: ReadonlyArray<string>): string => (parts.length === 0 ? "{}" : `{ ${parts.join(", ")} }`)
 
 function valueText(field: Field, value: Value, spend: Spend): string {
@@ -46,7 +49,7 @@ function valueText(field: Field, value: Value, spend: Spend): string {
   )
 }
 
-const pathText = (path: Assignment["path"], open: string, close: string): string =>
+export const pathText = (path: Assignment["path"], open: string, close: string): string =>
   path.map(({ name, isExtension }) => (isExtension ? open + name + close : name)).join(".")
 
 function literalText(literal: Literal): string {

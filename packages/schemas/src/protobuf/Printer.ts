@@ -5,7 +5,7 @@
  * Records identify their message by that position, so the printer interleaves fields and messages to preserve it.
  */
 import { SOURCE_BYTES_MAX } from "../model/Limits.ts"
-import { optionTexts } from "./OptionPrinter.ts"
+import { isCustomOption, optionTexts } from "./OptionPrinter.ts"
 import {
   type Container,
   camelCase,
@@ -15,6 +15,7 @@ import {
   FIELD_NUMBER_MAX,
   type Field,
   invalid,
+  isEdition,
   isMap,
   type Message,
   type Method,
@@ -29,10 +30,16 @@ import {
 } from "./ProtoFile.ts"
 import { defaultText, stringLiteral } from "./Scalars.ts"
 
-export const printFile = (file: ProtoFile, normalize: boolean): string => new Printer(file, normalize).print()
+/** The style `withoutExtensions` omits extensions, their ranges and custom options. */
+type Style = "plain" | "normalized" | "withoutExtensions"
+
+export const printFile = (file: ProtoFile, style: Style, printOptions = optionTexts): string =>
+  new Printer(file, style, printOptions).print()
 
 const compare = (a: string | number, b: string | number): number => Number(a > b) - Number(a < b)
 const byName = (a: { readonly name: string }, b: { readonly name: string }): number => compare(a.name, b.name)
+
+const headOf = ({ visibility, kind, name }: Message | Enum): string => `${visibility ?? ""} ${kind} ${name}`.trimStart()
 
 const rangeText = ({ first, last }: Range, max: number): string =>
   first === last ? `${first}` : `${first} to ${last === max ? "max" : last}`
@@ -51,22 +58,30 @@ function statementsOf(fields: ReadonlyArray<Field>): Array<Array<Field>> {
 class Printer {
   readonly #file: ProtoFile
   readonly #normalize: boolean
+  readonly #hasExtensions: boolean
+  readonly #printOptions: typeof optionTexts
   readonly #lines: Array<string> = []
   #indent = ""
   #characters = 0
   #wantsGap = false
 
-  constructor(file: ProtoFile, normalize: boolean) {
+  constructor(file: ProtoFile, style: Style, printOptions: typeof optionTexts) {
+    this.#printOptions = printOptions
     this.#file = file
-    this.#normalize = normalize
+    this.#normalize = style === "normalized"
+    this.#hasExtensions = style !== "withoutExtensions"
   }
 
   print(): string {
     const file = this.#file
-    this.#line(`${file.syntax === "2023" ? "edition" : "syntax"} = "${file.syntax}";`)
+    this.#line(`${isEdition(file.syntax) ? "edition" : "syntax"} = "${file.syntax}";`)
     if (file.package !== "") this.#line(`package ${file.package};`)
     this.#wantsGap = true
-    for (const { name, modifier } of this.#sorted(file.imports, byName)) {
+    // protoc requires the imports of options to be last.
+    const imports = this.#sorted(file.imports, byName).toSorted(
+      (a, b) => Number(a.modifier === "option") - Number(b.modifier === "option")
+    )
+    for (const { name, modifier } of imports) {
       this.#line(`import ${modifier && `${modifier} `}${stringLiteral(name)};`)
     }
     this.#wantsGap = true
@@ -110,10 +125,10 @@ class Printer {
 
   #options(options: Options): Array<string> {
     let total = this.#characters
-    return optionTexts(options, this.#normalize, (characters) => {
+    return this.#printOptions(options, this.#normalize, (characters) => {
       total += characters
       this.#check(total)
-    })
+    }).filter((text) => this.#hasExtensions || !isCustomOption(text))
   }
 
   #optionStatements(options: Options): void {
@@ -126,7 +141,8 @@ class Printer {
   }
 
   #members(container: Container, fields: ReadonlyArray<Field>): void {
-    const { messages, extensions } = container
+    const { messages } = container
+    const extensions = this.#hasExtensions ? container.extensions : []
     // A client that declares map entries also counts them, and so does a client that reads this text.
     const foldsMaps = this.#normalize || !countsMapEntries(container)
     const groups = new Map([...fields, ...extensions].filter((one) => one.isGroup).map((one) => [messageOf(one), one]))
@@ -149,11 +165,11 @@ class Printer {
         const queue = groups.get(message)?.extendee === undefined ? ownQueue : extensionQueue
         while (ahead === 0 && queue.length > 0) printNext(queue)
         ahead--
-      } else this.#message(`message ${message.name}`, message)
+      } else this.#message(headOf(message), message)
     }
     while (ownQueue.length > 0) printNext(ownQueue)
     // Messages precede enums, because @kafkajs/confluent-schema-registry uses the first definition of a file.
-    for (const message of messages.slice(impliedEnd)) this.#message(`message ${message.name}`, message)
+    for (const message of messages.slice(impliedEnd)) this.#message(headOf(message), message)
     for (const type of this.#sorted(container.enums, byName)) this.#enum(type)
     while (extensionQueue.length > 0) printNext(extensionQueue)
   }
@@ -185,7 +201,10 @@ class Printer {
     this.#block(head, message.options, () => {
       if (message.mapEntry) this.#line("option map_entry = true;")
       this.#reserved(message, FIELD_NUMBER_MAX)
-      for (const range of this.#sorted(message.extensionRanges, (a, b) => a.first - b.first)) {
+      for (const range of this.#sorted(
+        this.#hasExtensions ? message.extensionRanges : [],
+        (a, b) => a.first - b.first
+      )) {
         this.#line(`extensions ${rangeText(range, FIELD_NUMBER_MAX)}${this.#brackets(range.options)};`)
       }
       this.#members(message, message.fields)
@@ -200,15 +219,15 @@ class Printer {
     }
     if (ranges.length > 0) this.#line(`reserved ${ranges.map((range) => rangeText(range, max)).join(", ")};`)
     const names = this.#sorted(reservedNames, compare).map((name) =>
-      this.#file.syntax === "2023" ? name : `"${name}"`
+      isEdition(this.#file.syntax) ? name : `"${name}"`
     )
     if (names.length > 0) this.#line(`reserved ${names.join(", ")};`)
   }
 
   #enum(type: Enum): void {
     // The first value is the default, so it stays first.
-    const values = [type.values[0]!, ...this.#sorted(type.values.slice(1), (a, b) => a.number - b.number)]
-    this.#block(`enum ${type.name}`, type.options, () => {
+    const values = [...type.values.slice(0, 1), ...this.#sorted(type.values.slice(1), (a, b) => a.number - b.number)]
+    this.#block(headOf(type), type.options, () => {
       this.#reserved(type, ENUM_NUMBER_MAX)
       for (const { name, number, options } of values) this.#line(`${name} = ${number}${this.#brackets(options)};`)
     })

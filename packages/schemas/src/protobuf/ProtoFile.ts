@@ -24,6 +24,12 @@ export const SCALARS = {
 } as const
 export type Scalar = keyof typeof SCALARS
 
+/** The edition UNSTABLE is left out, because the encoding of its types changes with the version of protoc. */
+const EDITIONS = ["2023", "2024", "2026"] as const
+export type Syntax = "proto2" | "proto3" | (typeof EDITIONS)[number]
+export const SYNTAX_ADVICE = "Use proto2, proto3, or edition 2023, 2024 or 2026"
+export const isEdition = (name: string): name is (typeof EDITIONS)[number] => EDITIONS.some((one) => one === name)
+
 export const FIELD_NUMBER_MAX = 2 ** 29 - 1
 export const ENUM_NUMBER_MAX = 2 ** 31 - 1
 /** The length of a name with its package and enclosing messages. Every use of a type repeats that name. */
@@ -47,7 +53,7 @@ export type Value = number | bigint | boolean | string | Uint8Array | Values
 export type Values = Map<Field, Array<Value>>
 
 export interface Options {
-  /** The options of a text. After linking, only the custom options without a known definition remain. */
+  /** The options of a text. After linking, only those without a known definition remain. */
   written: Array<Assignment>
   /** The options of a descriptor. */
   readonly bytes?: Uint8Array
@@ -61,7 +67,7 @@ export interface Field {
   readonly number: number
   /** The label that the text has, or would have. A map field is repeated. */
   readonly label: "" | "optional" | "required" | "repeated"
-  /** A message or an enum is only named until the linker has run. */
+  /** A message or an enum is only named until the linker has found it. */
   type: Scalar | Message | Enum | { readonly kind: "name"; readonly name: string }
   readonly isGroup: boolean
   readonly oneof: Oneof | undefined
@@ -81,6 +87,8 @@ export interface FieldTraits {
   readonly isPacked: boolean
   /** The message is encoded between two group tags, without a length. */
   readonly isDelimited: boolean
+  /** A reader fails if the value is not valid UTF-8. */
+  readonly checksUtf8: boolean
   /** The field is an option that compilers leave out of generated code. */
   readonly isSourceOnly: boolean
 }
@@ -110,10 +118,17 @@ export interface Container {
   readonly options: Options
 }
 
-export interface Message extends Container, Reserved {
-  readonly kind: "message"
+/** A message or an enum. */
+interface NamedType extends Reserved {
   readonly name: string
   fullName: string
+  readonly visibility?: "export" | "local" | undefined
+}
+
+export interface Message extends Container, NamedType {
+  readonly kind: "message"
+  /** The full name without the package. */
+  localName: string
   readonly fields: Array<Field>
   /** Without the synthetic oneofs that a descriptor has for proto3's optional fields. */
   readonly oneofs: Array<Oneof>
@@ -124,10 +139,10 @@ export interface Message extends Container, Reserved {
   readonly byNumber: Map<number, Field>
 }
 
-export interface Enum extends Reserved {
+export interface Enum extends NamedType {
   readonly kind: "enum"
-  readonly name: string
-  fullName: string
+  /** Set by the linker. A reader treats a number that a closed enum lacks as an unknown field. */
+  isClosed?: boolean
   readonly values: Array<{ readonly name: string; readonly number: number; readonly options: Options }>
   readonly options: Options
 }
@@ -145,15 +160,33 @@ export interface Service {
   readonly options: Options
 }
 
+export interface Import {
+  readonly name: string
+  readonly modifier: "" | "public" | "weak" | "option"
+  /** Set by the linker if the file is neither a reference nor built in. */
+  isMissing?: boolean
+}
+
 export interface ProtoFile extends Container {
-  syntax: "proto2" | "proto3" | "2023"
+  syntax: Syntax
   package: string
-  readonly imports: Array<{ readonly name: string; readonly modifier: "" | "public" | "weak" }>
+  imports: Array<Import>
   readonly services: Array<Service>
 }
 
 export function invalid(message: string): never {
   throw new InvalidSchema(message)
+}
+
+/** Returns why `run` finds the schema invalid, if it does. */
+export function problemOf(run: () => void): string | undefined {
+  try {
+    run()
+    return undefined
+  } catch (error) {
+    if (error instanceof InvalidSchema) return error.message
+    throw error
+  }
 }
 
 /** Quotes untrusted text for an error message. */
@@ -163,6 +196,7 @@ export const emptyMessage = (name: string): Message => ({
   kind: "message",
   name,
   fullName: name,
+  localName: name,
   fields: [],
   oneofs: [],
   messages: [],
@@ -203,6 +237,8 @@ export function allMessages(container: Container, found: Array<Message> = []): A
   }
   return found
 }
+
+export const withoutMapEntries = ({ messages }: Container): Array<Message> => messages.filter((one) => !one.mapEntry)
 
 /** Tells whether the text declares a map's entry type before another message, which shifts that message's index. */
 export function countsMapEntries({ messages }: Container): boolean {

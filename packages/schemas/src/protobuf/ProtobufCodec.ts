@@ -15,16 +15,27 @@ import { InvalidData, type MakeCodec } from "../model/SchemaFormat.ts"
 import { readJson } from "./JsonReader.ts"
 import { JsonWriter } from "./JsonWriter.ts"
 import { link, type ProtobufSchema } from "./Linker.ts"
-import { allMessages, type Container, countsMapEntries, type Message, memoized, quote } from "./ProtoFile.ts"
+import {
+  allMessages,
+  type Container,
+  countsMapEntries,
+  invalid,
+  type Message,
+  memoized,
+  quote,
+  withoutMapEntries
+} from "./ProtoFile.ts"
 import { ValueReader, writeValues } from "./Values.ts"
 
 export const makeProtobufCodec: MakeCodec = (source) => {
-  const schema = link(source)
+  const linked = link(source)
+  if (linked.missingType !== undefined) invalid(linked.missingType)
+  const schema = { ...linked, file: linked.recordFile }
   return { decode: (payload) => decode(schema, payload), encode: (json, message) => encode(schema, json, message) }
 }
 
 const messagesInText = memoized((container: Container) =>
-  countsMapEntries(container) ? container.messages : container.messages.filter((message) => !message.mapEntry)
+  countsMapEntries(container) ? container.messages : withoutMapEntries(container)
 )
 
 function readIndexes(reader: BinaryReader): ReadonlyArray<number> {
@@ -80,7 +91,8 @@ function decodeWithoutIndexes({ file, root }: ProtobufSchema, payload: Uint8Arra
 function decodeIndexed({ file, root }: ProtobufSchema, payload: Uint8Array): string {
   const prefix = new BinaryReader(payload)
   const indexes = readIndexes(prefix)
-  const types = new Set([messagesInText, (one: Container) => one.messages].map((by) => messageAt(file, indexes, by)))
+  const countings = [messagesInText, (one: Container) => one.messages, withoutMapEntries]
+  const types = new Set(countings.map((by) => messageAt(file, indexes, by)))
   let partial: string | undefined
   let failure: InvalidData | undefined
   for (const type of types) {
@@ -115,8 +127,7 @@ function messageNamed({ file }: ProtobufSchema, name: string | undefined): Messa
 
 function indexesOf({ file }: ProtobufSchema, type: Message): ReadonlyArray<number> {
   let container: Container = file
-  const names = type.fullName.slice(file.package === "" ? 0 : file.package.length + 1).split(".")
-  return names.map((name) => {
+  return type.localName.split(".").map((name) => {
     const messages = messagesInText(container)
     const index = messages.findIndex((message) => message.name === name)
     container = messages[index]!

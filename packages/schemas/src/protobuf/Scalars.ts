@@ -98,7 +98,9 @@ export function floatText(value: number, type: "float" | "double"): string {
 
 function wordValue(field: Field, word: string): Value | undefined {
   const { type } = field
-  if (type === "string" || type === "bytes") return undefined
+  if (type === "string") return undefined
+  // Confluent's Java library prints the default of a bytes field without quotes.
+  if (type === "bytes") return encodeUtf8(word)
   if (type === "bool") return /^(?:[Tt]rue|t|1)$/.test(word) || (/^(?:[Ff]alse|f|0)$/.test(word) ? false : undefined)
   if (type === "float" || type === "double") {
     const number = floatOf(word)

@@ -12,7 +12,7 @@ import {
 /** protoc has the same limit. A lookup visits every enclosing package. */
 const PACKAGE_PARTS_MAX = 101
 
-export type Definition = Message | Enum | Field | { readonly kind: "package" | "service" | "member" }
+export type Definition = Message | Enum | Field | { readonly kind: "package" | "service" | "member" | "value" }
 
 /** Each file has one bit, so that a set of files is a mask. */
 export const ALL_FILES = -1n
@@ -36,7 +36,8 @@ export class Scope {
     return this.#children?.get(name)
   }
 
-  declare(name: string, definition: Definition, file: bigint): Scope {
+  /** If the name is taken, `onConflict` gets the reason. If that returns, a type replaces the earlier definition. */
+  declare(name: string, definition: Definition, file: bigint, onConflict: (reason: string) => void = invalid): Scope {
     const fullName = this.fullName === "" ? name : `${this.fullName}.${name}`
     if (!/^[A-Za-z_]\w*$/.test(name)) {
       invalid(`The name ${quote(fullName)} is not valid. Use letters, digits and underscores, and no leading digit.`)
@@ -49,14 +50,15 @@ export class Scope {
       known.files |= file
       return known
     }
-    if (known) {
+    // Java scopes a value to its enum, and Kafka Connect generates enums that share the names of values.
+    if (known && !(known.definition.kind === "value" && definition.kind === "value")) {
       const where = known.files === file ? "twice" : "in two files"
-      invalid(`${fullName} is defined ${where}. Fields, types and enum values in one scope need different names.`)
+      onConflict(`${fullName} is defined ${where}. Fields, types and enum values in one scope need different names.`)
     }
     if ("fullName" in definition) definition.fullName = fullName
     const scope = new Scope(this, fullName, definition, file)
     this.#children ??= new Map()
-    this.#children.set(name, scope)
+    if (!known || definition.kind === "message" || definition.kind === "enum") this.#children.set(name, scope)
     return scope
   }
 
@@ -90,7 +92,7 @@ export class Scope {
     const child = this.child(name)
     if (child === undefined) return false
     const { kind } = child.definition
-    const fits = hasMoreParts ? kind !== "field" && kind !== "member" : wanted === "any"
+    const fits = hasMoreParts ? kind === "package" || kind === "service" : wanted === "any"
     return (fits || kind === "message" || kind === "enum") && (child.files & visible) !== 0n
   }
 }

@@ -14,6 +14,7 @@ import {
   emptyMessage,
   FIELD_NUMBER_MAX,
   type Field,
+  isEdition,
   type Message,
   type Method,
   mapEntryName,
@@ -25,7 +26,8 @@ import {
   type Reserved,
   SCALARS,
   type Scalar,
-  type Service
+  type Service,
+  SYNTAX_ADVICE
 } from "./ProtoFile.ts"
 import { decodeUtf8 } from "./Scalars.ts"
 import { Tokens } from "./Tokens.ts"
@@ -55,7 +57,7 @@ export function readText(text: string): ProtoFile {
       else file.syntax = readSyntax(tokens)
       tokens.expect(";")
     } else if (tokens.accept("import")) {
-      const modifier = tokens.accept("public") ? "public" : tokens.accept("weak") ? "weak" : ""
+      const modifier = (["public", "weak", "option"] as const).find((word) => tokens.accept(word)) ?? ""
       file.imports.push({ name: decodeUtf8(tokens.string()), modifier })
       tokens.expect(";")
     } else if (tokens.accept("service")) {
@@ -72,8 +74,9 @@ function readSyntax(tokens: Tokens): ProtoFile["syntax"] {
   tokens.expect("=")
   const value = decodeUtf8(tokens.string())
   if (keyword === "syntax" && (value === "proto2" || value === "proto3")) return value
-  if (keyword === "edition" && value === "2023") return value
-  return tokens.fail(`${keyword} ${quote(value)} is not supported. Use proto2, proto3 or edition 2023`)
+  tokens.hasVisibility = value !== "2023"
+  if (keyword === "edition" && isEdition(value)) return value
+  return tokens.fail(`${keyword} ${quote(value)} is not supported. ${SYNTAX_ADVICE}`)
 }
 
 function readOption(tokens: Tokens, options: Options): boolean {
@@ -109,8 +112,11 @@ function takeSetting({ written }: Options, name: string): Assignment["value"] | 
 }
 
 function readDefinition(tokens: Tokens, container: Container, depth: number): boolean {
-  if (tokens.accept("message")) container.messages.push(readMessage(tokens, tokens.name(), depth + 1))
-  else if (tokens.accept("enum")) container.enums.push(readEnum(tokens))
+  const visibility = (["export", "local"] as const).find((word) => tokens.hasVisibility && tokens.accept(word))
+  if (tokens.accept("message"))
+    container.messages.push({ ...readMessage(tokens, tokens.name(), depth + 1), visibility })
+  else if (tokens.accept("enum")) container.enums.push({ ...readEnum(tokens), visibility })
+  else if (visibility) tokens.expected("message or enum")
   else if (tokens.accept("extend")) {
     const extendee = tokens.dottedName()
     readBlock(tokens, undefined, () => container.extensions.push(readField(tokens, container, depth, { extendee })))
@@ -200,8 +206,9 @@ function readField(
   }
   const field = plainField(isGroup ? name.toLowerCase() : name, number, type)
   const json = takeSetting(options, "json_name")
-  if (json && (json.kind !== "string" || extendee)) tokens.fail("json_name must be a string, and not on an extension")
-  const jsonName = json?.kind === "string" ? decodeUtf8(json.bytes) : field.jsonName
+  if (json && json.kind !== "string") tokens.fail("json_name must be a string")
+  // An extension has no JSON name, but Java prints the one that compilers fill in.
+  const jsonName = json?.kind === "string" && !extendee ? decodeUtf8(json.bytes) : field.jsonName
   const writtenDefault = takeSetting(options, "default")
   return { ...field, label, isGroup, oneof, extendee, jsonName, writtenDefault, options }
 }

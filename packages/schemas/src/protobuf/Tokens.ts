@@ -12,6 +12,8 @@ export class Tokens {
   #end = 0
   /** The next token. It is empty at the end of the text. */
   next = ""
+  /** `export` and `local` are keywords since edition 2024. Before it, they can name a type. */
+  hasVisibility = false
 
   constructor(text: string) {
     this.#text = text
@@ -93,10 +95,11 @@ export class Tokens {
     return name
   }
 
-  /** Reads an integer. The checks of the linked file reject one that is out of range. */
+  /** Reads a 32-bit integer. */
   integer(): number {
     const sign = this.accept("-") ? -1n : 1n
     const integer = integerOf(this.next) ?? this.expected("an integer")
+    if (BigInt.asIntN(32, sign * integer) !== sign * integer) this.expected("a 32-bit integer")
     this.take()
     return Number(sign * integer)
   }
@@ -118,7 +121,11 @@ export class Tokens {
       if (isExtension) this.expect(")")
     } while (this.accept("."))
     this.expect("=")
-    return { path, value: this.#literal(0) }
+    return { path, value: this.#value(0) }
+  }
+
+  #value(depth: number): Literal {
+    return this.accept("[") ? this.#list(depth) : this.#literal(depth)
   }
 
   #literal(depth: number): Literal {
@@ -134,14 +141,12 @@ export class Tokens {
     const entries: Array<Assignment> = []
     while (!this.accept(closer)) {
       const isExtension = this.accept("[")
-      const name = isExtension ? this.dottedName() : this.name()
-      if (this.next === "/") this.fail("an expanded Any is not supported in an option. Set type_url and value instead")
+      let name = this.dottedName()
+      // The contents of an Any are named by a type URL.
+      while (isExtension && this.accept("/")) name += `/${this.dottedName()}`
       if (isExtension) this.expect("]")
       this.accept(":")
-      entries.push({
-        path: [{ name, isExtension }],
-        value: this.accept("[") ? this.#list(depth) : this.#literal(depth)
-      })
+      entries.push({ path: [{ name, isExtension }], value: this.#value(depth) })
       if (!this.accept(",")) this.accept(";")
     }
     return { kind: "message", entries }

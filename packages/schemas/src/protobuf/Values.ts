@@ -125,7 +125,7 @@ export function valueOrZero(values: Values, field: Field): Value {
   const { type } = field
   const value = values.get(field)?.[0]
   if (value !== undefined) return value
-  if (typeof type !== "string") return type.kind === "enum" ? type.values[0]!.number : new Map()
+  if (typeof type !== "string") return type.kind === "enum" ? (type.values[0]?.number ?? 0) : new Map()
   if (type === "string") return ""
   if (type === "bytes") return new Uint8Array()
   return type === "bool" ? false : type.endsWith("64") ? 0n : 0

@@ -1,5 +1,5 @@
 /** Finds the version that a client means, although the client's library has printed the schema in its own way. */
-import type { SchemaSource } from "../model/SchemaFormat.ts"
+import type { Role, SchemaSource } from "../model/SchemaFormat.ts"
 import type { Content, Version } from "./Records.ts"
 import { RegistryError } from "./RegistryError.ts"
 import type { RegistryState } from "./RegistryState.ts"
@@ -7,17 +7,26 @@ import { sourceOf } from "./Sources.ts"
 import type { Task } from "./Task.ts"
 
 interface Wanted {
+  readonly subject: string
   readonly content: Content
   readonly source: SchemaSource
   readonly normalize: boolean
+  readonly isLookup?: boolean
 }
 
 /** The identities of versions, without and with normalization, so that a version is parsed only once. */
-const identities = [new WeakMap<Version, string>(), new WeakMap<Version, string>()] as const
+const identities = [new WeakMap<Version, Hashes>(), new WeakMap<Version, Hashes>()] as const
+type Hashes = ReadonlyArray<string>
 
-function* identityOf(state: RegistryState, { content: { schemaType }, source, normalize }: Wanted): Task<string> {
-  const { text = source.text } = yield { kind: "identify", type: schemaType, source, normalize }
-  return state.hashOf({ schemaType, schema: text, references: [], metadata: undefined, ruleSet: undefined })
+function* identitiesOf(
+  state: RegistryState,
+  { content: { schemaType }, source, normalize }: Wanted,
+  role: Role
+): Task<Hashes> {
+  const { identities: texts = [source.text] } = yield { kind: "identify", type: schemaType, source, normalize, role }
+  return texts.map((schema) =>
+    state.hashOf({ schemaType, schema, references: [], metadata: undefined, ruleSet: undefined })
+  )
 }
 
 /** A version that was copied from another registry may have lost a reference. It must not fail other lookups. */
@@ -30,7 +39,7 @@ const completeSource = (state: RegistryState, version: Version): SchemaSource | 
   }
 }
 
-/** Returns the first of `versions` that has the identity of the wanted schema. */
+/** Returns the first of `versions` that has an identity of the wanted schema. */
 export function* equivalent(
   state: RegistryState,
   wanted: Wanted,
@@ -39,11 +48,14 @@ export function* equivalent(
   if (versions.length === 0) return undefined
   const { normalize } = wanted
   const known = identities[normalize ? 1 : 0]
-  const identity = yield* identityOf(state, wanted)
-  for (const version of versions) {
-    const source = known.has(version) ? undefined : completeSource(state, version)
-    if (source !== undefined) known.set(version, yield* identityOf(state, { content: version, source, normalize }))
-    if (known.get(version) === identity) return version
+  for (const identity of yield* identitiesOf(state, wanted, wanted.isLookup ? "lookup" : "registration")) {
+    for (const version of versions) {
+      const source = known.has(version) ? undefined : completeSource(state, version)
+      if (source !== undefined) known.set(version, yield* identitiesOf(state, { ...wanted, source }, "version"))
+      if (known.get(version)?.includes(identity)) return version
+    }
   }
-  return undefined
+  // A client does not know that the subject's config normalizes, so it also means the schema as it sent it.
+  const isUnasked = normalize && state.setting("configs", wanted.subject, "normalize") === true
+  return isUnasked ? yield* equivalent(state, { ...wanted, normalize: false }, versions) : undefined
 }

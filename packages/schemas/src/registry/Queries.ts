@@ -75,5 +75,9 @@ export function* formatted(state: RegistryState, version: Version, format: strin
     return copyOf(version, { guid: state.guidOf(version), schema: yield* textOf({ kind: "resolve", type, source }) })
   }
   if (type !== "PROTOBUF" || format !== "ignore_extensions") return version
-  return fail(Code.BAD_REQUEST, `The format "${format}" is not supported. Omit it, and read the references separately.`)
+  const source = sourceOf(state, version.subject, version)
+  return copyOf(version, {
+    guid: state.guidOf(version),
+    schema: yield* textOf({ kind: "withoutExtensions", type, source })
+  })
 }

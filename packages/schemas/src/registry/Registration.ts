@@ -42,6 +42,7 @@ export interface Proposal {
 interface Candidate extends Proposal {
   readonly content: Content
   readonly source: SchemaSource
+  readonly isLookup?: boolean
 }
 
 const referencesKey = (references: ReadonlyArray<Reference>): string =>
@@ -93,7 +94,7 @@ function* matching(
 
 export function* lookUp(state: RegistryState, proposal: Proposal, withDeleted: boolean): Task<Version> {
   const versions = versionsOf(state, proposal.subject, withDeleted)
-  const found = yield* matching(state, yield* candidateOf(state, proposal), versions)
+  const found = yield* matching(state, { ...(yield* candidateOf(state, proposal)), isLookup: true }, versions)
   // Clients compare this message with Confluent's.
   return found ?? fail(Code.SCHEMA_NOT_FOUND, "Schema not found")
 }

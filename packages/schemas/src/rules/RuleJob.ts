@@ -5,22 +5,25 @@
 import {
   type Incompatibility,
   InvalidSchema,
+  type Role,
   type SchemaFormat,
   type SchemaSource,
   type SchemaType
 } from "../model/SchemaFormat.ts"
 
 export type RuleJob = { readonly type: SchemaType; readonly source: SchemaSource } & (
-  | { readonly kind: "print" | "identify"; readonly normalize: boolean }
-  | { readonly kind: "resolve" }
+  | { readonly kind: "print"; readonly normalize: boolean }
+  | { readonly kind: "identify"; readonly normalize: boolean; readonly role: Role }
+  | { readonly kind: "resolve" | "withoutExtensions" }
   | { readonly kind: "serialize"; readonly fileName: string }
   | { readonly kind: "compare"; readonly writer: SchemaSource; readonly lenient: boolean }
   | { readonly kind: "validate" | "fields" }
 )
 
 export interface RuleResult {
-  /** The result of every job except `compare`. */
+  /** The result of every job except `identify` and `compare`. */
   readonly text?: string
+  readonly identities?: ReadonlyArray<string>
   readonly incompatibilities?: ReadonlyArray<Incompatibility>
   readonly fields?: ReadonlyArray<string>
   /** The message of an `InvalidSchema`. */
@@ -59,9 +62,10 @@ export const jobRunner = <Parsed>(
         case "print":
           return { text: format.print(schema, job.normalize) }
         case "identify":
-          return { text: (format.identify ?? format.print)(schema, job.normalize) }
+          return { identities: [(format.identify ?? format.print)(schema, job.normalize, job.role)].flat() }
         case "resolve":
-          return { text: format.resolve?.(schema) ?? format.print(schema, false) }
+        case "withoutExtensions":
+          return { text: format[job.kind]?.(schema) ?? format.print(schema, false) }
         case "serialize":
           return { text: serialize(schema, job.fileName) }
       }

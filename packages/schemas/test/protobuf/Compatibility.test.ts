@@ -28,6 +28,14 @@ it.each([
     'edition = "2023"; message M { int32 a = 1 [features.field_presence = LEGACY_REQUIRED]; }',
     "REQUIRED_FIELD_ADDED M.a"
   ],
+  [m2("optional bytes a = 1;"), m2("optional string a = 1;"), ""],
+  [m2("required int32 a = 1;"), m2("required E a = 1;"), "REQUIRED_ENUM_VALUE_REMOVED M.a"],
+  [m2("required F a = 1;"), m2("required E a = 1;"), ""],
+  [
+    m2("extensions 1; extend M { optional int32 a = 1; }"),
+    m2("optional string a = 1;"),
+    "FIELD_SCALAR_KIND_CHANGED M.a"
+  ],
   [m3("int32 a = 1;"), m3("string b = 2;"), ""],
   [m3(AB), m3("int32 b = 1; int32 a = 2;"), ""],
   [m3("N a = 1;"), m3("O a = 1;"), "FIELD_NAMED_TYPE_CHANGED M.a"],
@@ -71,7 +79,7 @@ const groupOf = (type: string) => GROUPS.find((group) => group.includes(type)) ?
 
 it.each(GROUPS.flat())("%s may change only within its group", (from) => {
   const allowed = GROUPS.flat().filter((to) => compare(m3(`${from} a = 1;`), m3(`${to} a = 1;`)).length === 0)
-  expect(allowed).toEqual(groupOf(from))
+  expect(allowed).toEqual(from === "bytes" ? [from] : groupOf(from))
 })
 
 it("compares the imported messages that fields use", () => {
@@ -86,6 +94,25 @@ it("compares the imported messages that fields use", () => {
       message: "Field 2 is string in the reader, but double in the writer. Use double, or use a new field number."
     }
   ])
+})
+
+it("compares a message with its namesake in each package", () => {
+  const references = Object.fromEntries(
+    Object.entries({ a: "int32", b: "int64", c: "string" }).map(([name, type]) => [
+      name,
+      proto3(`package ${name}; message Money { ${type} cents = 1; }`)
+    ])
+  )
+  const version = (x: string, y: string) =>
+    parse(proto3(`import "a"; import "b"; import "c"; message M { ${x}.Money x = 1; ${y}.Money y = 2; }`), references)
+  const paths = (x: string, y: string) =>
+    protobufFormat.compare(version(x, y), version("a", "a"), false).map(({ path }) => path)
+  expect([paths("b", "b"), paths("c", "b"), paths("b", "c")]).toEqual([[], ["c.Money.cents"], ["c.Money.cents"]])
+})
+
+it("compares the messages of a file that only forwards an import", () => {
+  const version = (type: string) => parse('import public "c";', { c: proto3(`message C { ${type} id = 1; }`) })
+  expect(protobufFormat.compare(version("string"), version("double"), false)).toMatchObject([{ path: "C.id" }])
 })
 
 it("limits the number of reasons", () => {
@@ -192,7 +219,7 @@ describe("a backward compatible change", () => {
         expectReadable(writer, reader, chosen)
       }
     )
-    fc.assert(property, { numRuns })
+    fc.assert(property, { numRuns, seed: 1 })
     expect(compatible).toBeGreaterThan(numRuns / 5)
   })
 })

@@ -8,12 +8,11 @@ import {
 import protobufjs from "protobufjs"
 import { describe, expect, it } from "vitest"
 import type { SchemaSource } from "../../src/model/SchemaFormat.ts"
-import { protobufFormat, serializeProtobuf } from "../../src/protobuf/ProtobufFormat.ts"
-import { FORMS, failure, parse, proto2, proto3, SAMPLES, sample, source } from "./Samples.ts"
+import { protobufFormat } from "../../src/protobuf/ProtobufFormat.ts"
+import { compiled, FORMS, failure, parse, proto2, proto3, SAMPLES, sample, source } from "./Samples.ts"
 
 const printed = (from: SchemaSource, normalize = false) => protobufFormat.print(protobufFormat.parse(from), normalize)
 const decoded = (base64: string) => fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, "base64"))
-const serialized = (from: SchemaSource, name = "a.proto") => serializeProtobuf(protobufFormat.parse(from), name)
 
 /** Loads a descriptor as Confluent's JavaScript client does, and returns it as JSON with its custom options. */
 function loaded(base64: string) {
@@ -26,7 +25,7 @@ function loaded(base64: string) {
 
 describe.each(SAMPLES)("%s", (name) => {
   it("gives the descriptor that buf makes", () => {
-    expect(loaded(serialized(sample(name), name))).toEqual(loaded(sample(name, "buf").text))
+    expect(loaded(compiled(sample(name), name))).toEqual(loaded(sample(name, "buf").text))
   })
 
   it.each([false, true])("prints the same from text and from descriptors, normalize %s", (normalize) => {
@@ -35,11 +34,11 @@ describe.each(SAMPLES)("%s", (name) => {
       for (const references of FORMS) expect(printed(sample(name, form, references), normalize)).toBe(text)
     }
     expect(printed({ ...sample(name), text }, normalize)).toBe(text)
-    expect(printed({ ...sample(name), text: serialized(sample(name)) }, normalize)).toBe(text)
+    expect(printed({ ...sample(name), text: compiled(sample(name)) }, normalize)).toBe(text)
   })
 
   it("loses nothing in print", () => {
-    expect(serialized({ ...sample(name), text: printed(sample(name)) })).toBe(serialized(sample(name)))
+    expect(compiled({ ...sample(name), text: printed(sample(name)) })).toBe(compiled(sample(name)))
   })
 
   it("prints text in which protobufjs finds the first message first", () => {
@@ -117,13 +116,13 @@ enum Status {
     expect(printed(declared(""))).toBe(printed(folded("")))
     expect(printed(declared("message N {}"), true)).toBe(printed(folded("message N {}"), true))
     expect(printed(declared("message N {}"))).toMatch(/option map_entry = true;.*message N/s)
-    expect(serialized(declared("message N {}"))).toBe(serialized(folded("message N {}")))
+    expect(compiled(declared("message N {}"))).toBe(compiled(folded("message N {}")))
   })
 
   it("converts confluent.field_meta in both directions", () => {
     const options = '(confluent.field_meta).tags = "PII", (confluent.field_meta).params = { key: "k" value: "v" }'
     const from = source(proto3(`import "confluent/meta.proto"; message M { string a = 1 [${options}]; }`))
-    expect(printed(source(serialized(from)))).toContain(
+    expect(printed(source(compiled(from)))).toContain(
       'string a = 1 [(confluent.field_meta) = { params: { key: "k", value: "v" }, tags: ["PII"] }];'
     )
   })
@@ -132,7 +131,7 @@ enum Status {
     const body = 'message M { int32 a = 1 [(confluent.field_meta) = { params: [{ value: "v", key: "k" }] }]; }'
     const from = source(proto3(body))
     expect(printed(from)).toBe(printed(source(proto3(`import "confluent/meta.proto"; ${body}`))))
-    expect(printed(source(serialized(from)))).toBe(printed(from))
+    expect(printed(source(compiled(from)))).toBe(printed(from))
   })
 
   it("reads a synthetic oneof as an optional field", () => {
@@ -152,6 +151,34 @@ enum Status {
       message M { message p {} optional int32 a = 1 [(x) = 1]; }`)
     expect(printed(source(text))).toContain("[(.p.x) = 1]")
   })
+})
+
+it.each([
+  ['edition = "2024"; export message M { local enum E { A = 0; } }', "export message M {\n  local enum E {"],
+  ['edition = "2024"; import option "a.proto";', 'import option "a.proto";'],
+  ['edition = "2023"; message local { local a = 1; }', ".local a = 1;"],
+  [proto3("message M { int32 a_b = 1; int32 aB = 2; }"), "int32 aB = 2;"],
+  [proto3("enum E { A = 0; } enum F { A = 0; }"), "enum F {\n  A = 0;"],
+  [
+    proto3('import "google/type/date.proto"; import "google/type/date.proto";'),
+    '\n\nimport "google/type/date.proto";\n'
+  ],
+  [
+    proto3(`import "google/protobuf/any.proto"; import "google/protobuf/descriptor.proto"; message M { repeated int32 a = 1; }
+      extend google.protobuf.FileOptions { google.protobuf.Any x = 5000; } option (x) = { [a.com/M] { a: [1, 2] } };`),
+    'option (x) = { type_url: "a.com/M", value: "\\n\\002\\001\\002" };'
+  ]
+])("accepts %s as text and as a descriptor", (text, part) => {
+  expect(printed(source(text))).toContain(part)
+  expect(printed(source(compiled(source(text))))).toBe(printed(source(text)))
+})
+
+it.each([
+  "option php_generic_services = true;",
+  "option features.(pb.other).flag = true;",
+  'message M {\n  int32 a = 1 [edition_defaults = { edition: "2023", value: "A" }];\n}'
+])("keeps an option from another version of protoc: %s", (body) => {
+  expect(printed(source(proto3(body)))).toBe(`syntax = "proto3";\n\n${body}\n`)
 })
 
 describe("imports", () => {
@@ -179,6 +206,13 @@ describe("imports", () => {
     expect(() => parse(text, references(""))).toThrow(failure("InvalidSchema", 'Import "c", which defines it'))
   })
 
+  it("names the reference that has a type if the import has another name", () => {
+    const text = proto3('import "dir/c.proto"; message M { C c = 1; }')
+    expect(() => parse(text, { "c.proto": proto3("message C {}") })).toThrow(
+      failure("InvalidSchema", 'Import "c.proto"')
+    )
+  })
+
   it("names the reference that is invalid", () => {
     const error = failure("InvalidSchema", 'The imported file "c" is invalid. Line 1')
     expect(() => parse('import "b";', { c: "message {", b: 'import "c";' })).toThrow(error)
@@ -186,11 +220,16 @@ describe("imports", () => {
 })
 
 it.each([
-  ['import "a.proto";', 'Cannot resolve the import "a.proto". Register that file, and add a reference'],
+  [
+    'import "a.proto"; message M { optional A a = 1; }',
+    'Cannot resolve the import "a.proto". Register that file, and add a reference'
+  ],
   [proto3("message M { a.B b = 1; }"), 'Cannot resolve the type "a.B" of M.b. Define it, or import'],
   [proto3("package a; message B {} message M { message a {} a.B b = 1; }"), 'Cannot resolve the type "a.B"'],
   [proto3("message M {\n  int32 a = 1\n}"), 'Line 3, column 1: expected ";", but found "}"'],
-  ['edition = "2024";', "Use proto2, proto3 or edition 2023"],
+  ['edition = "UNSTABLE";', "Use proto2, proto3, or edition 2023"],
+  ['edition = "2024"; message M { local int32 a = 1; }', "expected message or enum"],
+  [proto3("enum E { A = 0; B = 2147483648; }"), "expected a 32-bit integer"],
   ["message M { int32 a = 1; }", "needs a label in proto2"],
   [proto3("message M { required int32 a = 1; }"), "only proto2 allows"],
   [proto3("message M { int32 a = 1 [default = 2]; }"), "proto3 does not allow"],
@@ -200,13 +239,13 @@ it.each([
   [proto3("message M { reserved 1 to 3; int32 a = 2; }"), "M.a has the reserved number 2"],
   [proto3("message M { reserved 'a'; int32 a = 2; }"), "M.a has a reserved name"],
   [proto3("message M { reserved 1 to 3, 3; }"), "overlaps"],
-  [proto3("message M { int32 a_b = 1; int32 aB = 2; }"), 'the JSON name "aB"'],
   [proto3("message M { map<float, M> a = 1; }"), "must be an integer, a bool or a string"],
   [proto3("message M { map<int32, M> a = 1; AEntry b = 2; }"), "uses the map entry M.AEntry directly"],
   [proto3("message M { oneof o {} }"), "has no fields"],
   [proto3("enum E { A = 1; }"), "must be 0 in proto3"],
   [proto3("enum E { A = 0; B = 0; }"), "allow_alias"],
-  [proto3("enum E { A = 0; } enum F { A = 0; }"), "A is defined twice"],
+  [proto3("enum E { A = 0; } message A {}"), "A is defined twice"],
+  [proto3("enum E { A = 0; A = 1; }"), "have the same name"],
   [proto2("message M {} extend M { optional int32 a = 1; }"), "not in an extension range of M"],
   [proto3("option java_pakage = 'a';"), "not a field of google.protobuf.FileOptions"],
   [proto3("option java_package = 'a'; option java_package = 'b';"), "exactly one value"],

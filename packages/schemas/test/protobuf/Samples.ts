@@ -4,6 +4,8 @@
  */
 import { readFileSync } from "node:fs"
 import type { SchemaSource } from "../../src/model/SchemaFormat.ts"
+import { writeDescriptor } from "../../src/protobuf/DescriptorWriter.ts"
+import type { ProtobufSchema } from "../../src/protobuf/Linker.ts"
 import { protobufFormat } from "../../src/protobuf/ProtobufFormat.ts"
 
 const read = (name: string): string => readFileSync(new URL(`samples/${name}`, import.meta.url), "utf8")
@@ -28,8 +30,16 @@ export const source = (text: string, references: Record<string, string> = {}): S
   references: Object.entries(references).map(([name, text]) => ({ name, text }))
 })
 
-export const parse = (text: string, references?: Record<string, string>) =>
-  protobufFormat.parse(source(text, references))
+/** Throws if the schema could not be registered. */
+export function parse(text: string, references?: Record<string, string>): ProtobufSchema {
+  const schema = protobufFormat.parse(source(text, references))
+  protobufFormat.print(schema, false)
+  return schema
+}
+
+/** Returns the base64 descriptor that a compiler makes of a file. */
+export const compiled = (from: SchemaSource, name = "a.proto"): string =>
+  writeDescriptor(protobufFormat.parse(from).file, name)
 
 export const times = (count: number, part: (index: number) => string): string =>
   Array.from({ length: count }, (_, index) => part(index)).join("")
