@@ -48,6 +48,14 @@ export function servedOrder({ file, text }: ProtobufSchema): MessageOrder {
 }
 
 export function identitiesOf(schema: ProtobufSchema, normalize: boolean, role: Role): ReadonlyArray<string> {
+  const identities = printAll(schema, normalize, role)
+  if (schema.problem === undefined) return identities
+  // The invalid part of a request may be missing from the print, so the request must not find a valid version.
+  const marked = identities.map((one) => `invalid ${one}`)
+  return role === "version" ? [...identities, ...marked] : marked
+}
+
+function printAll(schema: ProtobufSchema, normalize: boolean, role: Role): ReadonlyArray<string> {
   const { file } = schema
   const identity = (form: View["form"], order: MessageOrder, isConverted = false): string =>
     print(file, { form, order, normalize, isConverted })

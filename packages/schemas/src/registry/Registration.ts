@@ -23,7 +23,7 @@ import { Code, fail } from "./RegistryError.ts"
 import { bytesOf, type RegistryState } from "./RegistryState.ts"
 import { checkSize, type SchemaRequest } from "./SchemaRequest.ts"
 import { checkWritable, isImporting } from "./Settings.ts"
-import { referenced, sourceOf, textOf } from "./Sources.ts"
+import { referenced, sourceOf } from "./Sources.ts"
 import { checkSubject, contextOf, localName } from "./Subject.ts"
 import type { Task } from "./Task.ts"
 
@@ -70,8 +70,18 @@ function* candidateOf(state: RegistryState, { subject, request, ...proposal }: P
   const contract = isImporting(state, subject) ? asGiven(request) : contractOf(state, subject, request, latest)
   const content = { schemaType: given.schemaType, schema: given.schema, references, ...contract }
   const source = sourceOf(state, subject, content)
-  const schema = yield* textOf({ kind: "print", type: content.schemaType, source, normalize })
+  const schema = yield* storedText(state, { subject, request, normalize, content, source })
   return { subject, request, normalize, content: { ...content, schema }, source }
+}
+
+/** An invalid schema passes only if it is a version of the subject, which another registry has accepted. */
+function* storedText(state: RegistryState, given: Candidate): Task<string> {
+  const { subject, content, source, normalize } = given
+  const { text, invalid } = yield { kind: "print", type: content.schemaType, source, normalize }
+  if (text !== undefined) return text
+  const versions = state.versions(subject, true).filter((one) => isSame(one, { ...content, schema: one.schema }))
+  const known = yield* equivalent(state, given, versions.toReversed())
+  return known?.schema ?? fail(Code.INVALID_SCHEMA, `Invalid ${content.schemaType} schema: ${invalid}`)
 }
 
 /** Returns the one of `versions` that is the candidate. Among equally close ones, the newest wins. */

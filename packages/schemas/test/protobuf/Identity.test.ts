@@ -103,6 +103,13 @@ it.each([
   expect(lookUp(registered(stored), sent, true)).toBe(NOT_FOUND)
 })
 
+it("an invalid request does not pass for a valid version", () => {
+  const request = { ...TYPE, schema: m2("optional uint32 a = 1 [default = -1];") }
+  expect(registered(m2("optional uint32 a = 1;")).text("POST /subjects/s/versions", request)).toContain(
+    "of type uint32"
+  )
+})
+
 describe("message indexes", () => {
   it.each([
     ["messages in another order", m3(N, "message O {}"), m3("message O {}", N), true],

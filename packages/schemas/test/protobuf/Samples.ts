@@ -33,7 +33,7 @@ export const source = (text: string, references: Record<string, string> = {}): S
 /** Throws if the schema could not be registered. */
 export function parse(text: string, references?: Record<string, string>): ProtobufSchema {
   const schema = protobufFormat.parse(source(text, references))
-  protobufFormat.print(schema, false)
+  if (schema.problem !== undefined) protobufFormat.print(schema, false)
   return schema
 }
 
