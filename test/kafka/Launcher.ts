@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path"
 import { promisify } from "node:util"
 import { freePort } from "../support/Ports.ts"
 import { killAll, spawnLogged } from "./Children.ts"
-import { kafkaJars, missingForKafka } from "./Jars.ts"
+import { distribution, type KafkaVersion, kafkaJars, missingForKafka } from "./Jars.ts"
 import { untilReady } from "./Ready.ts"
 
 export type Settings = Readonly<Record<string, string>>
@@ -26,6 +26,7 @@ export interface KafkaOptions {
   readonly nodes: ReadonlyArray<NodePorts>
   /** Added to every node's properties. If they replace `listeners`, they must keep both ports of the node. */
   readonly settings?: Settings
+  readonly version?: KafkaVersion
 }
 
 export interface Kafka {
@@ -98,10 +99,10 @@ const properties = ({ directory, nodes, settings }: KafkaOptions, id: number): s
 
 /** Formats the storage, starts the nodes and waits until they are ready. Downloads Kafka first if needed. */
 export const launchKafka = async (options: KafkaOptions): Promise<Kafka> => {
-  const missing = missingForKafka()
+  const missing = missingForKafka(options.version)
   if (missing !== undefined) throw new Error(missing)
   const { directory, nodes } = options
-  const java = [...JVM_OPTIONS, "-cp", (await kafkaJars()).join(delimiter)]
+  const java = [...JVM_OPTIONS, "-cp", (await kafkaJars(distribution(options.version))).join(delimiter)]
   const ids = nodes.map((_, i) => i + 1)
   const configFile = (id: number): string => join(directory, `node-${id}.properties`)
   const logFile = join(directory, "kafka.log")

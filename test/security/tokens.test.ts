@@ -10,8 +10,9 @@ import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { connectQueue } from "../../packages/cli/src/queue/index.ts"
 
-it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted", async () => {
+it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted, and a worker renews them without losing a lock", async () => {
   const wanted = [{ file: "keys.pem", subject: "CN=127.0.0.1", names: ["127.0.0.1"] }]
   const made = await signedCertificates(wanted, 1)
   const { privateKey, publicKey } = await generateKeyPair("RS256")
@@ -23,7 +24,11 @@ it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted", a
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/keys`
   const log = vi.spyOn(console, "error").mockImplementation(() => {})
   await using broker = await startEmbedded({
-    config: { listeners: "SASL_PLAINTEXT://127.0.0.1:0", "sasl.oauthbearer.jwks.endpoint.url": url },
+    config: {
+      listeners: "SASL_PLAINTEXT://127.0.0.1:0",
+      "sasl.oauthbearer.jwks.endpoint.url": url,
+      "connections.max.reauth.ms": "4000"
+    },
     logLevel: "warn"
   })
   const signed = new SignJWT({}).setProtectedHeader({ alg: "RS256", kid: "a" }).setSubject("carol")
@@ -42,5 +47,18 @@ it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted", a
   log.mockRestore()
   setDefaultCACertificates([...getCACertificates("default"), made.get("ca.pem")!])
   await login()
+  const token = vi.fn(() => value)
+  const options = { brokers: [broker.bootstrap], sasl: { mechanism: "OAUTHBEARER", token } } as const
+  await expect(connectQueue({ ...options, sasl: { ...options.sasl, token: value as never } })).rejects.toThrow(
+    /token must be a function that returns a token\.$/
+  )
+  await using queue = await connectQueue(options)
+  await queue.send("jobs", 1)
+  // The worker has two connections, and the second slot keeps a fetch in flight.
+  const untilRenewed = () => expect.poll(() => token.mock.calls.length).toBeGreaterThanOrEqual(4)
+  const accepted = new Promise((onAcknowledged, onError) => {
+    queue.work("jobs", untilRenewed, { concurrency: 2, onAcknowledged, onError }).catch(onError)
+  })
+  expect(await accepted).toMatchObject({ attempt: 1 })
   server.close()
 })

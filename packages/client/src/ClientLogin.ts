@@ -1,5 +1,5 @@
 /**
- * SASL authentication for the client: SCRAM, or PLAIN for brokers that offer nothing else.
+ * SASL authentication for the client: SCRAM, OAUTHBEARER, or PLAIN for brokers that offer nothing else.
  *
  * SCRAM does not send the password, and the broker must prove that it knows the credentials too. The client rejects a
  * broker that cannot prove it.
@@ -10,7 +10,9 @@ import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_Sasl
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
 import { parseScramChallenge, scramName } from "@chronik-effect/core/security/ScramMessages.ts"
+import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import { type BearerToken, withoutTokens } from "./BearerToken.ts"
 import { type ClientError, clientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
 import { runtime } from "./io/Runtime.ts"
@@ -28,6 +30,14 @@ export interface ClientLogin {
   readonly onNoSasl?: ((address: string) => void) | undefined
 }
 
+export type Credentials = ClientLogin | BearerToken
+
+/** A SASL session that expires. It started no earlier than `startMs`. */
+export interface SaslLifetime {
+  readonly startMs: number
+  readonly lifetimeMs: number
+}
+
 const DEFAULT_MECHANISM = "SCRAM-SHA-256"
 
 const encoded = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -38,14 +48,16 @@ const fromBase64 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(tex
 const authenticationError = (connection: Connection, why: string): ClientError =>
   clientError("login", `Authentication with the broker ${connection.address} failed: ${why}`)
 
+/** Returns the session's lifetime, if the broker limits it. */
 export const authenticate = Effect.fnUntraced(function* (
   connection: Connection,
-  login: ClientLogin
-): Effect.fn.Return<void, ClientError> {
-  const { mechanism = DEFAULT_MECHANISM } = login
+  login: Credentials
+): Effect.fn.Return<SaslLifetime | undefined, ClientError> {
+  const isBearer = "bearer" in login
+  const mechanism = isBearer ? "OAUTHBEARER" : (login.mechanism ?? DEFAULT_MECHANISM)
   const chosen = yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism })
   if (chosen.errorCode === ErrorCode.ILLEGAL_SASL_STATE) {
-    if (login.onNoSasl !== undefined) return login.onNoSasl(connection.address)
+    if (!isBearer && login.onNoSasl !== undefined) return void login.onNoSasl(connection.address)
     return yield* authenticationError(
       connection,
       "that listener does not use SASL. Connect to a SASL listener, or remove the credentials."
@@ -58,14 +70,25 @@ export const authenticate = Effect.fnUntraced(function* (
       `it offers ${offered}, not ${mechanism}. Set sasl.mechanism (for a command, in a --command-config file).`
     )
   }
-  const exchange = (token: string) =>
-    Effect.flatMap(connection.request(SaslAuthenticateApi, { authBytes: encoded(token) }), (response) =>
-      response.errorCode === ErrorCode.NONE
-        ? Effect.succeed(new TextDecoder().decode(response.authBytes))
-        : Effect.fail(authenticationError(connection, response.errorMessage ?? "wrong user name or password."))
-    )
-  if (mechanism === "PLAIN") yield* exchange(`\0${login.user}\0${login.password}`)
+  const rejected = (why: string) =>
+    authenticationError(connection, isBearer ? withoutTokens(why.replaceAll(login.bearer, "[token]")) : why)
+  let lifetime: SaslLifetime | undefined
+  const exchange = Effect.fnUntraced(function* (message: string) {
+    const startMs = yield* Clock.currentTimeMillis
+    const response = yield* connection.request(SaslAuthenticateApi, { authBytes: encoded(message) })
+    if (response.errorCode !== ErrorCode.NONE) {
+      return yield* rejected(response.errorMessage ?? (isBearer ? "invalid token." : "wrong user name or password."))
+    }
+    if (response.sessionLifetimeMs > 0) lifetime = { startMs, lifetimeMs: response.sessionLifetimeMs }
+    return new TextDecoder().decode(response.authBytes)
+  })
+  if (isBearer) {
+    // Kafka reports a rejected token as a challenge, without an error code.
+    const challenge = yield* exchange(login.message)
+    if (challenge !== "") return yield* rejected(`it rejected the token with ${challenge}. Its log says why.`)
+  } else if (mechanism === "PLAIN") yield* exchange(`\0${login.user}\0${login.password}`)
   else yield* scram(connection, login, mechanism, exchange)
+  return lifetime
 })
 
 const scram = Effect.fnUntraced(function* (

@@ -17,18 +17,22 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
+import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { ApiVersionsApi, type ApiVersionsResponse } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
+import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import manifest from "../../../package.json" with { type: "json" }
+import type { BearerLogin } from "./BearerToken.ts"
 import { brokerError, type ClientError, clientError } from "./ClientError.ts"
-import { authenticate, type ClientLogin } from "./ClientLogin.ts"
+import type { ClientLogin } from "./ClientLogin.ts"
 import { ConnectionWatch } from "./ConnectionWatch.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
 import { type ClientSocket, type ClientTls, type Connect, type ConnectFailed, connectSocket } from "./io/NetClient.ts"
+import { logIn, type Reauthentication } from "./Reauthentication.ts"
 
 export interface ConnectionOptions {
   readonly host: string
@@ -45,7 +49,7 @@ export interface ConnectionOptions {
    */
   readonly reuseFrames?: boolean | undefined
   /** SASL credentials, for brokers that require authentication. */
-  readonly login?: ClientLogin | undefined
+  readonly login?: ClientLogin | BearerLogin | undefined
   readonly tls?: ClientTls | undefined
   readonly connect?: Connect | undefined
 }
@@ -81,6 +85,8 @@ export class Connection {
   readonly clientId: string
   /** The versions that the broker supports, by API key. Empty until they are negotiated. */
   offered: ReadonlyMap<number, VersionBounds> = new Map()
+  /** Set if the SASL session expires. */
+  reauthentication: Reauthentication | undefined
   private readonly timeoutMs: number
   private readonly clock: Clock.Clock
   private readonly pending: Array<Pending | undefined> = []
@@ -143,6 +149,21 @@ export class Connection {
 
   /** Sends a request that expects a response. `waitMs` is the longest that the request asks the broker to wait. */
   submit(parts: ReadonlyArray<Uint8Array>, correlationId: number, waitMs: number, response: ResponseHandler): void {
+    this.whenAuthenticated(() => this.write(parts, correlationId, waitMs, response))
+  }
+
+  /** Calls `send` now, or when a re-authentication has ended. */
+  whenAuthenticated(send: () => void): void {
+    if (this.reauthentication === undefined) send()
+    else this.reauthentication.admit(send)
+  }
+
+  private write(
+    parts: ReadonlyArray<Uint8Array>,
+    correlationId: number,
+    waitMs: number,
+    response: ResponseHandler
+  ): void {
     if (this.closedBy !== undefined) {
       response.failed(this.closedBy)
       return
@@ -159,7 +180,7 @@ export class Connection {
     this.socket!.write(parts)
   }
 
-  /** Sends a request that has no response (acks=0). */
+  /** Sends a request that has no response (acks=0). Call it inside `whenAuthenticated`. */
   submitOneWay(parts: ReadonlyArray<Uint8Array>): ClientError | undefined {
     if (this.closedBy === undefined) this.socket!.write(parts)
     return this.closedBy
@@ -203,6 +224,8 @@ export class Connection {
     this.pending.length = 0
     this.head = 0
     for (const entry of waiting) entry!.failed(error)
+    // The held requests fail when they are sent.
+    this.reauthentication?.restart()
     Deferred.doneUnsafe(this.busy, Effect.void)
     Deferred.doneUnsafe(this.ended, Effect.fail(error))
   }
@@ -226,10 +249,13 @@ export class Connection {
     return Effect.callback((resume) => {
       const correlationId = this.allocateCorrelationId()
       const parts = encodeRequestFrame(api, version, correlationId, this.clientId, value)
-      this.submit(parts, correlationId, waitMs, {
+      const handler: ResponseHandler = {
         received: (bytes, start, end) => resume(this.decoded(api, version, bytes, start, end)),
         failed: (error) => resume(Effect.fail(error))
-      })
+      }
+      const isSasl = api.key === SaslHandshakeApi.key || api.key === SaslAuthenticateApi.key
+      if (isSasl) this.write(parts, correlationId, waitMs, handler)
+      else this.submit(parts, correlationId, waitMs, handler)
     })
   }
 
@@ -312,7 +338,7 @@ export const connect = Effect.fnUntraced(function* (
   connection.offered = yield* openMs < options.timeoutMs
     ? Effect.timeoutOrElse(negotiate(connection), { duration: openMs, orElse: giveUp })
     : negotiate(connection)
-  if (options.login !== undefined) yield* authenticate(connection, options.login)
+  if (options.login !== undefined) yield* logIn(connection, options.login, options.timeoutMs)
   return connection
 })
 

@@ -15,7 +15,6 @@ import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import { brokerError, type ClientError, clientError, notRetriable } from "./ClientError.ts"
-import type { ClientLogin } from "./ClientLogin.ts"
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
 import type { ClientTls, Connect } from "./io/NetClient.ts"
 
@@ -34,7 +33,7 @@ export interface KafkaClientOptions {
   readonly passOverMs?: number | undefined
   /** Maps a broker's advertised address to the address to connect to, for callers that know a better route. */
   readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
-  readonly login?: ClientLogin | undefined
+  readonly login?: ConnectionOptions["login"]
   readonly tls?: ClientTls | undefined
   /** Replaces the TCP transport. */
   readonly connect?: Connect | undefined
@@ -234,6 +233,8 @@ export class KafkaClient {
       const attempt = yield* Effect.result(this.shared(address, openMs))
       if (attempt._tag === "Success") return attempt.success
       last = attempt.failure
+      // A token callback that has failed would fail for the other brokers too.
+      if (last.kind === "login" && last.retriable) break
       if (openMs !== undefined && last.kind === "timeout") this.unresponsive.add(keyOf(address))
     }
     for (const [key, address] of new Map(addresses.map((one) => [keyOf(one), one]))) {

@@ -80,9 +80,11 @@ export class ProduceLane {
       ]
     })
     if (this.acks === 0) {
-      const error = connection.submitOneWay(parts)
-      if (error === undefined) appended({ partition: target.partition, ...NO_RESPONSE })
-      else failed(error)
+      connection.whenAuthenticated(() => {
+        const error = connection.submitOneWay(parts)
+        if (error === undefined) appended({ partition: target.partition, ...NO_RESPONSE })
+        else failed(error)
+      })
       return
     }
     connection.submit(parts, correlationId, this.timeoutMs, {

@@ -14,6 +14,7 @@ import {
   text
 } from "@chronik-effect/core/base/Arguments.ts"
 import type {
+  OAuthOptions,
   QueueOptions,
   RedriveOptions,
   RetryOptions,
@@ -53,16 +54,35 @@ const tls: Check = (value, name) =>
     ? undefined
     : "tls.cert and tls.key must be set together.")
 
+const PASSWORD_OPTIONS = fields({
+  mechanism: oneOf(["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]),
+  username: required(text),
+  password: required(string)
+} satisfies Checks<SaslOptions>)
+
+const unused: Check = (_, name) => `${name} cannot be used with OAUTHBEARER.`
+
+const OAUTH_OPTIONS = fields({
+  mechanism: required(oneOf(["OAUTHBEARER"])),
+  token: required((value, name) =>
+    typeof value === "function" ? undefined : `${name} must be a function that returns a token.`
+  ),
+  username: unused,
+  password: unused
+} satisfies Checks<OAuthOptions>)
+
+const sasl: Check = (value, name) => {
+  if (typeof value === "string") return `${name} must be a plain object, not a string.`
+  const { mechanism, token } = Object(value)
+  return (mechanism === "OAUTHBEARER" || token !== undefined ? OAUTH_OPTIONS : PASSWORD_OPTIONS)(value, name)
+}
+
 export const QUEUE_OPTIONS: Check = fields({
   brokers: required(listOf(text)),
   clientId: text,
   requestTimeoutMs: integer(1, TIMER_MS_MAX),
   tls: booleanOr(tls),
-  sasl: fields({
-    mechanism: oneOf(["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]),
-    username: required(text),
-    password: required(string)
-  } satisfies Checks<SaslOptions>)
+  sasl
 } satisfies Checks<QueueOptions>)
 
 const delay: Check = satisfying(

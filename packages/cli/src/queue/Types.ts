@@ -9,7 +9,7 @@ export interface QueueOptions {
   readonly requestTimeoutMs?: number | undefined
   /** `true` trusts Node's built-in certificate authorities. */
   readonly tls?: boolean | TlsOptions | undefined
-  readonly sasl?: SaslOptions | undefined
+  readonly sasl?: SaslOptions | OAuthOptions | undefined
 }
 
 /** The certificates and the key are PEM, as text or bytes. */
@@ -27,6 +27,16 @@ export interface SaslOptions {
   readonly mechanism?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | undefined
   readonly username: string
   readonly password: string
+}
+
+type Token = string | { readonly token: string; readonly extensions?: Readonly<Record<string, string>> | undefined }
+
+export interface OAuthOptions {
+  readonly mechanism: "OAUTHBEARER"
+  /** Called for each new connection, and again before its session expires. */
+  readonly token: () => Token | PromiseLike<Token>
+  readonly username?: undefined
+  readonly password?: undefined
 }
 
 export interface SendOptions {

@@ -35,6 +35,7 @@ export type {
   Handler,
   Job,
   JobTopic,
+  OAuthOptions,
   Outcome,
   Queue,
   QueueOptions,
@@ -79,7 +80,10 @@ const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: Que
   timeoutMs: requestTimeoutMs,
   passOverMs: PASS_OVER_MS,
   tls: typeof tls === "object" ? clientTlsOf(tls) : tls ? {} : undefined,
-  login: sasl && { user: sasl.username, password: sasl.password, mechanism: sasl.mechanism }
+  login:
+    sasl?.mechanism === "OAUTHBEARER"
+      ? { fetchToken: () => sasl.token() }
+      : sasl && { user: sasl.username, password: sasl.password, mechanism: sasl.mechanism }
 })
 
 /** Starts a worker, and keeps it in `workers` until it has ended. */
