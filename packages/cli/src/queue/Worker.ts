@@ -2,9 +2,10 @@
 
 import { ensureTopic } from "@chronik-effect/client/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { splitHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { isProbe, splitHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { type Delivery, makeShareConsumer, type ShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { CLOSE_MS_MAX, shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
+import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
@@ -99,7 +100,7 @@ export class JobWorker<T> {
           const job = yield* FiberSet.run(
             running,
             this.#declines(delivery)
-              ? Effect.catch(delivery.acknowledge("release"), (error) => Effect.sync(() => this.#onError(error)))
+              ? delivery.acknowledge("release").pipe(recover(this.#onError))
               : Effect.ensuring(this.#process(delivery, failed, onHold), end)
           )
           if (!this.#isolated.has(delivery)) return
@@ -174,6 +175,8 @@ export class JobWorker<T> {
     const { timeoutMs = DEFAULT_TIMEOUT_MS, onAcknowledged } = this.#options
     const controller = new AbortController()
     const { record, partition, deliveryCount } = delivery
+    if (delivery.topic !== this.#topic && isProbe(record))
+      return delivery.acknowledge("accept").pipe(recover(this.#onError))
     const retried = delivery.topic === this.#topic ? undefined : splitHistory(record)
     const content = retried?.content ?? record
     const origin = retried?.history ?? {

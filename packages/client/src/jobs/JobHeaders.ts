@@ -83,3 +83,6 @@ export function splitWait({ key, value, headers, timestamp }: ReadRecord): { con
 export const skipRecord = (ms: number): Content => ({ key: null, value: null, headers: [header(SKIP, ms)] })
 
 export const skippedBy = ({ headers }: Content): number => Number(headerText(headers, SKIP)) || 0
+
+/** An empty record in a retry topic is no job. It only makes the group store its start offset. */
+export const isProbe = ({ value, headers }: Content): boolean => value === null && headers.length === 0

@@ -2,6 +2,7 @@
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { createTopic, type NewTopic, topicConfigs, validateTopic } from "../Admin.ts"
@@ -9,8 +10,11 @@ import { brokerError, type ClientError, clientError } from "../ClientError.ts"
 import { describeConfigs } from "../ConfigAdmin.ts"
 import { listFeatures } from "../FeatureAdmin.ts"
 import { type KafkaClient, retrying } from "../KafkaClient.ts"
+import { makeProducer } from "../Produce.ts"
 import { shareOffsets } from "../ShareGroupAdmin.ts"
 import { makeShareConsumer } from "../share/ShareConsumer.ts"
+import { recover } from "../share/ShareSession.ts"
+import { isProbe } from "./JobHeaders.ts"
 import { retryTopicOf, STAY_MS, waitTopicOf } from "./JobTopics.ts"
 
 export type Configs = ReadonlyMap<string, string | null>
@@ -146,6 +150,16 @@ export const ensureRetryTopic = Effect.fnUntraced(function* (
   }
   const consumer = yield* makeShareConsumer(client, { group, topic: name, onError })
   consumer.request(1)
-  yield* retrying(client.timeoutMs, () => Effect.flatMap(hasStarted, (has) => (has ? Effect.void : problem)))
+  // Kafka stores a start offset only with the first acknowledgement.
+  const taken = Effect.repeat(consumer.take, { until: (deliveries) => deliveries.length > 0 })
+  yield* Effect.flatMap(taken, ([one]) => one!.acknowledge(isProbe(one!.record) ? "accept" : "release")).pipe(
+    recover(onError),
+    Effect.forkScoped
+  )
+  const producer = yield* makeProducer(client)
+  const probe = producer.send(name, 0, [{ value: null, timestamp: yield* Clock.currentTimeMillis }])
+  yield* retrying(client.timeoutMs, () =>
+    Effect.flatMap(hasStarted, (has) => (has ? Effect.void : Effect.andThen(probe, Effect.fail(problem))))
+  )
   return name
 }, Effect.scoped)
