@@ -157,6 +157,29 @@ export const schema: Command = {
       ],
       examples: [["Check changes in both directions", "chronik-effect schema compatibility orders-value --set FULL"]],
       run: async (parsed) => (await commands()).compatibility(parsed)
+    },
+    {
+      name: "import",
+      doc: "Copy another registry into the built-in one, with the same ids",
+      notes: [
+        "The command only reads the source, checks for conflicts before it writes, and exits with 0 only if it has verified the copy.",
+        "Run it again to continue after an interruption, or to copy what the source has changed since."
+      ],
+      flags: [
+        { name: "from", value: "URL", doc: "Registry to copy. Required" },
+        {
+          name: "from-user",
+          value: "NAME",
+          doc: "Authenticate to the source as this user. The value may also be NAME:PASSWORD"
+        },
+        { name: "from-password-file", value: "FILE", doc: "File that contains the password of --from-user" },
+        { name: "from-token-file", value: "FILE", doc: "File that contains a bearer token for the source" },
+        { name: "from-tls-ca", value: "FILE", doc: "PEM file with the CAs to trust for the source" },
+        { name: "from-tls-cert", value: "FILE", doc: "PEM file with a client certificate and its key, for the source" },
+        ...SHARED
+      ],
+      examples: [["Move from another registry", "chronik-effect schema import --from http://old-registry:8081"]],
+      run: async (parsed) => (await import("./commands/SchemaImport.ts")).importSchemas(parsed)
     }
   ]
 }

@@ -26,20 +26,24 @@ function bearerAuthorization(token: string): string {
   throw usage("The schema registry's token must be one line of ASCII text without spaces.")
 }
 
-async function authorizationOf(parsed: Parsed): Promise<string | undefined> {
-  const [user, passwordFile, tokenFile] = ["user", "password-file", "token-file"].map((name) => setting(parsed, name))
+/** Reads the flags `--PREFIX-user`, `--PREFIX-password-file` and `--PREFIX-token-file`. */
+export async function authorizationOf(
+  prefix: string,
+  read: (name: string) => string | undefined
+): Promise<string | undefined> {
+  const [user, passwordFile, tokenFile] = ["user", "password-file", "token-file"].map(read)
   if (user !== undefined && tokenFile !== undefined) {
-    throw usage("--schema-registry-user cannot be combined with --schema-registry-token-file.")
+    throw usage(`--${prefix}-user cannot be combined with --${prefix}-token-file.`)
   }
   if (passwordFile !== undefined && (user === undefined || user.includes(":"))) {
-    throw usage("--schema-registry-password-file requires --schema-registry-user with only a name.")
+    throw usage(`--${prefix}-password-file requires --${prefix}-user with only a name.`)
   }
   if (tokenFile !== undefined) return bearerAuthorization(readText(tokenFile, "token file"))
   if (user === undefined) return undefined
   if (user.includes(":")) return basicAuthorization(user)
   const password =
     passwordFile === undefined
-      ? await promptPassword(`Schema registry password for ${user}`, "Use --schema-registry-password-file.")
+      ? await promptPassword(`Schema registry password for ${user}`, `Use --${prefix}-password-file.`)
       : readPasswordFile(passwordFile)
   return basicAuthorization(`${user}:${password}`)
 }
@@ -61,7 +65,9 @@ export async function registrySettingsOf(parsed: Parsed): Promise<RegistrySettin
   }
   // The file's credentials belong to the file's registry.
   const fileApplies = inFile === undefined || inFile === text
-  const authorization = (await authorizationOf(parsed)) ?? (fileApplies ? authorizationIn(properties) : undefined)
+  const authorization =
+    (await authorizationOf("schema-registry", (name) => setting(parsed, name))) ??
+    (fileApplies ? authorizationIn(properties) : undefined)
   return { urls, authorization }
 }
 

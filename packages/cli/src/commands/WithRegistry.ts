@@ -15,6 +15,7 @@ import { timeoutOf, withClient } from "./WithClient.ts"
 
 export interface Registry {
   readonly client: RegistryClient
+  readonly urls: ReadonlyArray<URL>
   /** Returns an error's message, with advice on the flags. */
   readonly explain: (error: RegistryError) => string
 }
@@ -30,7 +31,7 @@ const tlsElsewhere = (tls: ClientTls | undefined): ClientTls | undefined => {
   return { ...tls, anyName: false, authorities: [...known, tls.authorities].join("\n") }
 }
 
-const explainWith =
+export const explainWith =
   (loginAdvice: string): Registry["explain"] =>
   ({ kind, message }) =>
     kind === "login" ? `${message} ${loginAdvice}` : message
@@ -41,6 +42,7 @@ export const givenRegistry = (
   authorization: string | undefined,
   timeoutMs: number
 ): Registry => ({
+  urls,
   client: new RegistryClient(
     httpTransport(urls, { authorization, timeoutMs, tls: tlsElsewhere(clientConfigOf(parsed).tls) })
   ),
@@ -70,12 +72,13 @@ export const discoverRegistry = Effect.fnUntraced(function* (
   const tls = urls.every((url) => isOnHost(url, broker.host)) ? access.tls : tlsElsewhere(access.tls)
   const origins = urls.map(({ origin, pathname }) => origin + pathname.replace(/\/$/, "")).join()
   return {
+    urls,
     client: new RegistryClient(httpTransport(urls, { authorization, tls, timeoutMs })),
     explain: explainWith(`To send them to ${origins}, pass it as --schema-registry-url, with ${CREDENTIAL_FLAGS}.`)
   }
 })
 
-async function findRegistry(parsed: Parsed): Promise<Registry> {
+export async function findRegistry(parsed: Parsed): Promise<Registry> {
   const settings = await registrySettingsOf(parsed)
   const timeoutMs = timeoutOf(parsed)
   if (settings.urls !== undefined) return givenRegistry(parsed, settings.urls, settings.authorization, timeoutMs)

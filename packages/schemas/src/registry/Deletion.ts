@@ -32,7 +32,7 @@ const checkUnreferenced = (state: RegistryState, versions: ReadonlyArray<Version
 export const tombstones = (
   state: RegistryState,
   subject: string,
-  versions: ReadonlyArray<Version>
+  versions: ReadonlyArray<Pick<Version, "version">>
 ): Array<RegistryRecord> => {
   const context = contextOf(subject)
   return [
@@ -63,7 +63,9 @@ export const deleteSubject = (state: RegistryState, subject: string, permanent: 
   const records: ReadonlyArray<RegistryRecord> = permanent
     ? [...tombstones(state, subject, all), { type: "DELETE_SUBJECT", subject }, ...settingTombstones(state, subject)]
     : [{ type: "DELETE_SUBJECT", subject, value: all.at(-1)!.version }]
-  return outcome(numbers, records)
+  // Compaction will drop the earlier DELETE_SUBJECT record, without which the cleared versions would return.
+  const unused = [...(state.cleared.get(subject) ?? [])].map((version) => ({ version }))
+  return outcome(numbers, unused.length === 0 ? records : [...tombstones(state, subject, unused), ...records])
 }
 
 export const deleteVersion = (state: RegistryState, subject: string, which: string, permanent: boolean): Outcome => {

@@ -33,6 +33,8 @@ const unionOf = (committed: RegistryState, added: RegistryState): Queries => ({
   configs: committed.configs,
   modes: committed.modes,
   keyAliases: committed.keyAliases,
+  cleared: committed.cleared,
+  races: committed.races,
   setting: (...query) => committed.setting(...query),
   hashOf: (...query) => committed.hashOf(...query),
   guidOf: (...query) => committed.guidOf(...query),

@@ -7,6 +7,7 @@ import { contextOf } from "./Subject.ts"
 
 /** Returns the end of a sentence about the record, if replaying it will not have the effect that its writer meant. */
 export const recordProblem = (state: RegistryState, record: RegistryRecord): string | undefined => {
+  if (state.races.hasLost(record)) return "lost a race between two Redpanda nodes, and is skipped as it was there"
   if (record.type === "CONFIG") {
     const ignored = Object.entries(record.value ?? {}).flatMap(([name, value]) =>
       value === false || name === "compatibilityLevel" || CONFIG_FIELDS.has(name) ? [] : [name]

@@ -40,14 +40,20 @@ export interface Version extends Content {
 export type Scope = string | null
 
 /** In each record, an undefined `value` is a tombstone. */
-export type RegistryRecord =
+type Change =
   | { readonly type: "SCHEMA"; readonly subject: string; readonly version: number; readonly value?: Version }
   | { readonly type: "CONFIG" | "MODE"; readonly subject: Scope; readonly value?: JsonObject }
   /** Soft-deletes the versions up to `value`. */
   | { readonly type: "DELETE_SUBJECT"; readonly subject: string; readonly value?: number }
   | { readonly type: "HIGHEST_ID"; readonly context: string; readonly value: number }
+  /** Only other registries write these. CLEAR_SUBJECT removes the soft-deleted versions of its scope. */
+  | { readonly type: "CLEAR_SUBJECT" | "NOOP"; readonly subject: Scope; readonly value?: JsonObject }
+
+/** Only Redpanda's records have `race`. See `Races.ts`. */
+export type RegistryRecord = Change & { readonly race?: { readonly key: string; readonly seq: number } }
 
 const HIGHEST_ID = "__highest_id"
+const KEY_TYPES: ReadonlyArray<unknown> = ["SCHEMA", "CONFIG", "MODE", "DELETE_SUBJECT", "CLEAR_SUBJECT"]
 
 export const isObject = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value)
@@ -103,18 +109,29 @@ export const encodeRecords = (
 
 /** Returns undefined for a record that has no meaning here. Throws if the record is malformed. */
 export const decodeRecord = (keyText: string, valueText: string | null): RegistryRecord | undefined => {
-  const { keytype: type, subject = null, version } = objectIn(keyText)
+  const key = objectIn(keyText)
+  // Redpanda and Karapace also take an empty value as a tombstone.
+  const value = valueText === "" || valueText === "null" ? null : valueText
+  const change = changeOf(key, value)
+  if (typeof key.seq !== "number") return change
+  const race = { key: keyText, seq: key.seq }
+  return { ...(change ?? { type: "NOOP", subject: null, ...(value !== null && { value: {} }) }), race }
+}
+
+const changeOf = (
+  { keytype: type, subject = null, version, seq }: JsonObject,
+  valueText: string | null
+): Change | undefined => {
   if (subject !== null && typeof subject !== "string") throw new Error("the subject is not a string")
   const isHighestId = type === "NOOP" && subject?.endsWith(HIGHEST_ID) === true
-  if (!isHighestId && type !== "SCHEMA" && type !== "CONFIG" && type !== "MODE" && type !== "DELETE_SUBJECT") {
-    return undefined
-  }
+  if (!isHighestId && !KEY_TYPES.includes(type)) return undefined
   const fields = valueText === null ? undefined : objectIn(valueText)
+  if (type === "CLEAR_SUBJECT") return fields && { type, subject: subject && qualify(subject), value: {} }
   if (type === "CONFIG" || type === "MODE") {
     const settings = Object.entries(fields ?? {}).filter(([name, value]) => name !== "subject" && value !== null)
     return {
       type,
-      subject: subject && scopeNamed(qualify(subject)),
+      subject: scopeNamed(qualify(subject ?? "")),
       ...(fields && { value: Object.fromEntries(settings) })
     }
   }
@@ -125,10 +142,12 @@ export const decodeRecord = (keyText: string, valueText: string | null): Registr
     return { type, subject: key.subject, version: key.version, value: versionOf(key, fields) }
   }
   if (isHighestId) return fields && { type: "HIGHEST_ID", context: contextOf(subject), value: int32(fields.id, "id") }
+  // Redpanda deletes all versions.
+  const last = (seq === undefined ? fields?.version : undefined) ?? 2 ** 31 - 1
   return {
     type: "DELETE_SUBJECT",
     subject: qualify(subject),
-    ...(fields && { value: int32(fields.version, "version") })
+    ...(fields && { value: int32(last, "version") })
   }
 }
 
@@ -142,6 +161,15 @@ const int32 = (value: unknown, name: string): number => {
   if (!isInt32(value)) throw new Error(`the ${name} is not an integer`)
   return value
 }
+
+export const guidOfHex = (hex: string): string =>
+  [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join("-")
+
+/** If Confluent's registry encrypts a schema's metadata, it stores the hash of the plain content in base64. */
+const guidOfMd5 = (md5: unknown): string | undefined =>
+  typeof md5 === "string" && /^[A-Za-z\d+/]{22}==$/.test(md5)
+    ? guidOfHex(Array.from(atob(md5), (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join(""))
+    : undefined
 
 const NO_REFERENCES: ReadonlyArray<Reference> = []
 
@@ -157,7 +185,7 @@ export const versionOf = (key: Pick<Version, "subject" | "version">, fields: Jso
     subject: key.subject,
     version: key.version,
     id: int32(fields.id, "id"),
-    guid: typeof guid === "string" ? guid : undefined,
+    guid: typeof guid === "string" ? guid : guidOfMd5(fields.md5),
     schemaType,
     schema,
     references,

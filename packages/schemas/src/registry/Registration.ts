@@ -15,7 +15,6 @@ import {
   VERSION_PROPERTY,
   withVersion
 } from "./Contracts.ts"
-import { tombstones } from "./Deletion.ts"
 import { equivalent } from "./Identity.ts"
 import { findVersion, versionsOf } from "./Queries.ts"
 import type { Content, JsonObject, Reference, RegistryRecord, Version } from "./Records.ts"
@@ -39,7 +38,7 @@ export interface Proposal {
 }
 
 /** A proposal in the form in which it would be stored. */
-interface Candidate extends Proposal {
+export interface Candidate extends Proposal {
   readonly content: Content
   readonly source: SchemaSource
   readonly isLookup?: boolean
@@ -55,12 +54,12 @@ const nonEmpty = (value: JsonObject | undefined): JsonObject | undefined =>
   Object.keys(value ?? {}).length === 0 ? undefined : value
 
 /** Returns the request's metadata and rules as an import stores them. */
-const asGiven = ({ metadata, ruleSet }: SchemaRequest): Contract => ({
+export const asGiven = ({ metadata, ruleSet }: SchemaRequest): Contract => ({
   metadata: nonEmpty(metadata),
   ruleSet: nonEmpty(ruleSet)
 })
 
-function* candidateOf(state: RegistryState, { subject, request, ...proposal }: Proposal): Task<Candidate> {
+export function* candidateOf(state: RegistryState, { subject, request, ...proposal }: Proposal): Task<Candidate> {
   const normalize = proposal.normalize || state.setting("configs", subject, "normalize") === true
   const latest = state.versions(subject).at(-1)
   const given = request.schema === undefined ? latest : { ...request, schema: request.schema }
@@ -121,7 +120,7 @@ export function* check(state: RegistryState, proposal: Proposal, version?: strin
 function* registered(state: RegistryState, candidate: Candidate): Task<Version | undefined> {
   const { subject, request, content } = candidate
   const importing = isImporting(state, subject)
-  const id = importing ? request.id : request.id || undefined
+  const id = request.id || undefined
   let versions = state
     .versions(subject)
     .filter((one) => (id ?? one.id) === one.id && (request.version ?? one.version) === one.version)
@@ -140,42 +139,49 @@ export function* repeatedRegistration(state: RegistryState, proposal: Proposal):
   return yield* registered(state, yield* candidateOf(state, proposal))
 }
 
-interface Registered {
+export interface Registered {
   readonly version: Version
   readonly records: ReadonlyArray<RegistryRecord>
 }
 
 export function* register(state: RegistryState, proposal: Proposal): Task<Registered> {
   const { subject } = proposal
-  checkSubject(subject)
-  if (localName(subject) === "") fail(Code.INVALID_SUBJECT, "The subject's name is empty.")
+  checkName(subject)
   const candidate = yield* candidateOf(state, proposal)
   const known = yield* registered(state, candidate)
   if (known !== undefined) return { version: known, records: [] }
   for (const part of PARTS) checkShape(part, proposal.request[part])
-  const { content } = candidate
   checkWritable(state, subject)
-  checkSize(content.schema)
-  if (state.bytes + bytesOf(content) > REGISTRY_BYTES_MAX) {
-    fail(Code.NOT_PERMITTED, `The registry is full (${REGISTRY_BYTES_MAX} bytes). Delete unused schemas permanently.`)
+  checkSize(candidate.content.schema)
+  if (isImporting(state, subject)) {
+    fail(Code.NOT_PERMITTED, `Subject "${subject}" is in import mode. Give an "id", or set the mode to READWRITE.`)
   }
-  const numbers = isImporting(state, subject) ? imported(state, candidate) : yield* assigned(state, candidate)
-  if (Math.max(numbers.id, numbers.version) > INT32_MAX) {
-    fail(Code.NOT_PERMITTED, `An import has used the last id or version, ${INT32_MAX}. Use another context.`)
-  }
-  const value = { ...content, subject, ...numbers, guid: undefined, deleted: false }
-  const replaced = state.version(subject, value.version)
-  const removal = replaced === undefined || replaced.id === value.id ? [] : tombstones(state, subject, [replaced])
-  return { version: value, records: [...removal, { type: "SCHEMA", subject, version: value.version, value }] }
+  const value = { ...(yield* assigned(state, candidate)), subject, deleted: false }
+  checkRoom(state, value)
+  return { version: value, records: [{ type: "SCHEMA", subject, version: value.version, value }] }
 }
 
-const nextVersion = (state: RegistryState, subject: string): number =>
+export const checkName = (subject: string): void => {
+  checkSubject(subject)
+  if (localName(subject) === "") fail(Code.INVALID_SUBJECT, "The subject's name is empty.")
+}
+
+export const checkRoom = (state: RegistryState, added: Version): void => {
+  if (state.bytes + bytesOf(added) > REGISTRY_BYTES_MAX) {
+    fail(Code.NOT_PERMITTED, `The registry is full (${REGISTRY_BYTES_MAX} bytes). Delete unused schemas permanently.`)
+  }
+  if (Math.max(added.id, added.version) > INT32_MAX) {
+    fail(Code.NOT_PERMITTED, `An import has used the last id or version, ${INT32_MAX}. Use another context.`)
+  }
+}
+
+export const nextVersion = (state: RegistryState, subject: string): number =>
   (state.versions(subject, true).at(-1)?.version ?? 0) + 1
 
-const isSame = (a: Content, b: Content): boolean =>
+export const isSame = (a: Content, b: Content): boolean =>
   a.schemaType === b.schemaType && a.schema === b.schema && referencesKey(a.references) === referencesKey(b.references)
 
-type Numbered = Content & Pick<Version, "id" | "version">
+type Numbered = Content & Pick<Version, "id" | "version" | "guid">
 
 function* assigned(state: RegistryState, candidate: Candidate): Task<Numbered> {
   const { subject, request, content } = candidate
@@ -209,7 +215,12 @@ function* assigned(state: RegistryState, candidate: Candidate): Task<Numbered> {
   }
   // An import or an older release has stored the contract as its client wrote it.
   const hasOtherSpelling = (request.metadata ?? request.ruleSet) !== undefined && isSameContract(request, content)
-  return withId(state, subject, version, hasOtherSpelling ? [content, { ...content, ...asGiven(request) }] : [content])
+  const spellings = hasOtherSpelling ? [content, { ...content, ...asGiven(request) }] : [content]
+  // A moved schema has the text that its old registry printed, which is also what that registry's clients send.
+  const { text } = candidate.source
+  const asSent =
+    candidate.normalize || text === content.schema ? [] : spellings.map((one) => ({ ...one, schema: text }))
+  return withId(state, subject, version, [...spellings, ...asSent])
 }
 
 /** Takes the id that the context has for one of a schema's spellings, or else gives the first spelling a new one. */
@@ -224,31 +235,10 @@ const withId = (
     const elsewhere = state
       .withGuid(state.hashOf(content))
       .find((one) => contextOf(one.subject) === context && isSame(one, content))
-    if (elsewhere !== undefined) return { ...content, id: elsewhere.id, version }
+    if (elsewhere !== undefined) return { ...content, id: elsewhere.id, version, guid: elsewhere.guid }
   }
   const id = (state.highestIds.get(context) ?? 0) + 1
   const isTaken = state.withId(id).some((one) => contextOf(one.subject) === context)
   assert(!isTaken || id > INT32_MAX, "a new schema must get an id that no other schema has")
-  return { ...spellings[0]!, id, version }
-}
-
-function imported(state: RegistryState, { subject, request, content }: Candidate): Pick<Version, "id" | "version"> {
-  const { id, version = nextVersion(state, subject) } = request
-  if (id === undefined) {
-    fail(Code.NOT_PERMITTED, `Subject "${subject}" is in import mode. Give an "id", or set the mode to READWRITE.`)
-  }
-  const taken = state.version(subject, version)
-  // An import may renumber a version that was deleted for that purpose.
-  const replaced = taken?.deleted === true && isSame(taken, content) ? taken : undefined
-  const hash = state.hashOf(content)
-  const differs = (one: Version) => !isSame(one, content) || state.hashOf(one) !== hash
-  if (
-    state.withId(id).some((one) => contextOf(one.subject) === contextOf(subject) && one !== replaced && differs(one))
-  ) {
-    fail(Code.NOT_PERMITTED, `The id ${id} belongs to another schema. Import into an empty context or registry.`)
-  }
-  if (taken !== undefined && taken !== replaced && taken.id !== id) {
-    fail(Code.ID_DIFFERS, `Version ${version} of "${subject}" already exists with the id ${taken.id}, not ${id}.`)
-  }
-  return { id, version }
+  return { ...spellings[0]!, id, version, guid: undefined }
 }

@@ -5,14 +5,24 @@
  */
 
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
+import { confluentHashInput, hasConfluentOrder, hasContract, hashInput } from "./Guid.ts"
 import { copyOf } from "./LazyVersion.ts"
-import { type Content, type JsonObject, keyOf, type RegistryRecord, type Scope, type Version } from "./Records.ts"
-import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
+import { Races } from "./Races.ts"
+import {
+  type Content,
+  guidOfHex,
+  type JsonObject,
+  keyOf,
+  type RegistryRecord,
+  type Scope,
+  type Version
+} from "./Records.ts"
+import { contextOf, DEFAULT_CONTEXT, GLOBAL_SCOPE, localName, qualify } from "./Subject.ts"
 
 /** Returns the MD5 of the concatenated parts in hexadecimal. Strings are UTF-8. */
 export type Md5 = (parts: ReadonlyArray<string | Uint8Array>) => string
 
-/** A map whose values are lists of versions. Most lists have one element. */
+/** A map whose values are lists of versions, with the live ones first. Most lists have one element. */
 class Index<Key> {
   readonly #lists = new Map<Key, Array<Version>>()
 
@@ -23,7 +33,8 @@ class Index<Key> {
   add(key: Key, version: Version): void {
     const list = this.#lists.get(key)
     if (list === undefined) this.#lists.set(key, [version])
-    else list.push(version)
+    else if (version.deleted) list.push(version)
+    else list.splice(list.findLastIndex(({ deleted }) => !deleted) + 1, 0, version)
   }
 
   remove(key: Key, version: Version): void {
@@ -34,8 +45,6 @@ class Index<Key> {
     if (list.length === 0) this.#lists.delete(key)
   }
 }
-
-const int32Bytes = (n: number): Uint8Array => Uint8Array.of(n >> 24, n >> 16, n >> 8, n)
 
 /** An estimate of the memory that a version needs besides its text. */
 const VERSION_BYTES = 500
@@ -52,6 +61,11 @@ export class RegistryState {
   readonly highestIds: Map<string, number>
   /** The ways in which other registries have spelled a key, by this registry's spelling. */
   readonly keyAliases = new Map<string, Set<string>>()
+  /** The versions of each subject that CLEAR_SUBJECT has removed, and whose records have no tombstone. */
+  readonly cleared = new Map<string, Set<number>>()
+  readonly races = new Races()
+  /** Confluent's registry has two keys for a global setting. The one without a subject takes precedence. */
+  readonly #globals: Record<"CONFIG" | "MODE", Array<JsonObject | undefined>> = { CONFIG: [], MODE: [] }
   #bytes = 0
   readonly #md5: Md5
   /** The versions of each subject in ascending order, including the soft-deleted ones. */
@@ -68,13 +82,12 @@ export class RegistryState {
     this.highestIds = highestIds
   }
 
-  hashOf({ schema, references, metadata, ruleSet }: Content): string {
-    const hex = this.#md5([
-      schema,
-      ...references.flatMap(({ name, subject, version }) => [name, subject, int32Bytes(version)]),
-      ...(metadata === undefined && ruleSet === undefined ? [] : [JSON.stringify({ metadata, ruleSet })])
-    ])
-    return [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join("-")
+  hashOf(content: Content): string {
+    return guidOfHex(this.#md5(hashInput(content)))
+  }
+
+  #confluentHashOf(content: Content): string {
+    return guidOfHex(this.#md5(confluentHashInput(content)))
   }
 
   /** The estimated size of all versions. */
@@ -114,7 +127,7 @@ export class RegistryState {
 
   /** A GUID is the hash of the content, unless another registry has stored a different one. */
   guidOf(version: Version): string {
-    return version.guid ?? this.hashOf(version)
+    return version.guid ?? (hasConfluentOrder(version) ? this.#confluentHashOf(version) : this.hashOf(version))
   }
 
   /** Indexes about this many bytes of content, which a query must do otherwise. Returns whether any are left. */
@@ -144,8 +157,15 @@ export class RegistryState {
   replay(record: RegistryRecord, storedKey: string): void {
     const key = keyOf(record)
     if (key !== storedKey) this.keyAliases.set(key, (this.keyAliases.get(key) ?? new Set()).add(storedKey))
+    this.races.replay(record)
+    if (this.races.hasLost(record)) return
     switch (record.type) {
+      case "NOOP":
+        return
+      case "CLEAR_SUBJECT":
+        return this.#clear(record.subject)
       case "SCHEMA":
+        this.cleared.get(record.subject)?.delete(record.version)
         return this.#put(record.subject, record.version, record.value)
       case "HIGHEST_ID":
         return this.#raiseId(record.context, record.value)
@@ -157,9 +177,22 @@ export class RegistryState {
         return
       default: {
         const settings = record.type === "CONFIG" ? this.configs : this.modes
-        if (record.value === undefined) settings.delete(record.subject)
-        else settings.set(record.subject, record.value)
+        const globals = this.#globals[record.type]
+        if (record.subject === null) globals[storedKey.includes(GLOBAL_SCOPE) ? 1 : 0] = record.value
+        const value = record.subject === null ? (globals[0] ?? globals[1]) : record.value
+        if (value === undefined) settings.delete(record.subject)
+        else settings.set(record.subject, value)
       }
+    }
+  }
+
+  #clear(scope: Scope): void {
+    const covers = (subject: string): boolean => scope === null || qualify("", contextOf(subject)) === scope
+    const subjects = scope !== null && localName(scope) !== "" ? [scope] : [...this.#subjects.keys()].filter(covers)
+    for (const { subject, version, deleted } of subjects.flatMap((one) => this.versions(one, true))) {
+      if (!deleted) continue
+      this.#put(subject, version, undefined)
+      this.cleared.set(subject, (this.cleared.get(subject) ?? new Set<number>()).add(version))
     }
   }
 
@@ -203,8 +236,8 @@ export class RegistryState {
     this.#bytes += change === "add" ? bytesOf(version) : -bytesOf(version)
     if (costlyAssertions) assert(this.#bytes >= 0, "the registry's size must not be negative")
     const hash = this.hashOf(version)
-    this.#byGuid[change](hash, version)
-    if ((version.guid ?? hash) !== hash) this.#byGuid[change](version.guid!, version)
+    const guids = new Set([hash, version.guid ?? hash, hasContract(version) ? this.#confluentHashOf(version) : hash])
+    for (const guid of guids) this.#byGuid[change](guid, version)
     for (const reference of version.references) {
       this.#referrers[change](`${reference.version} ${qualify(reference.subject, contextOf(version.subject))}`, version)
     }

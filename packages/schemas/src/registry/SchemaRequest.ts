@@ -15,6 +15,10 @@ export interface SchemaRequest {
   /** The id 0 counts only in an import. Otherwise, clients send it for an id that they leave to the registry. */
   readonly id: number | undefined
   readonly version: number | undefined
+  /** These three count only in an import. `maxId` is the highest id that the source has given out. */
+  readonly guid: string | undefined
+  readonly deleted: boolean
+  readonly maxId: number | undefined
   /** Version -1 asks that the schema be the latest version, even if an earlier version has it. */
   readonly asLatest: boolean
   readonly changesTags: boolean
@@ -23,6 +27,7 @@ export interface SchemaRequest {
 
 export const PROPERTIES_CHARACTERS_MAX = 64 * 1024
 const PROPERTIES_NESTING_MAX = 20
+const GUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i
 
 const invalid = (message: string): never => fail(Code.INVALID_SCHEMA, message)
 
@@ -50,6 +55,9 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
     ruleSet,
     id: atLeast(0, body, "id"),
     version: atLeast(1, body, "version"),
+    guid: typeof body.guid === "string" && GUID.test(body.guid) ? body.guid.toLowerCase() : undefined,
+    deleted: body.deleted === true,
+    maxId: isInt32(body.maxId) ? body.maxId : undefined,
     asLatest: numeric(body.version) === -1,
     changesTags: [body.schemaTagsToAdd ?? [], body.schemaTagsToRemove ?? []].flat().length > 0,
     propagatesTags: body.propagateSchemaTags === true

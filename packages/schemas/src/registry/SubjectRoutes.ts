@@ -3,6 +3,7 @@
 import type { Call } from "./Call.ts"
 import { propertyOf } from "./Contracts.ts"
 import { deleteSubject, deleteVersion } from "./Deletion.ts"
+import { importVersion } from "./ImportMode.ts"
 import { findVersion, versionFields, versionsOf } from "./Queries.ts"
 import type { Version } from "./Records.ts"
 import { check, lookUp, type Proposal, register, repeatedRegistration } from "./Registration.ts"
@@ -11,6 +12,7 @@ import type { RegistryState } from "./RegistryState.ts"
 import { immediate, type Plan, type Routes, read } from "./Route.ts"
 import { readSchemaRequest } from "./SchemaRequest.ts"
 import { listedSubjects } from "./SchemaRoutes.ts"
+import { isImporting } from "./Settings.ts"
 import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
 import { type Outcome, outcome, type Task } from "./Task.ts"
 import { demandInlined, viewOf } from "./Views.ts"
@@ -101,6 +103,9 @@ const checkCompatibility = (call: Call): Plan => {
   }
 }
 
+const importedId = (state: RegistryState, { subject, request }: Proposal): number | undefined =>
+  isImporting(state, subject) ? request.id : undefined
+
 const registration = (call: Call): Plan => {
   const [subject, propose] = [call.subject("write"), proposer(call)]
   const proposalOf = (state: RegistryState): Proposal => {
@@ -112,6 +117,7 @@ const registration = (call: Call): Plan => {
         '"schemaTagsToAdd" and "schemaTagsToRemove" are not supported. Edit the tags in the schema.'
       )
     }
+    if (request.deleted && request.id !== undefined) call.permissions.demand("delete", proposal.subject)
     const inherited = request.schema === undefined ? state.versions(proposal.subject).at(-1) : undefined
     demandInlined(state, call, inherited ?? { ...request, subject: proposal.subject })
     return proposal
@@ -120,11 +126,17 @@ const registration = (call: Call): Plan => {
     kind: "write",
     url: () => call.aliasedUrl("/versions"),
     *repeated(state) {
-      const known = yield* repeatedRegistration(state, proposalOf(state))
+      const proposal = proposalOf(state)
+      if (importedId(state, proposal) !== undefined) return undefined
+      const known = yield* repeatedRegistration(state, proposal)
       return known && outcome(versionFields(state, yield* viewOf(state, call, known)))
     },
     *run(state) {
-      const { version, records } = yield* register(state, proposalOf(state))
+      const proposal = proposalOf(state)
+      const id = importedId(state, proposal)
+      const { version, records } = yield* id === undefined
+        ? register(state, proposal)
+        : importVersion(state, proposal, id)
       return outcome(versionFields(state, yield* viewOf(state, call, version)), records)
     }
   }

@@ -18,7 +18,7 @@ export type RegistryErrorKind =
 export class RegistryError extends Data.TaggedError("RegistryError")<{
   readonly kind: RegistryErrorKind
   readonly message: string
-  /** The registry's `error_code`, such as 40401. */
+  /** The registry's `error_code`, such as 40401, or else the HTTP status. */
   readonly code?: number | undefined
 }> {}
 
@@ -30,8 +30,12 @@ const errorBodyOf = Schema.decodeUnknownOption(
   Schema.fromJsonString(Schema.Struct({ error_code: Schema.Int, message: Schema.String }))
 )
 
-const notARegistry = (what: string): RegistryError =>
-  new RegistryError({ kind: "unavailable", message: `The schema registry returned ${what}. Check the registry's URL.` })
+const notARegistry = (what: string, code?: number): RegistryError =>
+  new RegistryError({
+    kind: "unavailable",
+    code,
+    message: `The schema registry returned ${what}. Check the registry's URL.`
+  })
 
 const errorOf = (status: number, body: string): RegistryError => {
   // The text of this response is left out, because a proxy may quote the credentials in it.
@@ -39,7 +43,7 @@ const errorOf = (status: number, body: string): RegistryError => {
     return new RegistryError({ kind: "login", message: "The schema registry requires valid credentials." })
   }
   const error = Option.getOrUndefined(errorBodyOf(body))
-  if (error === undefined && status !== 403) return notARegistry(`HTTP status ${status}`)
+  if (error === undefined && status !== 403) return notARegistry(`HTTP status ${status}`, status)
   const text = error?.message.slice(0, MESSAGE_CHARACTERS_MAX) ?? "The schema registry denied access."
   const isUnavailable = status >= 500 || status === 408 || status === 429
   return new RegistryError({

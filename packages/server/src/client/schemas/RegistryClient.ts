@@ -26,10 +26,10 @@ export interface SchemaVersion extends SchemaBody {
 }
 
 /** Registries differ in whether they omit an absent field or set it to null. */
-const absent = <S extends Schema.Top>(schema: S) => Schema.optional(Schema.NullOr(schema))
+export const absent = <S extends Schema.Top>(schema: S) => Schema.optional(Schema.NullOr(schema))
 
-const Place = Schema.Struct({ subject: Schema.String, version: Schema.Int })
-const Body = Schema.Struct({
+export const Place = Schema.Struct({ subject: Schema.String, version: Schema.Int })
+export const Body = Schema.Struct({
   schema: Schema.String,
   schemaType: absent(Schema.String),
   references: absent(Schema.Array(Schema.Struct({ name: Schema.String, ...Place.fields })))
@@ -59,18 +59,18 @@ const requestOf = ({ type, schema, references }: SchemaBody): object => ({
 })
 
 export class RegistryClient {
-  readonly #call: ReturnType<typeof callsOver>
+  readonly call: ReturnType<typeof callsOver>
 
   constructor(transport: RegistryTransport) {
-    this.#call = callsOver(transport)
+    this.call = callsOver(transport)
   }
 
   subjects() {
-    return this.#call("GET", "/subjects", Schema.Array(Schema.String))
+    return this.call("GET", "/subjects", Schema.Array(Schema.String))
   }
 
   versions(subject: string) {
-    return Effect.flatMap(segmentOf(subject), (name) => this.#call("GET", `/subjects/${name}/versions`, Numbers))
+    return Effect.flatMap(segmentOf(subject), (name) => this.call("GET", `/subjects/${name}/versions`, Numbers))
   }
 
   /** Returns a version, by default the latest. `deleted` also finds one that is soft-deleted. */
@@ -78,7 +78,7 @@ export class RegistryClient {
     { self: this },
     function* (subject: string, version?: number, deleted = false): Effect.fn.Return<SchemaVersion, RegistryError> {
       const url = `/subjects/${yield* segmentOf(subject)}/versions/${version ?? "latest"}`
-      const found = yield* this.#call("GET", deleted ? `${url}?deleted=true` : url, Version)
+      const found = yield* this.call("GET", deleted ? `${url}?deleted=true` : url, Version)
       // A registry also searches other contexts, but there the id means another schema. This request does not search.
       if (found.subject.startsWith(":.") && found.subject !== subject && !deleted) yield* this.versions(subject)
       const guid = found.guid ? { guid: found.guid } : {}
@@ -88,23 +88,23 @@ export class RegistryClient {
 
   schema(handle: SchemaHandle): Effect.Effect<SchemaBody, RegistryError> {
     const url = typeof handle === "number" ? `ids/${handle}` : `guids/${encodeURIComponent(handle.toWellFormed())}`
-    return Effect.map(this.#call("GET", `/schemas/${url}`, Body), bodyOf)
+    return Effect.map(this.call("GET", `/schemas/${url}`, Body), bodyOf)
   }
 
   /** Returns the subjects and versions that have this schema. */
   placesOf(id: number) {
-    return this.#call("GET", `/schemas/ids/${id}/versions`, Schema.Array(Place))
+    return this.call("GET", `/schemas/ids/${id}/versions`, Schema.Array(Place))
   }
 
   /** Returns the level that applies to a subject, or the global level. `inherited` means that the subject has none. */
   readonly compatibility = Effect.fnUntraced({ self: this }, function* (subject: string | undefined) {
     if (subject !== undefined) {
-      const own = yield* this.#call("GET", `/config/${yield* segmentOf(subject)}`, Config).pipe(
+      const own = yield* this.call("GET", `/config/${yield* segmentOf(subject)}`, Config).pipe(
         ifMissing(() => Effect.succeed(undefined))
       )
       if (own?.compatibilityLevel) return { compatibility: own.compatibilityLevel, inherited: false }
     }
-    const { compatibilityLevel } = yield* this.#call("GET", "/config", Config)
+    const { compatibilityLevel } = yield* this.call("GET", "/config", Config)
     return { compatibility: compatibilityLevel ?? "BACKWARD", inherited: subject !== undefined }
   })
 
@@ -112,14 +112,14 @@ export class RegistryClient {
     { self: this },
     function* (subject: string | undefined, compatibility: string) {
       const url = subject === undefined ? "/config" : `/config/${yield* segmentOf(subject)}`
-      yield* this.#call("PUT", url, Schema.Unknown, { compatibility })
+      yield* this.call("PUT", url, Schema.Unknown, { compatibility })
     }
   )
 
   /** Checks a schema against one version, or else as a registration would. Every schema fits a new subject. */
   readonly check = Effect.fnUntraced({ self: this }, function* (subject: string, body: SchemaBody, version?: number) {
     const versions = `/compatibility/subjects/${yield* segmentOf(subject)}/versions`
-    const against = (which: string) => this.#call("POST", `${versions}${which}?verbose=true`, Verdict, requestOf(body))
+    const against = (which: string) => this.call("POST", `${versions}${which}?verbose=true`, Verdict, requestOf(body))
     const verdict = yield* version !== undefined
       ? against(`/${version}`)
       : against("").pipe(
@@ -144,9 +144,9 @@ export class RegistryClient {
     function* (subject: string, body: SchemaBody, normalize = false) {
       const url = `/subjects/${yield* segmentOf(subject)}`
       const query = normalize ? "?normalize=true" : ""
-      const { id, version } = yield* this.#call("POST", `${url}/versions${query}`, Registered, requestOf(body))
+      const { id, version } = yield* this.call("POST", `${url}/versions${query}`, Registered, requestOf(body))
       // Older registries return only the id.
-      return { id, version: version ?? (yield* this.#call("POST", url + query, Version, requestOf(body))).version }
+      return { id, version: version ?? (yield* this.call("POST", url + query, Version, requestOf(body))).version }
     }
   )
 
@@ -157,7 +157,7 @@ export class RegistryClient {
       // The API would take -1 as the latest version, which is a different one in each of the two requests.
       if (version !== undefined && version < 1) return yield* rejected(`Versions start at 1, so ${version} is invalid.`)
       const url = `/subjects/${yield* segmentOf(subject)}${version === undefined ? "" : `/versions/${version}`}`
-      const remove = (query: string) => this.#call("DELETE", url + query, Schema.Union([Numbers, Schema.Int]))
+      const remove = (query: string) => this.call("DELETE", url + query, Schema.Union([Numbers, Schema.Int]))
       // A permanent deletion requires a soft one first, which may have happened earlier.
       if (permanent) yield* remove("").pipe(ifMissing(() => Effect.void))
       return [yield* remove(permanent ? "?permanent=true" : "")].flat()

@@ -1,0 +1,87 @@
+/** `schema import`: copies another registry into the broker's. Neither registry gets the other's credentials. */
+import { type ClientTls, tlsProblem } from "@chronik-effect/client/io/NetClient.ts"
+import { httpTransport, parseRegistryUrls } from "@chronik-effect/server/client/schemas/HttpTransport.ts"
+import { importRegistry, withRetries } from "@chronik-effect/server/client/schemas/Import.ts"
+import { type Call, callsOver, RegistryError } from "@chronik-effect/server/client/schemas/RegistryCalls.ts"
+import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { print, stderr, warn } from "../render/Output.ts"
+import { plural } from "../render/plural.ts"
+import { isSet } from "./Flags.ts"
+import { readText } from "./InputFiles.ts"
+import { authorizationOf, isOnHost } from "./RegistrySettings.ts"
+import { timeoutOf } from "./WithClient.ts"
+import { explainWith, findRegistry, type Registry } from "./WithRegistry.ts"
+
+const LINES_MAX = 20
+
+function sourceTls(parsed: Parsed, urls: ReadonlyArray<URL>): ClientTls | undefined {
+  const [authorities, cert] = ["from-tls-ca", "from-tls-cert"].map((flag) => {
+    const path = parsed.flags.get(flag)?.[0]
+    if (path === undefined) return undefined
+    if (urls.some(({ protocol }) => protocol !== "https:")) throw usage(`--${flag} requires an https:// URL in --from.`)
+    return readText(path, `file of --${flag}`)
+  })
+  if ((authorities ?? cert) === undefined) return undefined
+  const tls = { authorities, cert, key: cert }
+  const problem = tlsProblem(tls)
+  if (problem !== undefined) throw usage(`Cannot use the source's TLS files. ${problem}`)
+  return tls
+}
+
+const isSameUrl = (a: URL, b: URL): boolean => isOnHost(a, b.hostname) && a.port === b.port && a.pathname === b.pathname
+
+/** Makes the errors say which registry and which request have failed. */
+const labeled =
+  (role: string, call: Call, explain: Registry["explain"]): Call =>
+  (method, url, ...rest) =>
+    Effect.mapError(call(method, url, ...rest), (error) => {
+      const message = `${method} ${url.split("?")[0]} failed at the ${role}. ${explain(error)}`
+      return new RegistryError({ kind: error.kind, code: error.code, message })
+    })
+
+const shortened = (lines: ReadonlyArray<string>): ReadonlyArray<string> =>
+  lines.length <= LINES_MAX ? lines : [...lines.slice(0, LINES_MAX), `--json lists all ${lines.length}.`]
+
+export async function importSchemas(parsed: Parsed): Promise<number> {
+  const urls = parseRegistryUrls(parsed.flags.get("from")?.[0] ?? "")
+  if (!urls?.length) throw usage("Pass the URL of the registry to copy, such as --from http://old-registry:8081.")
+  const tls = sourceTls(parsed, urls)
+  const authorization = await authorizationOf("from", (name) => parsed.flags.get(`from-${name}`)?.[0])
+  const target = await findRegistry(parsed)
+  if (urls.some((url) => target.urls.some((other) => isSameUrl(url, other)))) {
+    throw usage("--from names the target itself. Choose another target with -b or --schema-registry-url.")
+  }
+  const source = callsOver(httpTransport(urls, { authorization, tls, timeoutMs: timeoutOf(parsed) }))
+  const from = labeled("source", source, explainWith("Pass them with --from-user or --from-token-file."))
+  const to = labeled("target", target.client.call, target.explain)
+  const isJson = isSet(parsed, "json")
+  const run = <A>(program: Effect.Effect<A, RegistryError>, ...advice: ReadonlyArray<string>): Promise<A> =>
+    Effect.runPromise(
+      Effect.mapError(program, (cause) => new CliFailure([cause.message, ...advice], undefined, { cause }))
+    )
+  // A wrong URL fails at once, without retries.
+  for (const call of [from, to]) await run(call("GET", "/subjects?limit=1", Schema.Array(Schema.String)))
+  const report = await run(
+    importRegistry(withRetries(from), withRetries(to), (line) => isJson || stderr.print(line)),
+    "The copy is incomplete. Run the command again to continue it."
+  )
+  const { subjects, versions, changed, problems, warnings } = report
+  if (isJson) {
+    print(JSON.stringify(report))
+    return problems.length === 0 ? 0 : EXIT_FAILED
+  }
+  for (const warning of shortened(warnings)) warn(warning)
+  const unchanged = changed === 0 ? " Nothing was written." : ""
+  if (problems.length > 0) {
+    throw new CliFailure([
+      `The target is not a true copy of the source.${unchanged}`,
+      ...shortened(problems).map((problem) => `  - ${problem}`),
+      'Resolve these problems, and run the command again. "schema delete --permanent" frees an id or a version.'
+    ])
+  }
+  print(`Verified the copy of ${plural(versions, "version")} in ${plural(subjects, "subject")}.${unchanged}`)
+  return 0
+}
