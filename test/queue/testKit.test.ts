@@ -1,8 +1,12 @@
 /** The job queue with the test kit's clock, waits, faults and snapshots. */
-import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+
+import { PROTOCOL_TYPE } from "@chronik-effect/client/jobs/Election.ts"
+import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
 import { connectQueue, type Handler, RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
+import { connectTo } from "../testkit/FaultWire.ts"
 import { shareMember } from "../testkit/ShareWire.ts"
 import { range } from "./Fixture.ts"
 
@@ -66,6 +70,15 @@ describe("the clock", () => {
     expect(await broker.topic("jobs").records()).toMatchObject([{ offset: 1 }])
 
     await fork.clock.advance("1 hour")
+    // Like a killed worker, this member blocks the movers' group until its session ends.
+    const joined = await (await connectTo(fork.bootstrap)).ask(JoinGroupApi, 3, {
+      groupId: waitTopicOf("jobs"),
+      sessionTimeoutMs: 600_000,
+      rebalanceTimeoutMs: 600_000,
+      protocolType: PROTOCOL_TYPE,
+      protocols: [{ name: "leader" }]
+    })
+    expect(joined.errorCode).toBe(0)
     const values: Array<number> = []
     const forked = await deploy(({ value }) => values.push(value), fork)
     await fork.clock.advance(0)

@@ -1,15 +1,19 @@
 /** Reads ranges of offsets one fetch at a time, so that memory does not depend on their size. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
-import { EARLIEST, lastStableOffset, listOffset } from "../Admin.ts"
+import { EARLIEST, LATEST, listOffset } from "../Admin.ts"
 import { type ClientError, clientError } from "../ClientError.ts"
 import { collectRecords, fetchOnce, visitBatches } from "../Fetch.ts"
 import type { KafkaClient } from "../KafkaClient.ts"
+import { configsOf } from "./TopicSetup.ts"
 
 const FETCH = { maxBytes: 256 * 1024, minBytes: 0, maxWaitMs: 0 }
 /** A page ends after the batch that reaches this size, however well the batches were compressed. */
 const PAGE_BYTES = 1024 * 1024
+const READ_COMMITTED = 1
 const RECORD_OVERHEAD_BYTES = 64
 
 /** The offsets from `from` up to `end` (exclusive). */
@@ -39,10 +43,25 @@ export const rangesOf = Effect.fnUntraced(function* (
   topic: string
 ): Effect.fn.Return<Array<Range>, ClientError> {
   const { partitions } = yield* client.atAny(() => client.placement(topic, true))
-  const each = (read: (partition: number) => Effect.Effect<number, ClientError>) =>
-    Effect.forEach(partitions.keys(), read, { concurrency: 16 })
-  const starts = yield* each((partition) => listOffset(client, topic, partition, EARLIEST))
-  const ends = yield* each((partition) => lastStableOffset(client, topic, partition))
+  const leaders = [...Map.groupBy(partitions, ({ leaderId }) => leaderId).values()]
+  const offsetsAt = Effect.fnUntraced(function* (timestamp: number) {
+    const offsets: Array<number> = []
+    for (const led of leaders) {
+      const topics = [{ name: topic, partitions: led.map(({ partitionIndex }) => ({ partitionIndex, timestamp })) }]
+      const request = { replicaId: -1, isolationLevel: READ_COMMITTED, topics, timeoutMs: client.timeoutMs }
+      const response = yield* client.atLeader(topic, led[0]!.partitionIndex, (at) =>
+        at.request(ListOffsetsApi, request)
+      )
+      for (const { partitionIndex, errorCode, offset } of response.topics[0]?.partitions ?? [])
+        if (errorCode === ErrorCode.NONE) offsets[partitionIndex] = offset
+    }
+    // A single request follows a new leader, or reports the error.
+    for (const index of partitions.keys())
+      offsets[index] ??= yield* listOffset(client, topic, index, timestamp, READ_COMMITTED)
+    return offsets
+  })
+  const starts = yield* offsetsAt(EARLIEST)
+  const ends = yield* offsetsAt(LATEST)
   return starts.map((from, partition) => ({ topic, partition, from, end: ends[partition]! }))
 })
 
@@ -77,7 +96,8 @@ export const readPage = (
       if (bytes >= PAGE_BYTES) return { records, bytes, end: records.at(-1)!.offset + 1 }
       if (next > from) return { records, bytes, end: Math.min(next, end) }
       // Compaction can leave no batch before the end. Otherwise the response was throttled, or its leader is new.
-      if (fetched !== undefined && fetched.highWatermark >= end) return { records, bytes, end }
+      const isCompacted = (yield* configsOf(client, topic)).get("cleanup.policy")?.includes("compact")
+      if (isCompacted && fetched !== undefined && fetched.highWatermark >= end) return { records, bytes, end }
       return yield* clientError("timeout", `The broker returned no records of ${topic}-${partition} at offset ${from}.`)
     })
   )
