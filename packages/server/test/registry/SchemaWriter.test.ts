@@ -19,6 +19,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Latch, Logger, Scope } from "effect"
 import { TestClock } from "effect/testing"
+import { vi } from "vitest"
 import { avro, MemoryRegistry } from "../../../schemas/test/registry/MemoryRegistry.ts"
 import { Serving } from "../handlers/ClusterHarness.ts"
 import { batchOf, Responses, startNode } from "../replication/PartitionHarness.ts"
@@ -290,6 +291,7 @@ it.effect("concurrent writes share commits, and get the responses that they woul
       post("moved", avro("o"), { id: 40, version: 2 }),
       post("moved", avro("p"), { id: 41 })
     ]
+    yield* TestClock.adjust("1 hour")
     const runs = calls.map((call) => request(...call))
     const [together, alone] = [yield* setUp, yield* setUp]
     const { responses, batches } = yield* together.sendAll(runs)
@@ -341,5 +343,14 @@ it.effect("a slow check ends its group, and is dropped if its caller leaves", ()
     yield* Fiber.interrupt(slow!)
     expect(yield* Fiber.joinAll([first!, third!])).toMatchObject([{ id: 1 }, { id: 2 }])
     expect(partition.logEndOffset).toBe(2)
+  })
+)
+
+it.effect("a group waits for a quorum, and may be stored after a defect in its append", () =>
+  Effect.gen(function* () {
+    const { partition, send } = yield* setUp
+    const append = vi.spyOn(partition, "appendBatch").mockReturnValue(Effect.die("planted"))
+    expect(yield* send(register("a"))).toEqual(failed("internal error", false))
+    expect(append.mock.calls.map(([, acks]) => acks)).toEqual([-1])
   })
 )
