@@ -13,6 +13,7 @@ import { compareDisks } from "../durability/cluster/Disks.ts"
 import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
 import { clusterFailover } from "../durability/clusterFailover.ts"
 import { readPartition } from "../durability/readPartition.ts"
+import { isShortRun } from "../support/ShortRun.ts"
 
 const PATIENCE_MS = 120_000
 
@@ -96,7 +97,8 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
     await expect.poll(stored).toEqual(["-1", "0", "1"])
   })
 
-  it.each([1_000, 1_000_000])("hold each of %i records once, read back from each leader", async (count) => {
+  const counts = [1_000, isShortRun ? 100_000 : 1_000_000]
+  it.each(counts)("hold each of %i records once, read back from each leader", async (count) => {
     const topic = `records-${count}`
     await makeTopic(nodes, topic, NODES)
     await balanced(nodes.bootstrap, PATIENCE_MS)

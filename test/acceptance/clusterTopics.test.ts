@@ -14,8 +14,9 @@ import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
+import { isShortRun } from "../support/ShortRun.ts"
 
-const TOPICS = 1_000
+const TOPICS = isShortRun ? 150 : 1_000
 const NODES = 3
 
 let cluster: DevCluster
@@ -31,7 +32,7 @@ const oneRecord = (): Uint8Array => {
 }
 
 it(
-  "a new topic is served by its leaders as soon as its creation returns, 1,000 times",
+  `a new topic is served by its leaders as soon as its creation returns, ${TOPICS} times`,
   async () => {
     await Effect.gen(function* () {
       const client = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, timeoutMs: PATIENCE_MS })

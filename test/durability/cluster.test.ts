@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest"
+import { isShortRun } from "../support/ShortRun.ts"
 import { clusterRounds } from "./clusterRounds.ts"
 
-describe("three nodes, one of which crashes, pauses or is isolated", () => {
+describe.skipIf(isShortRun)("three nodes, one of which crashes, pauses or is isolated", () => {
   it("never lose, duplicate, reorder or move an acknowledged record, stay available, and end up identical", async () => {
     const report = await clusterRounds({
       seed: 20_261_218,

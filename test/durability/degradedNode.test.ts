@@ -13,6 +13,7 @@ import * as PeerLinks from "@chronik-effect/server/peer/PeerLinks.ts"
 import { Peers } from "@chronik-effect/server/peer/Peers.ts"
 import { Deferred, Effect } from "effect"
 import { afterEach, describe, expect, it } from "vitest"
+import { isShortRun } from "../support/ShortRun.ts"
 import { ask, makeWriters, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { Nodes } from "./cluster/Nodes.ts"
@@ -104,6 +105,7 @@ const throughTrouble = async (nodes: Nodes, begin: () => void, end: () => void):
 
 describe("a degraded node", { timeout: 2 * PATIENCE_MS }, () => {
   it("with a full disk does not affect the others, and catches up when there is space again", async ({ skip }) => {
+    skip(isShortRun)
     const nodes = await Nodes.make({ links: false, args: SOON_BEHIND })
     cleanups.push(() => nodes.dispose())
     const { dataDir } = nodes.processes[TROUBLED]!
@@ -141,7 +143,8 @@ describe("a degraded node", { timeout: 2 * PATIENCE_MS }, () => {
     await throughTrouble(nodes, begin, end)
   })
 
-  it("that floods the others with records costs them bounded memory and does not affect clients", async () => {
+  it("that floods the others with records costs them bounded memory and does not affect clients", async ({ skip }) => {
+    skip(isShortRun)
     const nodes = await Nodes.make({ links: true })
     cleanups.push(() => nodes.dispose())
     await nodes.start()
