@@ -38,6 +38,28 @@ const order = (...more: ReadonlyArray<object>) => ({
 })
 
 describe("schema", () => {
+  it("imports another registry, and fails if the copy is not true", async () => {
+    await using source = await startBroker({ schemaRegistry: true })
+    const register = (where: typeof cli, type: string) =>
+      where("schema", "register", `:.moved:${type}`, file("moved.avsc", `"${type}"`))
+    const run = (...flags: ReadonlyArray<string>) =>
+      cli("schema", "import", "--from", source.schemaRegistryUrl!, ...flags)
+    await register(
+      at(() => source),
+      "int"
+    )
+    expect(await run()).toMatchObject({ code: 0, stdout: "Verified the copy of 1 version in 1 subject.\n" })
+    await register(
+      at(() => source),
+      "long"
+    )
+    await register(cli, "float")
+    expect(await run()).toMatchObject({ code: 1, stderr: expect.stringContaining("Nothing was written") })
+    expect(await run("--json")).toMatchObject({ code: 1, stdout: expect.stringContaining("a different schema") })
+    expect((await run("--from-tls-ca", "ca.pem")).stderr).toContain("requires an https:// URL")
+    expect((await cli("schema", "import", "--from", broker.schemaRegistryUrl!)).stderr).toContain("the target itself")
+  })
+
   it("registers, checks, prints and deletes versions", async () => {
     const registered = await cli("schema", "register", "a/b", file("v1.json", order()), "--json")
     const { id } = JSON.parse(registered.stdout)

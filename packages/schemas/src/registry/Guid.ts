@@ -51,10 +51,3 @@ export const confluentHashInput = (content: Content): HashInput => {
     ruleSet ? PRESENT + rulesText(ruleSet) : ""
   ]
 }
-
-/** This registry sorts the fields of metadata and rules. Confluent's starts with `tags`, and a rule with `name`. */
-export const hasConfluentOrder = ({ metadata = {}, ruleSet = {} }: Content): boolean =>
-  [metadata, ...Object.values(ruleSet).flat().filter(isObject)].some((fields) => {
-    const [first = "", second = first] = Object.keys(fields)
-    return (first === "tags" || first === "name") && second < first
-  })

@@ -49,11 +49,11 @@ function* contentOf(state: RegistryState, proposal: Proposal): Task<Content> {
 }
 
 function* isSpellingOf(state: RegistryState, subject: string, content: Content, stored: Version): Task<boolean> {
-  if (!isSame(stored, { ...content, schema: stored.schema }) || !isSameContract(stored, content)) return false
+  if (!isSame(stored, { ...content, schema: stored.schema })) return false
   if (stored.schema === content.schema) return true
   const normalize = state.setting("configs", subject, "normalize") === true
   const source = sourceOf(state, subject, content)
-  return (yield* equivalent(state, { content, source, normalize }, [stored])) !== undefined
+  return (yield* equivalent(state, { subject, content, source, normalize }, [stored])) !== undefined
 }
 
 /** Returns the GUID to store. The hash of the content needs no storing. */
@@ -76,22 +76,22 @@ export function* importVersion(state: RegistryState, proposal: Proposal, id: num
   const own = holders.findLast((one) => one.subject === subject && (request.deleted || !one.deleted))
   const version = request.version ?? own?.version ?? nextVersion(state, subject)
   const taken = state.version(subject, version)
-  const known = taken?.id === id ? taken : undefined
-  const holder = known ?? holders[0]
+  // A version that was deleted for that purpose may get another id, other metadata or other rules.
+  const isReplaced =
+    taken?.deleted === true &&
+    (taken.id !== id || !isSameContract(taken, content)) &&
+    (yield* isSpellingOf(state, subject, content, taken))
+  const known = taken?.id === id && !isReplaced ? taken : undefined
+  const holder = known ?? holders.find((one) => one !== taken)
   // A repeated registration may omit the metadata and the rules.
-  const meant = {
-    ...content,
-    metadata: content.metadata ?? known?.metadata,
-    ruleSet: content.ruleSet ?? known?.ruleSet
-  }
+  const meant = { metadata: content.metadata ?? known?.metadata, ruleSet: content.ruleSet ?? known?.ruleSet }
   if (holder === undefined) for (const part of PARTS) checkShape(part, request[part])
-  else if (!(yield* isSpellingOf(state, subject, meant, holder))) {
+  else if (!isSameContract(holder, meant) || !(yield* isSpellingOf(state, subject, content, holder))) {
     fail(Code.NOT_PERMITTED, `The id ${id} belongs to another schema. Import into an empty context or registry.`)
   }
   const records: Array<RegistryRecord> = []
-  if (taken !== undefined && taken !== known) {
-    // An import may renumber a version that was deleted for that purpose.
-    if (!taken.deleted || !(yield* isSpellingOf(state, subject, content, taken))) {
+  if (taken !== undefined && taken.id !== id) {
+    if (!isReplaced) {
       fail(Code.ID_DIFFERS, `Version ${version} of "${subject}" already exists with the id ${taken.id}, not ${id}.`)
     }
     records.push(...tombstones(state, subject, [taken]))

@@ -2,13 +2,14 @@
  * Decodes a record of `_schemas`, but leaves a version's content for its first use. Parsing that content would be half of
  * the time until a large registry serves its first request.
  *
- * This applies only to live versions in the layout that Confluent's registry and this one write.
+ * This applies only to live versions without references or metadata, in the layout that Confluent's registry
+ * and this one write.
  */
 import { type Content, decodeRecord, objectIn, type RegistryRecord, type Version, versionOf } from "./Records.ts"
 
 const KEY = /^\{"keytype":"SCHEMA","subject":"(\w[\w.-]*)","version":([1-9]\d{0,8}),"magic":1\}$/
 const HEAD =
-  /^\{"subject":"[\w.-]+","version":\d+,"id":([1-9]\d{0,8}),("guid":"[\w-]+",)?("schemaType":"(AVRO|JSON|PROTOBUF)",)?"(schema|references)":/
+  /^\{"subject":"[\w.-]+","version":\d+,"id":([1-9]\d{0,8}),("guid":"[\w-]+",)?("schemaType":"(AVRO|JSON|PROTOBUF)",)?"schema":/
 /** How much longer than the key the head can be. */
 const HEAD_BYTES = 80
 const TAIL = new TextEncoder().encode(',"deleted":false}')

@@ -41,7 +41,13 @@ export type Scope = string | null
 
 /** In each record, an undefined `value` is a tombstone. */
 type Change =
-  | { readonly type: "SCHEMA"; readonly subject: string; readonly version: number; readonly value?: Version }
+  | {
+      readonly type: "SCHEMA"
+      readonly subject: string
+      readonly version: number
+      readonly value?: Version
+      readonly hasConfluentGuid?: boolean
+    }
   | { readonly type: "CONFIG" | "MODE"; readonly subject: Scope; readonly value?: JsonObject }
   /** Soft-deletes the versions up to `value`. */
   | { readonly type: "DELETE_SUBJECT"; readonly subject: string; readonly value?: number }
@@ -139,7 +145,13 @@ const changeOf = (
   if (type === "SCHEMA") {
     const key = { subject: qualify(subject), version: int32(version, "version") }
     if (fields === undefined) return { type, ...key }
-    return { type, subject: key.subject, version: key.version, value: versionOf(key, fields) }
+    return {
+      type,
+      subject: key.subject,
+      version: key.version,
+      value: versionOf(key, fields),
+      hasConfluentGuid: isConfluentContract(fields)
+    }
   }
   if (isHighestId) return fields && { type: "HIGHEST_ID", context: contextOf(subject), value: int32(fields.id, "id") }
   // Redpanda deletes all versions.
@@ -150,6 +162,17 @@ const changeOf = (
     ...(fields && { value: int32(last, "version") })
   }
 }
+
+/**
+ * Returns whether a value has metadata or rules in a spelling that only Confluent's registry writes. This registry omits
+ * the type AVRO and empty metadata, and sorts the fields.
+ */
+const isConfluentContract = ({ schemaType, metadata, ruleSet }: JsonObject): boolean =>
+  [metadata, ...Object.values(ruleSet ?? {}).flat()].filter(isObject).some((fields) => {
+    const [first, second = first] = Object.keys(fields)
+    if (schemaType === "AVRO" || (first === undefined && fields === metadata)) return true
+    return (first === "tags" || first === "name") && second! < first
+  })
 
 export const objectIn = (text: string): JsonObject => {
   const value: unknown = JSON.parse(text)

@@ -5,7 +5,7 @@
  */
 
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
-import { confluentHashInput, hasConfluentOrder, hasContract, hashInput } from "./Guid.ts"
+import { confluentHashInput, hasContract, hashInput } from "./Guid.ts"
 import { copyOf } from "./LazyVersion.ts"
 import { Races } from "./Races.ts"
 import {
@@ -127,7 +127,7 @@ export class RegistryState {
 
   /** A GUID is the hash of the content, unless another registry has stored a different one. */
   guidOf(version: Version): string {
-    return version.guid ?? (hasConfluentOrder(version) ? this.#confluentHashOf(version) : this.hashOf(version))
+    return version.guid ?? this.hashOf(version)
   }
 
   /** Indexes about this many bytes of content, which a query must do otherwise. Returns whether any are left. */
@@ -164,9 +164,12 @@ export class RegistryState {
         return
       case "CLEAR_SUBJECT":
         return this.#clear(record.subject)
-      case "SCHEMA":
-        this.cleared.get(record.subject)?.delete(record.version)
-        return this.#put(record.subject, record.version, record.value)
+      case "SCHEMA": {
+        const { subject, version, value } = record
+        const guid = record.hasConfluentGuid && value && (value.guid ?? this.#confluentHashOf(value))
+        this.cleared.get(subject)?.delete(version)
+        return this.#put(subject, version, guid ? copyOf(value, { guid }) : value)
+      }
       case "HIGHEST_ID":
         return this.#raiseId(record.context, record.value)
       case "DELETE_SUBJECT":

@@ -159,14 +159,8 @@ const unlistedVersions = Effect.fnUntraced(function* (call: Call, listed: Readon
   const probe = (id: number) => schemaBy(call, "id", { subject: UNLISTED, id, guid: undefined })
   const unlisted: Array<Version> = []
   // Some registries deny access to an id that does not exist. In the others, a denial means an incomplete copy.
-  if (
-    yield* Effect.catchIf(
-      Effect.as(probe(2 ** 31 - 1), false),
-      ({ kind }) => kind === "rejected",
-      () => Effect.succeed(true)
-    )
-  )
-    return unlisted
+  const unused = yield* Effect.result(probe(2 ** 31 - 1))
+  if (unused._tag === "Failure") return unused.failure.kind === "rejected" ? unlisted : yield* unused.failure
   const tried = new Set(listed.map(({ id }) => id))
   for (let found = [0, ...tried]; found.length > 0; ) {
     const near = found.flatMap((id) => Array.from({ length: 2 * GAP_MAX + 1 }, (_, i) => id + i - GAP_MAX))
@@ -195,9 +189,9 @@ const portableSettings = Effect.fnUntraced(function* (call: Call, { settings, ve
     const effective = inherits
       ? yield* optional(call("GET", `${pathOf("config", scope)}?defaultToGlobal=true`, Fields))
       : undefined
-    const isOwn = effective?.compatibilityLevel === portable.get(null)?.config.compatibilityLevel
+    const matchesGlobal = effective?.compatibilityLevel === portable.get(null)?.config.compatibilityLevel
     const mode = echoes && own.mode === global.mode ? undefined : own.mode
-    portable.set(scope, { config: isOwn ? own.config : (effective ?? own.config), mode })
+    portable.set(scope, { config: matchesGlobal ? own.config : (effective ?? own.config), mode })
   }
   return portable
 })
