@@ -97,7 +97,9 @@ function* matching(
       // A generated class has its references inlined.
       (references === "" || referencesKey(version.references) === references)
   )
-  const same = similar.find((one) => isSame(one, content))
+  // Another registry may have given two ids to texts that print alike here.
+  const asSent = candidate.normalize ? content : { ...content, schema: candidate.source.text }
+  const same = similar.find((one) => isSame(one, asSent)) ?? similar.find((one) => isSame(one, content))
   return same ?? (yield* equivalent(state, candidate, similar))
 }
 

@@ -15,14 +15,16 @@ function registered(schema: string): MemoryRegistry {
   return registry
 }
 
-/** Returns a registry with a version that another registry has stored. */
-function mirrored(schema: string): MemoryRegistry {
+/** Returns a registry with versions that another registry has stored. */
+function mirrored(...schemas: Array<string>): MemoryRegistry {
   const registry = new MemoryRegistry()
-  const version = { subject: "s", version: 1 }
-  registry.append({
-    key: JSON.stringify({ keytype: "SCHEMA", ...version, magic: 1 }),
-    value: JSON.stringify({ ...version, id: 1, ...TYPE, schema, deleted: false })
-  })
+  for (const [at, schema] of schemas.entries()) {
+    const version = { subject: "s", version: at + 1 }
+    registry.append({
+      key: JSON.stringify({ keytype: "SCHEMA", ...version, magic: 1 }),
+      value: JSON.stringify({ ...version, id: at + 1, ...TYPE, schema, deleted: false })
+    })
+  }
   return registry
 }
 
@@ -101,6 +103,11 @@ it.each([
   ["a group's field", m2("optional group G = 1 {}"), m2("optional group G = 1 { optional M a = 1; }")]
 ])("a lookup notices a change of %s", (_, stored, sent) => {
   expect(lookUp(registered(stored), sent, true)).toBe(NOT_FOUND)
+})
+
+it("each text keeps the id that another registry gave it", () => {
+  const texts = [m3(MAP), m3(ENTRY)]
+  expect(texts.map((text) => lookUp(mirrored(...texts), text))).toEqual([1, 2])
 })
 
 it("an invalid request does not pass for a valid version", () => {
