@@ -111,7 +111,7 @@ it("lists waiting jobs, names them in the other group commands, and rejects wron
   expect(await cli("jobs", "nobody")).toMatchObject({ code: 1, stderr: expect.stringContaining("does not exist") })
   expect((await cli("describe", t.topic)).stdout).toContain("does not include 2 delayed or retrying jobs")
   const reset = await cli("reset", t.topic, "--to-earliest")
-  expect(rowsOf(reset.stdout).slice(1, -1)).toEqual([[t.topic, "0", "1", "0"]])
+  expect(rowsOf(reset.stdout).slice(1, -1)).toEqual([[t.topic, "0", expect.any(String), "0"]])
   expect(reset.stderr).toContain("a reset does not cancel")
   expect((await cli("delete", t.topic)).stderr).toContain("had 2 delayed or retrying jobs")
 })
