@@ -31,7 +31,9 @@ const HEADINGS: Readonly<Record<string, string>> = {
   [BEFORE]: "Before",
   [KAFKA]: `Kafka ${KAFKA_VERSION}`,
   [KAFKA_FSYNC]: "Kafka with fsync",
-  [BASELINE]: "Baseline"
+  [BASELINE]: "Baseline",
+  bullmq: "BullMQ",
+  "pg-boss": "pg-boss"
 }
 
 const LEGEND = `Each figure is the median of the rounds unless it is labeled as a mean. The minimum and the maximum are in parentheses.

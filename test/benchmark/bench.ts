@@ -11,6 +11,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["memory", "memory.ts"],
   ["moves", "moves.ts"],
   ["peers", "peers.ts"],
+  ["queue", "queue.ts"],
   ["recording", "recording.ts"],
   ["scale", "scale.ts"],
   ["schemas", "schemas.ts"],

@@ -19,7 +19,7 @@ export const spawnLogged = (
   command: string,
   args: ReadonlyArray<string>,
   logFile: string,
-  options: Pick<SpawnOptions, "cwd" | "env"> = {}
+  options: Pick<SpawnOptions, "cwd" | "env" | "uid" | "gid"> = {}
 ): ChildProcess => {
   const log = openSync(logFile, "a")
   const child = spawn(command, args, { ...options, stdio: ["ignore", log, log] })
