@@ -6,7 +6,7 @@
  *
  *   npm run kill:cluster -- [--workloads records,queue,schemas | producers,groups] [--minutes 10 | --rounds N]
  *     [--seed N] [--faults kill,sleep] [--stands-ms 40000] [--light] [--partitions 12] [--large-every N]
- *     [--recovery-ms 2000]
+ *     [--recovery-ms 2000] [--delayed 100000]
  */
 import assert from "node:assert/strict"
 import { setTimeout as pause } from "node:timers/promises"
@@ -180,7 +180,7 @@ if (import.meta.main) {
       workloads: { ...text, default: "records" },
       light: { type: "boolean" },
       ...{ minutes: text, rounds: text, seed: text, faults: text, partitions: text },
-      ...{ "stands-ms": text, "large-every": text, "recovery-ms": text }
+      ...{ "stands-ms": text, "large-every": text, "recovery-ms": text, delayed: text }
     }
   })
   const number = (name: keyof typeof values): number | undefined => {
@@ -201,6 +201,7 @@ if (import.meta.main) {
     partitions: number("partitions"),
     largeEvery: number("large-every"),
     recoveryMsMax: number("recovery-ms"),
+    delayed: number("delayed"),
     say: console.log
   })
   console.log(JSON.stringify(report))

@@ -29,7 +29,7 @@ import { JOBS_PARTITIONS, QueueLoad } from "./queue/QueueLoad.ts"
 
 const BROKER = ["group.min.session.timeout.ms=1000", `default.replication.factor=${NODES}`, "min.insync.replicas=2"]
 const STEP_MS_MAX = 120_000
-const QUEUE = { workers: 3, perSecond: 40, forMs: 8_000 }
+const QUEUE = { workers: 3, perSecond: 40, delayed: 100, spanMs: 8_000 }
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
@@ -105,7 +105,7 @@ async function upgrade(): Promise<Readonly<Record<string, number>>> {
   await balanced(nodes.bootstrap, STEP_MS_MAX)
   await clients.flows(STEP_MS_MAX)
   stopped.abort()
-  return load.run(QUEUE.workers, QUEUE.perSecond, AbortSignal.timeout(QUEUE.forMs))
+  return load.run(QUEUE, AbortSignal.timeout(QUEUE.spanMs))
 }
 
 try {

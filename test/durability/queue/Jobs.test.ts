@@ -1,13 +1,14 @@
 import { expect, it } from "vitest"
-import { checkJobs, DELIVERIES_MAX, type JobEvent } from "./Jobs.ts"
+import { checkDelayed, checkJobs, DELIVERIES_MAX, type JobEvent, RETRY } from "./Jobs.ts"
 
-const JOB = { record: "0@0", job: 1, attempt: 1, pid: 1 }
+const JOB = { record: "0@0", job: 1, attempt: 1, pid: 1, atMs: 0 }
 
 const check = (types: ReadonlyArray<JobEvent["type"]>, deadAfter: ReadonlyArray<number> = []) =>
   checkJobs(
     new Map([[JOB.record, JOB.job]]),
     types.map((type) => ({ ...JOB, type })),
-    deadAfter.map((attempt) => ({ ...JOB, attempt }))
+    deadAfter.map((attempt) => ({ ...JOB, attempt })),
+    []
   )
 
 it("allows a redelivery until an acceptance is confirmed", () => {
@@ -19,4 +20,31 @@ it("requires a job that never succeeded to be a dead letter, after its last atte
   expect(check(["started"], [DELIVERIES_MAX])).toMatchObject({ deadOthers: 1 })
   expect(() => check(["started"], [1])).toThrow("before the delivery limit")
   expect(() => check(["started", "reject"])).toThrow("neither accepted nor")
+})
+
+it("requires a retry to wait, and to end once per copy", () => {
+  const retry =
+    (atMs: number, copies: number, ...more: Array<JobEvent["type"]>) =>
+    () => {
+      const before = (["started", "failed", "release"] as const).map((type) => ({ ...JOB, type, attempt: 2 }))
+      const after = (["started", "returned", "accept", ...more] as const).map((type) => ({
+        ...JOB,
+        type,
+        attempt: 3,
+        atMs
+      }))
+      return checkJobs(new Map([[JOB.record, JOB.job]]), [...before, ...after], [], Array(copies).fill(JOB.record))
+    }
+  const [, waitMs] = RETRY.delaysMs
+  expect(retry(waitMs, 1)()).toMatchObject({ timedRetries: 1 })
+  expect(retry(waitMs - 1, 1)).toThrow("retried early")
+  expect(retry(waitMs, 1, "started")).toThrow("delivered after")
+  expect(retry(waitMs, 2, "started")()).toMatchObject({ accepted: 1 })
+})
+
+it("finds delayed jobs that are early or lost", () => {
+  const start = { id: 1, dueMs: 5, atMs: 5 }
+  expect(checkDelayed([1], [start, start], [])).toMatchObject({ delayed: 1, delayedRepeats: 1 })
+  expect(() => checkDelayed([1], [{ ...start, atMs: 4 }], [])).toThrow("1 ms early")
+  expect(() => checkDelayed([1, 2], [start], [])).toThrow("lost, such as 2")
 })

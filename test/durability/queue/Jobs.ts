@@ -4,6 +4,10 @@ export const JOBS_TOPIC = "jobs"
 export const JOBS_GROUP = "workers"
 export const LOCK_MS = 3_000
 export const DELIVERIES_MAX = 5
+/** The first retry is a release. The others pass through a wait topic. */
+export const RETRY = { delaysMs: [0, 1_100, 300, 300] } as const
+/** It is also the name of its group. */
+export const DELAYED_TOPIC = "delayed"
 
 /** A job's number decides its kind: the first one whose period divides the number. */
 const PERIODS = { crashes: 2_999, hangs: 997, slow: 211, throws: 101, rejects: 53, flaky: 13, plain: 1 } as const
@@ -14,13 +18,14 @@ export const kindOf = (job: number): Kind =>
   (Object.keys(PERIODS) as Array<Kind>).find((kind) => job % PERIODS[kind] === 0)!
 
 export interface JobEvent {
-  /** A handler has started or returned, or the broker has confirmed an acknowledgement. */
-  readonly type: "started" | "returned" | "accept" | "release" | "reject"
+  /** A handler has started, returned or failed, or the broker has confirmed an acknowledgement. */
+  readonly type: "started" | "returned" | "failed" | "accept" | "release" | "reject"
   /** `partition@offset`. */
   readonly record: string
   readonly job: number
   readonly attempt: number
   readonly pid: number
+  readonly atMs: number
 }
 
 export interface DeadLetter {
@@ -31,16 +36,35 @@ export interface DeadLetter {
 
 const isFinal = ({ type }: JobEvent): boolean => type === "accept" || type === "reject"
 
+/** Whether the job was copied for a retry, and its record accepted. */
+const isCopied = ({ type, attempt }: JobEvent): boolean => type === "release" && attempt > 1
+
+/** Returns how late each long retry was. A job that lost a lock or was copied twice may rightly run again at once. */
+const retryLatenessMs = (events: ReadonlyArray<JobEvent>, copies: number): ReadonlyArray<number> => {
+  const copied = events.filter(isCopied)
+  if (copied.length !== copies) return []
+  return copied.flatMap(({ attempt }) => {
+    const failed = events.find((one) => one.type === "failed" && one.attempt === attempt)
+    const next = events.find((one) => one.type === "started" && one.attempt > attempt)
+    return failed && next ? [next.atMs - failed.atMs - RETRY.delaysMs[attempt - 1]!] : []
+  })
+}
+
 const problemOf = (
   job: number,
   events: ReadonlyArray<JobEvent>,
-  letters: ReadonlyArray<DeadLetter>
+  letters: ReadonlyArray<DeadLetter>,
+  copies: number
 ): string | undefined => {
-  const confirmedAt = events.findIndex(isFinal)
+  // The job's record and each of its copies end once.
+  const confirmedAt = events.indexOf(events.filter((one) => isFinal(one) || isCopied(one))[copies]!)
   if (confirmedAt >= 0 && events.findLastIndex(({ type }) => type === "started") > confirmedAt)
     return "was delivered after its acknowledgement was confirmed"
   if ([...events, ...letters].some((one) => one.job !== job)) return "has changed its value"
-  if (events.some(({ attempt }) => attempt > DELIVERIES_MAX)) return "exceeded the delivery limit"
+  if (retryLatenessMs(events, copies).some((ms) => ms < 0)) return "was retried early"
+  // A copy has a delivery count of its own.
+  const attemptsMax = DELIVERIES_MAX + (copies > 0 ? RETRY.delaysMs.length : 0)
+  if (events.some(({ attempt }) => attempt > attemptsMax)) return "exceeded the delivery limit"
   if (kindOf(job) !== "rejects" && letters.some(({ attempt }) => attempt < DELIVERIES_MAX))
     return "became a dead letter before the delivery limit"
   // A kill can lose the confirmation of an acceptance that took effect.
@@ -49,25 +73,63 @@ const problemOf = (
   return undefined
 }
 
-/** Checks every record of a group that has no lag, and returns totals. `events` must be in the order of time. */
+/**
+ * Checks every record of a group that has no lag, and returns totals. `events` must be in the order of time. `retried`
+ * has the original record of each copy in the retry topic.
+ */
 export const checkJobs = (
   jobs: ReadonlyMap<string, number>,
   events: ReadonlyArray<JobEvent>,
-  deadLetters: ReadonlyArray<DeadLetter>
+  deadLetters: ReadonlyArray<DeadLetter>,
+  retried: ReadonlyArray<string>
 ): Readonly<Record<string, number>> => {
   const eventsOf = Map.groupBy(events, ({ record }) => record)
   const lettersOf = Map.groupBy(deadLetters, ({ record }) => record)
-  const totals = { records: jobs.size, accepted: 0, acceptedUnconfirmed: 0, deadPoison: 0, deadOthers: 0 }
+  const copiesOf = Map.groupBy(retried, (record) => record)
+  const totals = {
+    records: jobs.size,
+    accepted: 0,
+    acceptedUnconfirmed: 0,
+    deadPoison: 0,
+    deadOthers: 0,
+    timedRetries: 0
+  }
   for (const record of [...eventsOf.keys(), ...lettersOf.keys()])
     if (!jobs.has(record)) throw new Error(`${record} was delivered, but is not in the log`)
   for (const [record, job] of jobs) {
     const [own, letters] = [eventsOf.get(record) ?? [], lettersOf.get(record) ?? []]
-    const problem = problemOf(job, own, letters)
+    const copies = copiesOf.get(record)?.length ?? 0
+    totals.timedRetries += retryLatenessMs(own, copies).length
+    const problem = problemOf(job, own, letters, copies)
     if (problem !== undefined)
       throw new Error(`job ${job} at ${record} ${problem}: ${JSON.stringify([...own, ...letters])}`)
     if (letters.length > 0) totals[POISON.has(kindOf(job)) ? "deadPoison" : "deadOthers"]++
     else totals[own.some(isFinal) ? "accepted" : "acceptedUnconfirmed"]++
   }
   const deliveries = events.filter(({ type }) => type === "started").length
-  return { ...totals, deliveries, duplicateDeadLetters: deadLetters.length - lettersOf.size }
+  return { ...totals, retries: retried.length, deliveries, duplicateDeadLetters: deadLetters.length - lettersOf.size }
+}
+
+export interface DelayedJob {
+  readonly id: number
+  readonly dueMs: number
+}
+
+/** Checks that no delayed job started early, and that each one in `sent` has run or is in `dead`. Returns totals. */
+export const checkDelayed = (
+  sent: ReadonlyArray<number>,
+  starts: ReadonlyArray<DelayedJob & { readonly atMs: number }>,
+  dead: ReadonlyArray<DelayedJob>
+): Readonly<Record<string, number>> => {
+  const early = starts.find(({ atMs, dueMs }) => atMs < dueMs)
+  if (early !== undefined) throw new Error(`delayed job ${early.id} started ${early.dueMs - early.atMs} ms early`)
+  const ended = new Set([...starts, ...dead].map(({ id }) => id))
+  const lost = sent.filter((id) => !ended.has(id))
+  if (lost.length > 0) throw new Error(`${lost.length} delayed jobs are lost, such as ${lost[0]}`)
+  return {
+    delayed: sent.length,
+    delayedDead: dead.length,
+    delayedRepeats: starts.length + dead.length - ended.size,
+    latenessMsMax: starts.reduce((ms, { atMs, dueMs }) => Math.max(ms, atMs - dueMs), 0)
+  }
 }

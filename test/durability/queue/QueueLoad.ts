@@ -4,15 +4,17 @@ import { once } from "node:events"
 import { closeSync, openSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
-import { LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import { isDeepStrictEqual } from "node:util"
 import { readPartition } from "@chronik-effect/client/Fetch.ts"
-import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
+import { type Content, splitHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
+import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { Effect } from "effect"
 import { connectQueue } from "../../../packages/cli/src/queue/index.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { eventually } from "../../support/Until.ts"
 import { ask } from "../cluster/Cluster.ts"
-import { checkJobs, JOBS_GROUP, JOBS_TOPIC, type JobEvent } from "./Jobs.ts"
+import { backlogOf, endsOf } from "./Backlog.ts"
+import { checkDelayed, checkJobs, DELAYED_TOPIC, type DelayedJob, JOBS_GROUP, JOBS_TOPIC } from "./Jobs.ts"
 
 export const JOBS_PARTITIONS = 6
 const WORKER = join(import.meta.dirname, "worker.ts")
@@ -21,6 +23,25 @@ const STALL_MS_MAX = 120_000
 const LOOK_MS = 500
 
 const numberOf = (bytes: Uint8Array | null): number => Number(Buffer.from(bytes ?? []).toString())
+
+const linesOf = <A>(path: string): ReadonlyArray<A> =>
+  readFileSync(path, "utf8")
+    .split("\n")
+    .slice(0, -1)
+    .map((line) => JSON.parse(line))
+
+function originOf(copy: Content): string | undefined {
+  const history = splitHistory(copy)?.history
+  return history && `${history.partition}@${history.offset}`
+}
+
+export interface Size {
+  readonly workers: number
+  readonly perSecond: number
+  readonly delayed: number
+  /** The delayed jobs are sent within this time, and wait for up to this time. */
+  readonly spanMs: number
+}
 
 export class QueueLoad {
   /** Holds the workers' journal and their error output. */
@@ -31,6 +52,7 @@ export class QueueLoad {
   readonly #journal = join(this.directory, "journal")
   /** The jobs whose sends were acknowledged, with their records. */
   readonly #sent = new Map<number, string>()
+  readonly #sentDelayed: Array<number> = []
   #failedSends = 0
   #isStopping = false
 
@@ -39,9 +61,10 @@ export class QueueLoad {
   }
 
   /** Sends jobs until `stopped`, lets the workers finish them, and checks the result. Rejects if a worker fails. */
-  async run(workers: number, perSecond: number, stopped: AbortSignal): Promise<Readonly<Record<string, number>>> {
-    const working = Array.from({ length: workers }, () => this.#work())
-    await Promise.all([...working, this.#send(perSecond, stopped).then(() => this.#drain())])
+  async run(size: Size, stopped: AbortSignal): Promise<Readonly<Record<string, number>>> {
+    const working = Array.from({ length: size.workers }, () => this.#work())
+    const sending = Promise.all([this.#send(size.perSecond, stopped), this.#sendDelayed(size)])
+    await Promise.all([...working, sending.then(() => this.#drain())])
     return { ...(await this.#check()), failedSends: this.#failedSends, workersKilled: this.workersKilled }
   }
 
@@ -78,10 +101,9 @@ export class QueueLoad {
     for (let round = 1; !stopped.aborted; round++) {
       for (let job = sends.length + 1; job <= (round * perSecond) / SENDS_PER_SECOND; job++) {
         sends.push(
-          queue.send(JOBS_TOPIC, job).then(
-            ({ partition, offset }) => this.#sent.set(job, `${partition}@${offset}`),
-            (error: unknown) => console.log(`failed send ${++this.#failedSends}: ${error}`)
-          )
+          queue
+            .send(JOBS_TOPIC, job)
+            .then(({ partition, offset }) => this.#sent.set(job, `${partition}@${offset}`), this.#failed)
         )
       }
       await pause(1_000 / SENDS_PER_SECOND)
@@ -90,24 +112,38 @@ export class QueueLoad {
     await queue.close()
   }
 
-  /** Returns the lag of each partition that the group has state for. */
-  async lags(): Promise<ReadonlyArray<number>> {
-    const request = { groups: [{ groupId: JOBS_GROUP, topics: null }] }
-    const { groups } = await ask(this.#bootstrap, (client) =>
-      client.atCoordinator(JOBS_GROUP, (connection) => connection.request(DescribeShareGroupOffsetsApi, request))
-    )
-    return groups[0]!.topics.flatMap(({ partitions }) => partitions.map(({ lag }) => lag))
+  /** Sends all its jobs even if the faults end first. */
+  async #sendDelayed({ delayed, spanMs }: Size): Promise<void> {
+    await using queue = await connectQueue({ brokers: this.#bootstrap.split(",") })
+    const sends: Array<Promise<unknown>> = []
+    for (const startMs = performance.now(); sends.length < delayed; await pause(1_000 / SENDS_PER_SECOND)) {
+      const end = delayed * Math.min(1, (performance.now() - startMs) / spanMs)
+      for (let id = sends.length; id < end; id++) {
+        const delayMs = 1 + ((id * 7_919) % spanMs)
+        const job: DelayedJob = { id, dueMs: Date.now() + delayMs }
+        sends.push(queue.send(DELAYED_TOPIC, job, { delayMs }).then(() => this.#sentDelayed.push(id), this.#failed))
+      }
+    }
+    await Promise.all(sends)
+    if (delayed > 0 && this.#sentDelayed.length === 0) throw new Error("no delayed job was acknowledged")
   }
+
+  readonly #failed = (error: unknown): void => console.log(`failed send ${++this.#failedSends}: ${error}`)
 
   /** A busy host may need long for its backlog, so only a lag that stops falling is a failure. */
   async #drain(): Promise<void> {
     let lowest = { lag: Number.POSITIVE_INFINITY, atMs: performance.now() }
-    while (lowest.lag > 0) {
-      const lags = (await this.lags()).filter((lag) => lag >= 0)
-      const lag = lags.reduce((sum, one) => sum + one, 0)
-      if (lags.length === JOBS_PARTITIONS && lag < lowest.lag) lowest = { lag, atMs: performance.now() }
-      if (performance.now() - lowest.atMs > STALL_MS_MAX) throw new Error(`the lags stay at [${lags}]`)
-      await pause(LOOK_MS)
+    for (let before: unknown; ; ) {
+      const groups = await ask(this.#bootstrap, (client) =>
+        Effect.all([backlogOf(client, JOBS_GROUP, JOBS_TOPIC), backlogOf(client, DELAYED_TOPIC, DELAYED_TOPIC)])
+      )
+      const behind = groups.flat().filter(({ lag }) => lag > 0)
+      const lag = behind.reduce((sum, one) => sum + one.lag, 0)
+      if (lag === 0 && isDeepStrictEqual(groups, before)) break
+      before = groups
+      if (lag < lowest.lag) lowest = { lag, atMs: performance.now() }
+      if (performance.now() - lowest.atMs > STALL_MS_MAX) throw new Error(`the lags stay at ${JSON.stringify(behind)}`)
+      if (lag > 0) await pause(LOOK_MS)
     }
     this.#isStopping = true
     const signal = AbortSignal.timeout(STALL_MS_MAX)
@@ -117,12 +153,8 @@ export class QueueLoad {
 
   #read(topic: string) {
     return ask(this.#bootstrap, (client) =>
-      Effect.flatMap(client.topic(topic), ({ partitions }) =>
-        Effect.forEach(partitions, (_, partition) =>
-          Effect.flatMap(listOffset(client, topic, partition, LATEST), (end) =>
-            readPartition(client, topic, partition, 0, end)
-          )
-        )
+      Effect.flatMap(endsOf(client, topic), (ends) =>
+        Effect.forEach(ends, (end, partition) => readPartition(client, topic, partition, 0, end))
       )
     )
   }
@@ -135,20 +167,23 @@ export class QueueLoad {
     if (new Set(jobs.values()).size < jobs.size) throw new Error("a job is in the log twice")
     for (const [job, record] of this.#sent)
       if (jobs.get(record) !== job) throw new Error(`job ${job} was acknowledged at ${record}, but is not there`)
-    const letters = (await this.#read(`dlq.${JOBS_GROUP}`)).flat().map(({ headers, value }) => {
+    const letters = (await this.#read(`dlq.${JOBS_GROUP}`)).flat().map((letter) => {
+      const { headers, value } = letter
       const header = (name: string): number =>
         numberOf(headers.find(({ key }) => key === `__dlq.errors.${name}`)!.value)
       return {
-        record: `${header("partition")}@${header("offset")}`,
+        record: originOf(letter) ?? `${header("partition")}@${header("offset")}`,
         job: numberOf(value),
         attempt: header("delivery.count")
       }
     })
-    const lines = readFileSync(this.#journal, "utf8").trimEnd().split("\n")
-    return checkJobs(
-      jobs,
-      lines.map((line): JobEvent => JSON.parse(line)),
-      letters
-    )
+    const retried = (await this.#read(retryTopicOf(JOBS_GROUP, JOBS_TOPIC))).flat().map((copy) => originOf(copy)!)
+    const dead = (await this.#read(`dlq.${DELAYED_TOPIC}`))
+      .flat()
+      .map(({ value }) => JSON.parse(`${Buffer.from(value!)}`))
+    return {
+      ...checkJobs(jobs, linesOf(this.#journal), letters, retried),
+      ...checkDelayed(this.#sentDelayed, linesOf(`${this.#journal}-delayed`), dead)
+    }
   }
 }

@@ -7,7 +7,16 @@ import { once } from "node:events"
 import { openSync, writeSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 import type * as Library from "../../../packages/cli/src/queue/index.ts"
-import { JOBS_GROUP, JOBS_TOPIC, type JobEvent, kindOf, LOCK_MS } from "./Jobs.ts"
+import {
+  DELAYED_TOPIC,
+  type DelayedJob,
+  JOBS_GROUP,
+  JOBS_TOPIC,
+  type JobEvent,
+  kindOf,
+  LOCK_MS,
+  RETRY
+} from "./Jobs.ts"
 
 /** A variable, because the type check must not depend on a build. */
 const LIBRARY: string = "chronik-effect/queue"
@@ -16,12 +25,20 @@ const RETRY_MS = 500
 
 const { connectQueue, RejectJob }: typeof Library = await import(LIBRARY)
 const journal = openSync(process.argv[3]!, "a")
+const delayedJournal = openSync(`${process.argv[3]}-delayed`, "a")
 
 const report = (
   { partition, offset, value, attempt }: Library.Job<number | undefined>,
   type: JobEvent["type"]
 ): void => {
-  const event: JobEvent = { type, record: `${partition}@${offset}`, job: value!, attempt, pid: process.pid }
+  const event: JobEvent = {
+    type,
+    record: `${partition}@${offset}`,
+    job: value!,
+    attempt,
+    pid: process.pid,
+    atMs: Date.now()
+  }
   writeSync(journal, `${JSON.stringify(event)}\n`)
 }
 
@@ -32,8 +49,9 @@ const handle = async (job: Library.Job<number>): Promise<void> => {
   if (kind === "hangs") await new Promise(() => {})
   await pause(kind === "slow" ? 1.5 * LOCK_MS : (job.value * 37) % WORK_MS_MAX)
   if (kind === "rejects") throw new RejectJob("planned rejection")
-  if (kind === "throws" || (kind === "flaky" && job.attempt === 1)) throw new Error("planned failure")
-  report(job, "returned")
+  const fails = kind === "throws" || (kind === "flaky" && job.attempt <= 2)
+  report(job, fails ? "failed" : "returned")
+  if (fails) throw new Error("planned failure")
 }
 
 /** `connectQueue` rejects at once while all nodes are down. */
@@ -51,12 +69,18 @@ const worker = await queue.work(JOBS_TOPIC, handle, {
   group: JOBS_GROUP,
   concurrency: 4,
   timeoutMs: 2 * LOCK_MS,
+  retry: RETRY,
   deadLetter: true,
   onAcknowledged: report,
   onError: (error) => {
     if (!String(error).includes("planned")) console.error(`worker ${process.pid}: ${error}`)
   }
 })
+await queue.work<DelayedJob>(
+  DELAYED_TOPIC,
+  ({ value }) => writeSync(delayedJournal, `${JSON.stringify({ ...value, atMs: Date.now() })}\n`),
+  { concurrency: 100, deadLetter: true }
+)
 await stopped
 await worker.stop()
 await queue.close()

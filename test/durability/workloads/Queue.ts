@@ -1,20 +1,20 @@
 /**
  * Worker processes on the queue library. Some jobs throw, hang, are rejected or crash their worker. Every record must
- * end accepted or in the dead-letter topic, and none may be delivered after its acknowledgement was confirmed
- * (`queue/Jobs`).
+ * end accepted or in the dead-letter topic, and none may be delivered after its acknowledgement was confirmed.
+ * No delayed job or retry may be early or lost (`queue/Jobs`).
  */
 import { rmSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { leaderOf, makeTopic } from "../cluster/Cluster.ts"
 import { type Fault, killNodes } from "../cluster/Faults.ts"
-import { JOBS_GROUP, JOBS_TOPIC, LOCK_MS } from "../queue/Jobs.ts"
+import { DELAYED_TOPIC, JOBS_GROUP, JOBS_TOPIC, LOCK_MS } from "../queue/Jobs.ts"
 import { JOBS_PARTITIONS, QueueLoad } from "../queue/QueueLoad.ts"
 import { WAIT_MS_MAX, type Workload } from "./Workload.ts"
 
 const OFFSETS_PARTITIONS = 3
-const FULL = { workers: 20, perKill: 3, perSecond: 50, calmMsMax: 6_000 }
-const LIGHT = { workers: 3, perKill: 2, perSecond: 10, calmMsMax: 1_000 }
+const FULL = { workers: 20, perKill: 3, perSecond: 50, calmMsMax: 6_000, delayed: 5_000, spanMs: 60_000 }
+const LIGHT = { workers: 3, perKill: 2, perSecond: 10, calmMsMax: 1_000, delayed: 100, spanMs: 2_000 }
 const DOWN_MS_MAX = 3_000
 
 export const queue: Workload<"killWorkers" | "killJobsLeader" | "killCoordinator"> = {
@@ -27,12 +27,13 @@ export const queue: Workload<"killWorkers" | "killJobsLeader" | "killCoordinator
     "offsets.topic.segment.bytes=1048576"
   ],
   faults: ["killWorkers", "killJobsLeader", "killCoordinator", "killAll"],
-  async start({ nodes, random, faults, light, stopped, note, watch }) {
-    const { workers, perKill, perSecond, calmMsMax } = light ? LIGHT : FULL
+  async start({ nodes, random, faults, light, delayed, stopped, note, watch }) {
+    const { perKill, calmMsMax, ...size } = light ? LIGHT : FULL
     await makeTopic(nodes, JOBS_TOPIC, JOBS_PARTITIONS)
+    await makeTopic(nodes, DELAYED_TOPIC, 1)
     const load = new QueueLoad(nodes.bootstrap)
     note(`the workers' journal and errors are in ${load.directory}`)
-    const running = watch(load.run(workers, perSecond, stopped))
+    const running = watch(load.run({ ...size, delayed: delayed ?? size.delayed }, stopped))
     const killLeader = async (topic: string, partition: number): Promise<Fault> =>
       killNodes(nodes, [await leaderOf(nodes, topic, partition, WAIT_MS_MAX)], random.below(DOWN_MS_MAX))
     const checkLogs = async (): Promise<void> => {

@@ -9,6 +9,8 @@ export const WAIT_MS_MAX = 120_000
 export interface LoadOptions {
   /** Slows down `records`, `queue` and `schemas`, so that they fit on a small host together. */
   readonly light?: boolean | undefined
+  /** The number of delayed jobs that `queue` sends, over about a minute. */
+  readonly delayed?: number | undefined
   /** The number of partitions whose outages `records` measures. */
   readonly partitions?: number | undefined
   /** One in this many records of `producers` is large. */
