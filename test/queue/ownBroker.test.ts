@@ -61,6 +61,23 @@ describe("a worker", () => {
     expect(t.codes()).toEqual(["LOCK_LOST"])
   })
 
+  it("accepts and fetches in one request during a backlog, and confirms only what the broker has", async () => {
+    const { broker, t } = await withBroker()
+    await t.send(...range(60))
+    const held: Array<number> = []
+    await t.work(
+      ({ value }) => {
+        held.push(t.started.length - t.confirmed.length - t.codes().length)
+        if (value === 58) broker.faults.on("ShareFetch").times(1).after().disconnect()
+      },
+      { concurrency: 2 }
+    )
+    await expect.poll(t.codes).toEqual(["LOCK_LOST", "LOCK_LOST"])
+    expect(t.confirmed).toEqual(range(58).map((value) => `accept ${value}#1`))
+    expect(Math.max(...held)).toBe(2)
+    expect(broker.requests({ api: "ShareAcknowledge" }).length).toBeLessThan(15)
+  })
+
   it("aborts its job when the lock expires during a renewal that hangs", async () => {
     const { broker, t } = await withBroker()
     await t.configure("share.record.lock.duration.ms", "1000")

@@ -50,6 +50,8 @@ export class JobWorker<T> {
   readonly #handled = new WeakSet<Delivery>()
   readonly #stopping = Deferred.makeUnsafe<void>()
   readonly #abandoned = Deferred.makeUnsafe<void>()
+  /** Ends the wait for each running handler. */
+  readonly #onAbandon = new Set<() => void>()
 
   constructor(topic: string, handler: Handler<T>, options: WorkOptions<T>) {
     this.#topic = topic
@@ -66,6 +68,7 @@ export class JobWorker<T> {
   /** Aborts and releases the running jobs. */
   abandon(): void {
     Deferred.doneUnsafe(this.#abandoned, Effect.void)
+    for (const end of this.#onAbandon) end()
   }
 
   /** Works until it is stopped. Fails only before it has called `joined`. */
@@ -144,7 +147,15 @@ export class JobWorker<T> {
         if (failed.isSuspect(delivery)) this.#isolated.add(delivery)
         return this.#isolated.has(delivery)
       }
-      const consumer = yield* makeShareConsumer(client, { group, topic, renew: rules.renew, pausesAt, onError })
+      const replacesAccepted = this.#options[CONTROL]?.onPull === undefined
+      const consumer = yield* makeShareConsumer(client, {
+        group,
+        topic,
+        renew: rules.renew,
+        replacesAccepted,
+        pausesAt,
+        onError
+      })
       for (const warning of warnings) onError(warning)
       const common = { delays, group, topic, scope: yield* Effect.scope, onError }
       // Only the broker can apply a delivery limit that the worker cannot read.
@@ -172,7 +183,7 @@ export class JobWorker<T> {
   }
 
   #process(delivery: Delivery, failed: FailedJobs, onHold: () => void): Effect.Effect<void> {
-    const { timeoutMs = DEFAULT_TIMEOUT_MS, onAcknowledged } = this.#options
+    const { onAcknowledged } = this.#options
     const controller = new AbortController()
     const { record, partition, deliveryCount } = delivery
     if (delivery.topic !== this.#topic && isProbe(record))
@@ -188,30 +199,24 @@ export class JobWorker<T> {
     }
     const isRescued = failed.mustRescue(delivery)
     const attempts = origin.attempts + deliveryCount - (isRescued ? 1 : 0)
-    const job: StartedJob<T> = { ...jobOf(origin, content, attempts), value: undefined, signal: controller.signal }
+    const job: StartedJob<T> = Object.assign(jobOf(origin, content, attempts), {
+      value: undefined,
+      signal: controller.signal
+    })
     const abort = (error: QueueError) => {
       controller.abort(error)
       this.#report(error, job)
     }
-    const lose = (cause: ClientError) =>
-      Effect.sync(() => abort(jobError(job, "LOCK_LOST", "lost its lock and may run again", cause)))
+    const lose = (cause: ClientError) => abort(jobError(job, "LOCK_LOST", "lost its lock and may run again", cause))
     return Effect.gen({ self: this }, function* () {
       // A handler that has lost its lock keeps its slot, so that no more than `concurrency` handlers run.
-      yield* Effect.forkChild(Effect.catch(delivery.lost, lose), { startImmediately: true })
+      delivery.onLost(lose)
       const pauseMs = failed.pauseBeforeMs(delivery, attempts)
       if (pauseMs > 0) yield* Effect.sleep(pauseMs)
       if (job.signal.aborted) return
       const error = isRescued
         ? jobError(job, "LOCK_LOST", "ended without an outcome. It may be crashing its workers")
-        : yield* Effect.raceAllFirst([
-            Effect.map(Deferred.await(this.#abandoned), () =>
-              jobError(job, "CLOSED", "was still running when its worker stopped")
-            ),
-            Effect.promise(() => runningHeaders.run(job.headers, () => this.#attempt(job, delivery))),
-            Effect.map(Effect.sleep(timeoutMs), () =>
-              jobError(job, "TIMED_OUT", `exceeded the timeoutMs of ${timeoutMs}`)
-            )
-          ])
+        : yield* this.#limitedAttempt(job, delivery)
       if (job.signal.aborted) return
       if (error?.code === "TIMED_OUT" || error?.code === "CLOSED") abort(error)
       else if (error !== undefined) this.#report(error, job)
@@ -228,7 +233,32 @@ export class JobWorker<T> {
               onHold
             })
       // `lose` reports a failure.
-      if (yield* Effect.isSuccess(settled)) callHook("onAcknowledged", () => onAcknowledged?.(job, outcome))
+      if ((yield* Effect.isSuccess(settled)) && onAcknowledged)
+        callHook("onAcknowledged", () => onAcknowledged(job, outcome))
+    })
+  }
+
+  /** Waits for an attempt, its timeout or `abandon`. A race of fibers would take most of a short job's CPU time. */
+  #limitedAttempt(job: StartedJob<T>, delivery: Delivery): Effect.Effect<QueueError | undefined> {
+    const { timeoutMs = DEFAULT_TIMEOUT_MS } = this.#options
+    return Effect.callback((resume) => {
+      const cancel = () => {
+        clearTimeout(timer)
+        this.#onAbandon.delete(abandon)
+      }
+      const end = (error: QueueError | undefined) => {
+        cancel()
+        resume(Effect.succeed(error))
+      }
+      const abandon = () => end(jobError(job, "CLOSED", "was still running when its worker stopped"))
+      const timer = setTimeout(
+        () => end(jobError(job, "TIMED_OUT", `exceeded the timeoutMs of ${timeoutMs}`)),
+        timeoutMs
+      )
+      this.#onAbandon.add(abandon)
+      if (Deferred.isDoneUnsafe(this.#abandoned)) abandon()
+      else runningHeaders.run(job.headers, () => this.#attempt(job, delivery)).then(end)
+      return Effect.sync(cancel)
     })
   }
 

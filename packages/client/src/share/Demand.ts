@@ -67,6 +67,18 @@ export class Demand {
     return { maxRecords, maxWaitMs: hasBacklog ? PROBE_MS : idleWaitMs }
   }
 
+  /**
+   * Reserves records for a fetch that also accepts `count` others, unless another session is waiting for its turn. The
+   * demand is negative until the consumer's caller has requested their replacements.
+   */
+  reserveAhead(fetcher: Fetcher, count: number): Reservation | undefined {
+    const maxRecords = this.#free + count
+    if (maxRecords <= 0 || this.pauses > 0 || this.#line.size > Number(this.#line.has(fetcher))) return undefined
+    this.#free -= maxRecords
+    this.leaveLine(fetcher)
+    return { maxRecords, maxWaitMs: 0 }
+  }
+
   leaveLine(fetcher: Fetcher): void {
     if (this.#line.delete(fetcher)) this.wake()
   }

@@ -10,7 +10,7 @@ import * as Effect from "effect/Effect"
 import { type ClientError, clientError } from "../ClientError.ts"
 import { collectRecords, visitBatches } from "../Fetch.ts"
 
-export const ACKNOWLEDGE_TYPES = {
+const ACKNOWLEDGE_TYPES = {
   gap: AcknowledgeType.GAP,
   accept: AcknowledgeType.ACCEPT,
   release: AcknowledgeType.RELEASE,
@@ -30,31 +30,57 @@ export interface Delivery {
   readonly deliveryCount: number
   /** Fails if the member loses the record's lock, and otherwise never completes. */
   readonly lost: Effect.Effect<never, ClientError>
+  /** Sets the one function to call if the lock is lost. Unlike `lost`, it needs no fiber. */
+  readonly onLost: (listener: (error: ClientError) => void) => void
   /** Completes when the leader has confirmed the acknowledgement. Only the first outcome counts. */
   readonly acknowledge: (outcome: Outcome, standsFor?: StandsFor) => Effect.Effect<void, ClientError>
 }
 
 /** The lock of one record, or of a range of offsets without readable records. */
 export interface Lock extends SharePartitionId {
+  readonly key: string
   readonly firstOffset: number
   readonly lastOffset: number
   readonly ended: Deferred.Deferred<void, ClientError>
   /** What to send next. It is `renew` until the record has an outcome. */
   type: keyof typeof ACKNOWLEDGE_TYPES
-  standsFor?: number
+  standsFor: number
+  lostBy?: ClientError
+  onLost?: (error: ClientError) => void
   lockedAtMs: number
   /** Whether it was part of a request that failed because one of its locks was lost. */
   isSuspect: boolean
 }
 
-export type Acknowledgement = Readonly<Lock> & { readonly lock: Lock }
+export type Acknowledgement = Readonly<
+  Pick<Lock, "topicId" | "partition" | "firstOffset" | "lastOffset" | "type" | "standsFor">
+> & { readonly lock: Lock }
 type FetchedPartition = Pick<
   ShareFetchResponse["responses"][number]["partitions"][number],
   "partitionIndex" | "records" | "acquiredRecords"
 >
 
-const keyOf = (lock: Lock): string => `${lock.topicId}:${lock.partition}:${lock.firstOffset}`
 const expired = (): ClientError => clientError("timeout", "The lock expired before it was renewed.")
+
+interface AcknowledgementBatch {
+  readonly firstOffset: number
+  lastOffset: number
+  readonly acknowledgeTypes: ReadonlyArray<number>
+  readonly standsFor: number
+}
+
+/** Encodes the acknowledgements of one partition. Adjacent accepts share a batch. */
+export function batchesOf(due: ReadonlyArray<Acknowledgement>): ReadonlyArray<AcknowledgementBatch> {
+  const batches: Array<AcknowledgementBatch> = []
+  for (const { firstOffset, lastOffset, type, standsFor } of due) {
+    const last = batches.at(-1)
+    const isAlike =
+      type === "accept" && last?.acknowledgeTypes[0] === AcknowledgeType.ACCEPT && last.standsFor === standsFor
+    if (isAlike && last.lastOffset + 1 === firstOffset) last.lastOffset = lastOffset
+    else batches.push({ firstOffset, lastOffset, standsFor, acknowledgeTypes: [ACKNOWLEDGE_TYPES[type]] })
+  }
+  return batches
+}
 
 export class Locks {
   /** The lock duration, as the leader last reported it. */
@@ -106,11 +132,23 @@ export class Locks {
     // A gap is never delivered again, so offsets that may have an unreadable record are released instead.
     const missing = typeof end === "number" ? "gap" : "release"
     const hold = (firstOffset: number, lastOffset: number, type: Lock["type"]): Lock => {
+      const key = `${topicId}:${partition}:${firstOffset}`
       const ended: Lock["ended"] = Deferred.makeUnsafe()
-      const lock = { topicId, partition, firstOffset, lastOffset, ended, type, lockedAtMs: nowMs, isSuspect: false }
-      const previous = this.#locks.get(keyOf(lock))
+      const lock = {
+        topicId,
+        partition,
+        firstOffset,
+        lastOffset,
+        key,
+        ended,
+        type,
+        standsFor: 0,
+        lockedAtMs: nowMs,
+        isSuspect: false
+      }
+      const previous = this.#locks.get(key)
       if (previous !== undefined) this.#end(previous, expired())
-      this.#locks.set(keyOf(lock), lock)
+      this.#locks.set(key, lock)
       return lock
     }
     let index = 0
@@ -142,6 +180,10 @@ export class Locks {
       record,
       deliveryCount,
       lost: Effect.andThen(ended, Effect.never),
+      onLost: (listener) => {
+        lock.onLost = listener
+        if (lock.lostBy !== undefined) listener(lock.lostBy)
+      },
       acknowledge
     }
   }
@@ -152,7 +194,12 @@ export class Locks {
     const suspect = all.find(({ isSuspect }) => isSuspect)
     const renews = nowMs >= this.renewAtMs
     const due = suspect === undefined ? all.filter(({ type }) => renews || type !== "renew") : [suspect]
-    return due.map((lock) => ({ ...lock, lock })).sort((a, b) => a.firstOffset - b.firstOffset)
+    return due
+      .map((lock) => {
+        const { topicId, partition, firstOffset, lastOffset, type, standsFor } = lock
+        return { topicId, partition, firstOffset, lastOffset, type, standsFor, lock }
+      })
+      .sort((a, b) => a.firstOffset - b.firstOffset)
   }
 
   /** Applies the result of one partition. Its acknowledgements fail together, so they are then retried one by one. */
@@ -179,7 +226,11 @@ export class Locks {
   }
 
   #end(lock: Lock, error: ClientError | undefined): void {
-    this.#locks.delete(keyOf(lock))
+    this.#locks.delete(lock.key)
+    if (error !== undefined && !Deferred.isDoneUnsafe(lock.ended)) {
+      lock.lostBy = error
+      lock.onLost?.(error)
+    }
     Deferred.doneUnsafe(lock.ended, error === undefined ? Effect.void : Effect.fail(error))
   }
 }

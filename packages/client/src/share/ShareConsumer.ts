@@ -30,6 +30,8 @@ export interface ShareConsumerOptions {
   readonly topic: string
   /** Must be false if the group forbids renewing locks. */
   readonly renew?: boolean | undefined
+  /** Whether the caller requests another record for each one that it accepts. One request can then do both. */
+  readonly replacesAccepted?: boolean | undefined
   /** Each record that this accepts pauses fetching until one call of `resume`. */
   readonly pausesAt?: ((delivery: Delivery) => boolean) | undefined
   /** Receives the errors that the consumer retries, except leader changes. Must not throw. */
@@ -53,6 +55,7 @@ class Consumer implements ShareConsumer, SessionOwner {
   readonly member: SessionOwner["member"]
   readonly topic: string
   readonly renews: boolean
+  readonly replacesAccepted: boolean
   readonly nowMs: () => number
   readonly take: ShareConsumer["take"]
   readonly demand = new Demand()
@@ -82,6 +85,7 @@ class Consumer implements ShareConsumer, SessionOwner {
     this.member = { groupId: options.group, memberId: makeUuid(runtime.randomBytes(16)) }
     this.topic = options.topic
     this.renews = options.renew ?? true
+    this.replacesAccepted = options.replacesAccepted ?? false
     const startNanos = clock.monotonicTimeNanosUnsafe()
     this.nowMs = () => Number((clock.monotonicTimeNanosUnsafe() - startNanos) / 1_000_000n)
     this.take = Queue.take(ready)

@@ -1,9 +1,9 @@
 /**
  * A member's share session at one leader, on a connection of its own.
  *
- * A session has one request in flight, because its requests share an epoch. Acknowledgements never ride on a fetch,
- * which would delay their confirmation while it waits. The leader releases a session's records when its connection
- * closes, so any failure of the session loses all of its locks.
+ * A session has one request in flight, because its requests share an epoch. Accepts ride on a fetch only during a
+ * backlog, and such a fetch does not wait, which would delay their confirmation. The leader releases a session's records
+ * when its connection closes, so any failure of the session loses all of its locks.
  */
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -17,7 +17,7 @@ import { brokerError, type ClientError, clientError } from "../ClientError.ts"
 import type { Connection } from "../Connection.ts"
 import type { BrokerAddress, KafkaClient } from "../KafkaClient.ts"
 import { type Demand, type Fetcher, type Reservation, SHORT_WAIT_MS } from "./Demand.ts"
-import { ACKNOWLEDGE_TYPES, type Acknowledgement, type Delivery, Locks } from "./Locks.ts"
+import { type Acknowledgement, batchesOf, type Delivery, Locks } from "./Locks.ts"
 
 /** What the sessions of one consumer share. */
 export interface SessionOwner {
@@ -27,6 +27,7 @@ export interface SessionOwner {
   readonly topicNames: ReadonlyMap<string, string>
   readonly demand: Demand
   readonly renews: boolean
+  readonly replacesAccepted: boolean
   readonly isClosing: boolean
   readonly nowMs: () => number
   readonly fetched: (deliveries: ReadonlyArray<Delivery>) => void
@@ -34,7 +35,14 @@ export interface SessionOwner {
   readonly failed: (error: ClientError, at?: SharePartitionId) => void
 }
 
+interface Result {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+
 const RECORD_LIMIT_MODE = 1
+/** After this many full fetches in a row, the next one probably finds records too. */
+const BACKLOG_FETCHES = 8
 const FETCH_BYTES_MAX = 16 * 1024 * 1024
 
 export const backoffMs = (failures: number): number => Math.min(50 * 2 ** failures, 2_000)
@@ -74,6 +82,7 @@ export class ShareSession implements Fetcher {
   /** The partitions that the leader has in this session. */
   #registered: ReadonlyArray<SharePartitionId> = []
   #epoch = 0
+  #fullFetches = 0
   #failures = 0
   #retryAtMs = 0
 
@@ -137,6 +146,7 @@ export class ShareSession implements Fetcher {
   #reset(): void {
     this.#locks.lose(clientError("closed", "The consumer closed before the broker responded."))
     this.#epoch = 0
+    this.#fullFetches = 0
     this.#registered = []
     this.#owner.demand.fetchers.delete(this)
     this.#owner.demand.leaveLine(this)
@@ -164,9 +174,10 @@ export class ShareSession implements Fetcher {
         const nowMs = owner.nowMs()
         if (owner.isClosing) this.#locks.releaseAll()
         const due = this.#locks.due(nowMs)
-        if (due.length > 0) yield* this.#acknowledge(connection, due)
-        const reservation = this.#reserve(nowMs)
-        if (reservation !== undefined) yield* this.#fetch(connection, reservation)
+        const ahead = this.#reserveAhead(due, nowMs)
+        if (due.length > 0 && ahead === undefined) yield* this.#acknowledge(connection, due)
+        const reservation = ahead ?? this.#reserve(nowMs)
+        if (reservation !== undefined) yield* this.#fetch(connection, reservation, ahead ? due : [])
         else if (due.length === 0) {
           yield* this.#waitFor(changed, nowMs, this.#locks.renewAtMs, this.#retryAtMs, this.fetchedAtMs + SHORT_WAIT_MS)
         }
@@ -190,13 +201,22 @@ export class ShareSession implements Fetcher {
     return undefined
   }
 
+  /** Returns a reservation if `due` can ride on a fetch, which saves a round trip, and in a cluster also a commit. */
+  #reserveAhead(due: ReadonlyArray<Acknowledgement>, nowMs: number): Reservation | undefined {
+    const { demand, replacesAccepted } = this.#owner
+    if (!replacesAccepted || due.length === 0 || this.#fullFetches < BACKLOG_FETCHES || !this.#canFetch(nowMs)) return
+    const canRide = (one: Acknowledgement) =>
+      one.type === "accept" && !one.lock.isSuspect && this.#assigned.some((other) => isSame(one, other))
+    return due.every(canRide) ? demand.reserveAhead(this, due.length) : undefined
+  }
+
   #nextHeader(): SessionOwner["member"] & { readonly shareSessionEpoch: number } {
     const shareSessionEpoch = this.#epoch
     this.#epoch = (shareSessionEpoch % 0x7fff_ffff) + 1
     return { ...this.#owner.member, shareSessionEpoch }
   }
 
-  #errorOf(action: string, result?: { errorCode: number; errorMessage: string | null }): ClientError | undefined {
+  #errorOf(action: string, result?: Result): ClientError | undefined {
     if (result?.errorCode === ErrorCode.NONE) return undefined
     const what = `${action} records of ${this.#owner.topic} in group ${this.#owner.member.groupId}`
     if (result === undefined) return clientError("protocol", `${what}: the response lacks a partition.`)
@@ -208,24 +228,37 @@ export class ShareSession implements Fetcher {
       this.#owner.demand.leaveLine(this)
       const topics = byTopic(due, (partitionIndex, sent) => ({
         partitionIndex,
-        acknowledgementBatches: sent.map((one) => ({ ...one, acknowledgeTypes: [ACKNOWLEDGE_TYPES[one.type]] }))
+        acknowledgementBatches: batchesOf(sent)
       }))
       const isRenewAck = due.some(({ type }) => type === "renew")
       const sentAtMs = this.#owner.nowMs()
       const response = yield* connection.request(ShareAcknowledgeApi, { ...this.#nextHeader(), isRenewAck, topics })
       yield* this.#errorOf("Acknowledging", response) ?? Effect.void
       if (response.acquisitionLockTimeoutMs > 0) this.#locks.durationMs = response.acquisitionLockTimeoutMs
-      for (const { topicId, partitions } of topics) {
-        const results = response.responses.find((topic) => topic.topicId === topicId)?.partitions
-        for (const { partitionIndex, acknowledgementBatches } of partitions) {
-          const result = results?.find((one) => one.partitionIndex === partitionIndex)
-          this.#locks.settle(acknowledgementBatches, sentAtMs, this.#errorOf("Acknowledging", result))
-        }
-      }
+      this.#settle(due, sentAtMs, response.responses, (one) => one)
     })
   }
 
-  #fetch(connection: Connection, reservation: Reservation): Effect.Effect<void, ClientError> {
+  #settle<P extends { readonly partitionIndex: number }>(
+    sent: ReadonlyArray<Acknowledgement>,
+    sentAtMs: number,
+    responses: ReadonlyArray<{ readonly topicId: string; readonly partitions: ReadonlyArray<P> }>,
+    resultOf: (partition: P) => Result
+  ): void {
+    for (const { topicId, partitions } of byTopic(sent, (index, some) => ({ index, some }))) {
+      const results = responses.find((topic) => topic.topicId === topicId)?.partitions
+      for (const { index, some } of partitions) {
+        const found = results?.find((one) => one.partitionIndex === index)
+        this.#locks.settle(some, sentAtMs, this.#errorOf("Acknowledging", found && resultOf(found)))
+      }
+    }
+  }
+
+  #fetch(
+    connection: Connection,
+    reservation: Reservation,
+    accepts: ReadonlyArray<Acknowledgement>
+  ): Effect.Effect<void, ClientError> {
     const forgotten = this.#registered.filter((one) => !this.#assigned.some((other) => isSame(one, other)))
     this.#registered = this.#assigned
     const request = {
@@ -235,7 +268,10 @@ export class ShareSession implements Fetcher {
       maxBytes: FETCH_BYTES_MAX,
       batchSize: reservation.maxRecords,
       shareAcquireMode: RECORD_LIMIT_MODE,
-      topics: byTopic(this.#assigned, (partitionIndex) => ({ partitionIndex })),
+      topics: byTopic(this.#assigned, (partitionIndex, [at]) => ({
+        partitionIndex,
+        acknowledgementBatches: batchesOf(accepts.filter((one) => isSame(one, at!)))
+      })),
       forgottenTopicsData: byTopic(forgotten, (index) => index)
     }
     let acquired = 0
@@ -247,8 +283,14 @@ export class ShareSession implements Fetcher {
     return connection.request(ShareFetchApi, request, reservation.maxWaitMs).pipe(
       Effect.flatMap((response) => {
         const error = this.#errorOf("Fetching", response)
-        if (error === undefined) acquired = this.#receive(response)
-        return error ?? Effect.void
+        if (error !== undefined) return error
+        this.#settle(accepts, this.fetchedAtMs, response.responses, (one) => ({
+          errorCode: one.acknowledgeErrorCode,
+          errorMessage: one.acknowledgeErrorMessage
+        }))
+        acquired = this.#receive(response)
+        this.#fullFetches = acquired < reservation.maxRecords ? 0 : this.#fullFetches + 1
+        return Effect.void
       }),
       Effect.ensuring(Effect.sync(end))
     )
