@@ -48,7 +48,7 @@ export const topicExists = (client: KafkaClient, topic: string): Effect.Effect<b
   client.atAny(() =>
     Effect.catchIf(
       Effect.as(client.placement(topic, true), true),
-      (error) => error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      (error: ClientError) => error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       () => Effect.succeed(false)
     )
   )
