@@ -1,21 +1,27 @@
-/** Compares our Avro parser, printer and compatibility check with Apache Avro's Java library. Needs Java and Maven. */
-import { execFileSync } from "node:child_process"
-import { delimiter, join } from "node:path"
+/**
+ * Compares our Avro parser, printer and compatibility check with Apache Avro's Java library, which also reads generated
+ * data of each writer. Needs Java and Maven.
+ */
 import { avroFormat } from "@chronik-effect/schemas/avro/AvroFormat.ts"
 import type { AvroSchema } from "@chronik-effect/schemas/avro/AvroType.ts"
 import { InvalidSchema, type SchemaSource } from "@chronik-effect/schemas/model/SchemaFormat.ts"
+import { randomPayload } from "../../packages/schemas/test/avro/RandomPayloads.ts"
 import { type Node, Random, SchemaGenerator, toText } from "../../packages/schemas/test/avro/RandomSchemas.ts"
-import { type JarSet, kafkaJars } from "../kafka/Jars.ts"
+import type { JarSet } from "../kafka/Jars.ts"
+import { runJava } from "./Java.ts"
 
+/** The version of Confluent's serializers. */
 const AVRO: JarSet = {
-  version: "avro-1.12.2",
-  artifacts: ["org.apache.avro:avro:1.12.2", "org.slf4j:slf4j-nop:2.0.17"],
+  version: "avro-1.12.1",
+  artifacts: ["org.apache.avro:avro:1.12.1", "org.slf4j:slf4j-nop:2.0.17"],
   transitive: true
 }
 
 export interface Pair {
   readonly reader: SchemaSource
   readonly writer: SchemaSource
+  /** Records of the writer, in base64. */
+  readonly payloads: Array<string>
 }
 
 interface Printed {
@@ -30,6 +36,8 @@ interface JavaResult {
   readonly rules?: ReadonlyArray<string>
   /** Java gave no verdict, because one of the reader's fields matches several of the writer's. */
   readonly ambiguous?: true
+  /** The exception of Java's reader. */
+  readonly unreadable?: string
 }
 
 export interface Report {
@@ -53,7 +61,7 @@ const generatePair = (random: Random): Pair => {
     text: toText(schemas.at(-1), random.below(2)),
     references: schemas.slice(0, -1).map((schema, i) => ({ name: `reference${i}`, text: toText(schema) }))
   }))
-  return { reader: reader!, writer: writer! }
+  return { reader: reader!, writer: writer!, payloads: [] }
 }
 
 const tryParse = (source: SchemaSource): AvroSchema | InvalidSchema => {
@@ -72,20 +80,15 @@ export const generatePairs = (seed: number, count: number): ReadonlyArray<Pair> 
   for (let valid = 0; valid < count; ) {
     const pair = generatePair(random)
     pairs.push(pair)
-    if (![pair.reader, pair.writer].some((source) => tryParse(source) instanceof InvalidSchema)) valid++
+    const writer = tryParse(pair.writer)
+    if (writer instanceof InvalidSchema || tryParse(pair.reader) instanceof InvalidSchema) continue
+    valid++
+    for (let n = 0; n < 12; n++) {
+      const payload = randomPayload(writer.root, random)
+      if (payload !== undefined) pair.payloads.push(Buffer.from(payload).toString("base64"))
+    }
   }
   return pairs
-}
-
-const runJava = async (pairs: ReadonlyArray<Pair>): Promise<ReadonlyArray<JavaResult>> => {
-  const classPath = (await kafkaJars(AVRO)).join(delimiter)
-  const program = join(import.meta.dirname, "avroOracle.java")
-  const output = execFileSync("java", ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath, program], {
-    input: pairs.map((pair) => `${JSON.stringify(pair)}\n`).join(""),
-    encoding: "utf8",
-    maxBuffer: 2 ** 29
-  })
-  return JSON.parse(`[${output.trim().replaceAll("\n", ",")}]`)
 }
 
 const textDifference = (source: SchemaSource, ours: AvroSchema | InvalidSchema, java: Printed): string | undefined => {
@@ -109,6 +112,12 @@ const judge = (pair: Pair, java: JavaResult): readonly [ReadonlyArray<string>, s
   if (difference !== undefined) return [[], difference]
   if (reader instanceof InvalidSchema || writer instanceof InvalidSchema) return [["invalid"], undefined]
   const rules = new Set(avroFormat.compare(reader, writer, false).map(({ rule }) => rule))
+  if (rules.size === 0 && java.unreadable !== undefined) return [[], `Java cannot read the data: ${java.unreadable}`]
+  if (rules.size > 0 && java.rules?.length === 0) {
+    if (java.unreadable !== undefined) return [["Java's check passes, but its reader fails"], undefined]
+    // A writer can have no finite value, the data can miss a branch, and Java can return a wrong value.
+    return [[pair.payloads.length === 0 ? "no data" : "stricter than Java's reader"], undefined]
+  }
   if (java.ambiguous) return [[`no verdict from Java, ${rules.size === 0 ? "compatible" : "incompatible"}`], undefined]
   // We report the reason inside a union's branch where Java reports the union, so we may report more rules than Java.
   const required = java.rules!.filter((rule) => rule !== "MISSING_UNION_BRANCH" && rule !== "UNCLEAR")
@@ -118,13 +127,13 @@ const judge = (pair: Pair, java: JavaResult): readonly [ReadonlyArray<string>, s
 }
 
 export const compareWithJava = async (pairs: ReadonlyArray<Pair>): Promise<Report> => {
-  const results = await runJava(pairs)
+  const results = await runJava<JavaResult>("avroOracle.java", AVRO, pairs)
   const counts: Record<string, number> = {}
   const differences: Array<string> = []
   for (const [i, pair] of pairs.entries()) {
     const [outcomes, difference] = judge(pair, results[i]!)
     for (const outcome of outcomes) counts[outcome] = (counts[outcome] ?? 0) + 1
-    if (difference !== undefined) differences.push(`${difference}\n${JSON.stringify(pair)}`)
+    if (difference !== undefined) differences.push(`${difference}\n${JSON.stringify([pair.reader, pair.writer])}`)
   }
   return { counts, differences }
 }

@@ -11,6 +11,9 @@ import java.util.List;
 import org.apache.avro.AvroRuntimeException;
 import org.apache.avro.Schema;
 import org.apache.avro.SchemaCompatibility;
+import org.apache.avro.generic.GenericData;
+import org.apache.avro.generic.GenericDatumReader;
+import org.apache.avro.io.DecoderFactory;
 
 /** Reads one pair of schemas per line, and writes Apache Avro's result for it. `avroJava.ts` describes both lines. */
 @SuppressWarnings("deprecation")
@@ -24,7 +27,13 @@ class AvroOracle {
       ObjectNode result = mapper.createObjectNode();
       Schema reader = parse(pair.get("reader"), result.putObject("reader"));
       Schema writer = parse(pair.get("writer"), result.putObject("writer"));
-      if (reader != null && writer != null) compare(reader, writer, result);
+      if (reader != null && writer != null) {
+        compare(reader, writer, result);
+        // Each reader has a bug: the fast one with the default [] in a union, the other with a record inside itself.
+        JsonNode payloads = pair.get("payloads");
+        String error = read(reader, writer, payloads, true);
+        if (error != null && read(reader, writer, payloads, false) != null) result.put("unreadable", error);
+      }
       out.println(result);
     }
     out.flush();
@@ -49,6 +58,18 @@ class AvroOracle {
     } catch (RuntimeException error) {
       result.put("error", error.toString());
       return null;
+    }
+  }
+
+  static String read(Schema reader, Schema writer, JsonNode payloads, boolean fast) {
+    try {
+      var datumReader = new GenericDatumReader<Object>(writer, reader, new GenericData().setFastReaderEnabled(fast));
+      for (JsonNode payload : payloads) {
+        datumReader.read(null, DecoderFactory.get().binaryDecoder(payload.binaryValue(), null));
+      }
+      return null;
+    } catch (Exception | StackOverflowError error) {
+      return error.toString();
     }
   }
 

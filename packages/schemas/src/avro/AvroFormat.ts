@@ -10,15 +10,16 @@ const inlined = (schema: AvroSchema): AvroSchema => ({ ...schema, referenced: ne
 export const avroFormat: SchemaFormat<AvroSchema> = {
   fieldNames: ({ root }) => (root.kind === "record" ? root.fields.keys() : []),
   parse: parseAvro,
-  print: printAvro,
+  print: (schema, normalize) => printAvro(schema, normalize ? "sorted" : "given"),
   compare: compareAvro,
-  resolve: (schema) => printAvro(inlined(schema), false),
-  identify(schema) {
+  resolve: (schema) => printAvro(inlined(schema), "given"),
+  identify(schema, normalize) {
+    const style = normalize ? "loose" : "sorted"
     try {
-      return printAvro(inlined(schema), true)
+      return printAvro(inlined(schema), style)
     } catch (error) {
       // If the inlined text would be invalid, no client can send it.
-      if (error instanceof InvalidSchema) return printAvro(schema, true)
+      if (error instanceof InvalidSchema) return printAvro(schema, style)
       throw error
     }
   }

@@ -40,7 +40,7 @@ export const qualify = (text: string, inherited: string, what: string, path: str
   return { name, namespace, fullName }
 }
 
-const sameJson = (a: Json | undefined, b: Json | undefined): boolean => {
+export const sameJson = (a: Json | undefined, b: Json | undefined): boolean => {
   if (a instanceof JsonNumber && b instanceof JsonNumber) {
     if (isInteger(a) !== isInteger(b)) return false
     return isInteger(a) ? BigInt(a.text) === BigInt(b.text) : Object.is(Number(a.text), Number(b.text))

@@ -1,5 +1,5 @@
 /**
- * Parses an Avro schema as Apache Avro's Java library 1.12 does with the validation of defaults turned off.
+ * Parses an Avro schema as Apache Avro's Java library 1.12.1 does with the validation of defaults turned off.
  *
  * A name may be used before its definition, so such names are resolved after the whole text has been read.
  */
@@ -30,8 +30,8 @@ const ORDERS = ["ascending", "descending", "ignore"]
 const FIXED_BYTES_MAX = 2 ** 31 - 9
 /** The decimal forms that Java's `Double.parseDouble` accepts. */
 const JAVA_DOUBLE = /^[+-]?(?:NaN|Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?[fFdD]?)$/
-/** Java accepted hyphens and leading digits before 1.12, and Debezium makes namespaces of topic names. */
-const NAMESPACE_PART = /^[\w-]+$/
+/** Java accepted these before 1.12. Debezium makes namespaces of topic names, and reflection of names with "$". */
+const NAMESPACE_PART = /^[\w$-]+$/
 const NO_PROPERTIES: JsonObject = new Map()
 
 const optionalText = (json: JsonObject, key: string): string | undefined => {
@@ -138,7 +138,7 @@ class TextParser {
 
   /** If `json` is a name that is not defined yet, returns a placeholder, and calls `replace` later. */
   private type(json: Json | undefined, namespace: string, path: string, replace: (type: AvroType) => void): AvroType {
-    if (json instanceof Map) return this.object(json, namespace, path)
+    if (json instanceof Map) return this.object(json, namespace, path, replace)
     if (Array.isArray(json)) return this.union(json, namespace, path)
     if (typeof json !== "string") {
       return reject(path, `a type must be a name, an object or an array, but found ${describe(json)}`)
@@ -148,10 +148,15 @@ class TextParser {
     // As in Java, a name falls back to the null namespace only if that type's definition is already complete.
     const known = this.types.byFullName.get(fullName) ?? this.types.byFullName.get(json)
     if (known !== undefined) return known
+    // Clients' tests look for the words in parentheses, which are Java's.
     this.resolutions.push(() =>
       replace(
         this.types.byFullName.get(fullName) ??
-          reject(path, `the type ${describe(fullName)} is not defined. Define it, or add a reference that defines it`)
+          reject(
+            path,
+            `the type ${describe(fullName)} is not defined (Undefined schema: ${json.slice(0, 100)}). ` +
+              "Define it, or add a reference that defines it"
+          )
       )
     )
     // The placeholder equals no other type, so a definition that contains one cannot be repeated. Java does the same.
@@ -159,7 +164,7 @@ class TextParser {
     return { kind: "fixed", size: 0, aliases: [], doc: undefined, properties: NO_PROPERTIES, ...name }
   }
 
-  private object(json: JsonObject, namespace: string, path: string): AvroType {
+  private object(json: JsonObject, namespace: string, path: string, replace: (type: AvroType) => void): AvroType {
     const kind = requiredText(json, "type", path)
     if (isPrimitiveKind(kind)) return { kind, properties: propertiesOf(json, TYPE_KEYS) }
     switch (kind) {
@@ -174,11 +179,8 @@ class TextParser {
       case "fixed":
         return this.types.define(parseFixed(json, namedOf(json, namespace, TYPE_KEYS, path)), path)
       default:
-        return reject(
-          path,
-          `"type" must be a primitive type, record, enum, array, map or fixed, but found ${describe(kind)}. ` +
-            "To use a named type, write its name without the enclosing object"
-        )
+        // The use of a named type. Java drops the other attributes.
+        return this.type(kind, namespace, path, replace)
     }
   }
 
@@ -250,6 +252,6 @@ export const parseAvro = (source: SchemaSource): AvroSchema => {
   const characters = source.references.reduce((sum, { text }) => sum + text.length, source.text.length)
   const schema = { root: parser.parse(source.text), referenced, characters }
   // The stored text defines each type at its first use, and that order can be impossible to parse.
-  if (parser.resolutions.length > 0) printAvro(schema, false)
+  if (parser.resolutions.length > 0) printAvro(schema, "given")
   return schema
 }

@@ -58,16 +58,32 @@ const inside = (depth: number): number =>
           "Define types before they are used"
       )
 
+/**
+ * `sorted` sorts properties, aliases and the keys of JSON objects. `loose` is never stored: it also drops a type's empty
+ * doc, and gives equal numbers the same text.
+ */
+export type Style = "given" | "sorted" | "loose"
+
+/** A float keeps only some of its default's digits. */
+const roundedDefault = (type: AvroType, value: Json): Json => {
+  const { kind } = type.kind === "union" ? (type.branches[0] ?? type) : type
+  if (!(value instanceof JsonNumber) || (kind !== "float" && kind !== "double")) return value
+  const number = kind === "float" ? Math.fround(Number(value.text)) : Number(value.text)
+  return Number.isFinite(number) ? new JsonNumber(formatDouble(number)) : value
+}
+
 class Printer {
   private readonly defined: Set<NamedType>
   /** The full names of the types whose definitions have ended. */
   private readonly finished: Set<string>
   private readonly normalize: boolean
+  private readonly loose: boolean
 
-  constructor(referenced: ReadonlySet<NamedType>, normalize: boolean) {
+  constructor(referenced: ReadonlySet<NamedType>, style: Style) {
     this.defined = new Set(referenced)
     this.finished = new Set(Array.from(referenced, ({ fullName }) => fullName))
-    this.normalize = normalize
+    this.normalize = style !== "given"
+    this.loose = style === "loose"
   }
 
   type(type: AvroType, namespace: string, depth: number): string {
@@ -105,7 +121,7 @@ class Printer {
     this.defined.add(type)
     let text = `{"type":"${type.kind === "record" && type.isError ? "error" : type.kind}","name":"${type.name}"`
     if (type.namespace !== namespace) text += `,"namespace":"${type.namespace}"`
-    text += docOf(type.doc)
+    if (!this.loose || type.doc !== "") text += docOf(type.doc)
     if (type.kind === "record") {
       const inner = inside(depth)
       const fields = [...type.fields.values()].map((field) => this.field(field, type.namespace, inside(inner)))
@@ -121,7 +137,9 @@ class Printer {
 
   private field(field: Field, namespace: string, depth: number): string {
     let text = `{"name":"${field.name}","type":${this.type(field.type, namespace, depth)}${docOf(field.doc)}`
-    if (field.default !== undefined) text += `,"default":${this.json(field.default, depth)}`
+    if (field.default !== undefined) {
+      text += `,"default":${this.json(this.loose ? roundedDefault(field.type, field.default) : field.default, depth)}`
+    }
     if (field.order !== "ascending") text += `,"order":"${field.order}"`
     return `${text}${this.aliases([...field.aliases], depth)}${this.members(field.properties, depth)}}`
   }
@@ -140,7 +158,9 @@ class Printer {
   }
 
   private json(value: Json, depth: number): string {
-    if (value instanceof JsonNumber) return printNumber(value)
+    if (value instanceof JsonNumber) {
+      return this.loose && Number.isSafeInteger(Number(value.text)) ? String(Number(value.text)) : printNumber(value)
+    }
     if (typeof value === "string") return quote(value)
     if (value === null || typeof value === "boolean") return String(value)
     const inner = inside(depth)
@@ -149,6 +169,6 @@ class Printer {
   }
 }
 
-/** Prints a referenced type by its name. `normalize` sorts properties, aliases and the keys of JSON objects. */
-export const printAvro = (schema: AvroSchema, normalize: boolean): string =>
-  new Printer(schema.referenced, normalize).type(schema.root, "", 0)
+/** Prints a referenced type by its name. */
+export const printAvro = (schema: AvroSchema, style: Style): string =>
+  new Printer(schema.referenced, style).type(schema.root, "", 0)

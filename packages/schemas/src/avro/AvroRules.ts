@@ -1,7 +1,10 @@
 /**
- * Avro's schema resolution rules for one pair of types, as Java's `SchemaCompatibility` applies them. Logical types
- * play no part. `AvroCompatibility.ts` applies these rules to whole schemas.
+ * Avro's schema resolution rules for one pair of types. A pair passes if Java's `SchemaCompatibility` accepts it and
+ * Java's reader can read it. `AvroCompatibility.ts` applies these rules to whole schemas.
  */
+import { decimalOf } from "./AvroDecimal.ts"
+import { defaultPasses } from "./AvroDefaults.ts"
+import { LOOKUP_STEPS, type Resolver, readsPrimitive, typesOf } from "./AvroResolver.ts"
 import {
   type AvroType,
   type EnumType,
@@ -10,45 +13,65 @@ import {
   type Name,
   type NamedType,
   type RecordType,
-  typeName,
   type UnionType
 } from "./AvroType.ts"
-import { list } from "./ExactJson.ts"
+import { describe, list } from "./ExactJson.ts"
 
 /** Receives the findings for one pair. `step` extends the path: `.field`, `[]` for items, `{}` for a map's values. */
 export interface Findings {
+  readonly resolver: Resolver
   /** The pair is compatible only if this inner pair is. */
   requires(reader: AvroType, writer: AvroType, step: string): void
-  /** The message is a function, because most failed pairs are never reported. */
+  /** The message is a function, because only the first reasons are reported. */
   violates(rule: string, step: string, message: () => string): void
   /** Counts work towards the limit of the comparison. */
   spend(steps: number): void
 }
 
-/** The reader types for each primitive writer type. */
-const READERS: Readonly<Partial<Record<AvroType["kind"], ReadonlyArray<string>>>> = {
-  null: ["null"],
-  boolean: ["boolean"],
-  int: ["int", "long", "float", "double"],
-  long: ["long", "float", "double"],
-  float: ["float", "double"],
-  double: ["double"],
-  bytes: ["bytes", "string"],
-  string: ["string", "bytes"]
+const TIME = /^(?:date|time-(?:millis|micros)|(?:local-)?timestamp-(?:millis|micros|nanos))$/
+
+/** Returns what the number in a decimal, a date or a time counts. Readers do not convert between units. */
+const unitOf = (type: AvroType): string | undefined => {
+  const decimal = decimalOf(type)
+  if (decimal !== undefined) return `a decimal with the scale ${decimal.scale}`
+  const name = type.kind === "int" || type.kind === "long" ? type.properties.get("logicalType") : undefined
+  if (typeof name !== "string" || !TIME.test(name)) return undefined
+  // Avro ignores a logical type on the wrong underlying type.
+  return (type.kind === "int") === (name === "date" || name === "time-millis") ? name.replace("local-", "") : undefined
 }
-/** A lookup of a symbol or an alias costs a fraction of a step, so that the largest enum can still be compared. */
-const LOOKUP_STEPS = 1 / 4
 
-export const readsPrimitive = (reader: AvroType, writer: AvroType): boolean =>
-  READERS[writer.kind]?.includes(reader.kind) === true
+export const isPlainlyReadable = (reader: AvroType, writer: AvroType): boolean =>
+  readsPrimitive(reader, writer) && unitOf(reader) === unitOf(writer)
 
-export const label = (type: AvroType): string => (isNamed(type) ? `${type.kind} ${type.fullName}` : type.kind)
+const checkUnit = (reader: AvroType, writer: AvroType, findings: Findings): void => {
+  const [wanted, given] = [unitOf(reader), unitOf(writer)]
+  if (wanted === undefined || given === undefined || wanted === given) return
+  findings.violates(
+    "LOGICAL_TYPE_MISMATCH",
+    "",
+    () =>
+      `The reader has ${wanted}, but the writer has ${given}, so the reader would get wrong values. ` +
+      "Keep the logical type, or add a new field."
+  )
+}
+
+const label = (type: AvroType): string => (isNamed(type) ? `${type.kind} ${type.fullName}` : type.kind)
 
 /** Java never matches an alias in the null namespace if the type itself has a namespace. */
 const usableAliases = (type: NamedType): ReadonlyArray<Name> =>
   type.aliases.filter((alias) => alias.namespace !== "" || type.namespace === "")
 
 const checkName = (reader: NamedType, writer: NamedType, findings: Findings): void => {
+  const renamed = findings.resolver.nameOf(writer)
+  if (reader.kind !== "record" && renamed !== writer && renamed.name !== reader.name) {
+    return findings.violates(
+      "NAME_MISMATCH",
+      "",
+      () =>
+        `An alias renames the writer's ${label(writer)} to ${renamed.fullName} everywhere, ` +
+        `but here the reader has ${reader.fullName}. Remove the alias, or use one type in both places.`
+    )
+  }
   if (reader.name === writer.name) return
   findings.spend(reader.aliases.length * LOOKUP_STEPS)
   if (usableAliases(reader).some((alias) => alias.fullName === writer.fullName)) return
@@ -92,23 +115,76 @@ const checkField = (field: Field, writer: RecordType, findings: Findings): void 
         `Remove the alias ${second.name}.`
     )
   }
+  const chosen = findings.resolver.fieldsOf(writer).get(field.name)
   if (source !== undefined) findings.requires(field.type, source.type, step)
-  else if (field.default === undefined) {
-    findings.violates(
-      "READER_FIELD_MISSING_DEFAULT_VALUE",
-      step,
-      () =>
-        `The reader's field ${field.name} has no default, and the writer does not have the field. ` +
-        "Give the field a default, or an alias if it was renamed."
-    )
-  }
+  if (chosen !== undefined) findings.requires(field.type, chosen.type, step)
+  if (source === undefined || chosen === undefined) checkDefault(field, source, findings)
 }
 
-/** Checks any pair except a reader's union against a single type. For that pair, see `BranchIndex`. */
+/** `unused` is a field of the writer that matches, but that Java's reader does not choose. */
+const checkDefault = (field: Field, unused: Field | undefined, { spend, violates }: Findings): void => {
+  if (defaultPasses(field, "value", spend) && defaultPasses(field, "read", spend)) return
+  violates("READER_FIELD_MISSING_DEFAULT_VALUE", `.${field.name}`, () => {
+    if (unused !== undefined) {
+      return (
+        `The reader's field ${field.name} has no usable default, and does not get the writer's field ${unused.name}. ` +
+        "Remove that alias from other fields. If the record's namespace has changed, add its old full name as an alias."
+      )
+    }
+    if (field.default === undefined) {
+      return (
+        `The reader's field ${field.name} has no default, and the writer does not have the field. ` +
+        "Give the field a default, or an alias if it was renamed."
+      )
+    }
+    const type = field.type.kind === "union" ? "the union's first branch" : `its type, ${label(field.type)}`
+    return (
+      `The writer does not have the field ${field.name}, and the reader's default, ${describe(field.default)}, ` +
+      `does not fit ${type}. Correct the default${field.default === null ? ', or use a union that starts with "null"' : ""}.`
+    )
+  })
+}
+
+const checkBranch = (reader: UnionType, writer: AvroType, findings: Findings): void => {
+  const obstacle = findings.resolver.obstacle(reader, writer)
+  if (obstacle !== undefined) {
+    findings.violates(
+      "READER_DEFAULT_INVALID",
+      "",
+      () =>
+        `The default of the reader's field ${obstacle.record.fullName}.${obstacle.field.name} does not fit its type, ` +
+        `so Java fails while it searches the union for the writer's ${label(writer)}. Correct the default.`
+    )
+  }
+  const branch = findings.resolver.branch(reader, writer)
+  if (branch !== undefined) return findings.requires(branch, writer, "")
+  findings.violates(
+    "MISSING_UNION_BRANCH",
+    "",
+    () =>
+      `The reader's union has no branch for the writer's type, ${label(writer)}. ` +
+      `Add the type to the union${isNamed(writer) ? ", or its full name to the aliases of a branch" : ""}.`
+  )
+}
+
+/** If two unions differ only in namespaces, Java matches their branches by position. */
+const checkUnion = (reader: AvroType, writer: UnionType, { resolver, requires, spend }: Findings): void => {
+  spend(writer.branches.length)
+  const byPosition =
+    reader.kind === "union" &&
+    writer.branches.some(
+      (branch, i) => resolver.branch(reader, branch) !== reader.branches[i] || resolver.obstacle(reader, branch)
+    ) &&
+    resolver.alike(reader, writer, "encoding")
+  for (const [i, branch] of writer.branches.entries()) requires(byPosition ? reader.branches[i]! : reader, branch, "")
+}
+
 export const checkPair = (reader: AvroType, writer: AvroType, findings: Findings): void => {
+  checkUnit(reader, writer, findings)
   if (writer.kind === "union") {
-    findings.spend(writer.branches.length)
-    for (const branch of writer.branches) findings.requires(reader, branch, "")
+    checkUnion(reader, writer, findings)
+  } else if (reader.kind === "union") {
+    checkBranch(reader, writer, findings)
   } else if (reader.kind === "record" && writer.kind === "record") {
     checkName(reader, writer, findings)
     for (const field of reader.fields.values()) checkField(field, writer, findings)
@@ -137,35 +213,34 @@ export const checkPair = (reader: AvroType, writer: AvroType, findings: Findings
   }
 }
 
-/** Finds the branches of a reader's union that might read a writer's type, without a scan of the whole union. */
-export class BranchIndex {
-  private readonly union: UnionType
-  private readonly byName = new Map<string, Array<AvroType>>()
-  private readonly byAlias = new Map<string, Array<AvroType>>()
-
-  constructor(union: UnionType, findings: Findings) {
-    this.union = union
-    const add = (index: Map<string, Array<AvroType>>, key: string, branch: AvroType): void => {
-      if (index.get(key)?.push(branch) === undefined) index.set(key, [branch])
+/** To apply aliases, Java rebuilds and validates the whole writer's schema, including the parts that it skips. */
+export const checkRenaming = (writer: AvroType, { resolver, spend, violates }: Findings): void => {
+  const collision = (what: string) => () =>
+    `The reader's aliases give the same name to two ${what}. Remove one of the aliases.`
+  for (const type of new Set(typesOf(writer))) {
+    if (type.kind === "union") {
+      const names = type.branches.map((branch) => (isNamed(branch) ? resolver.nameOf(branch).fullName : branch.kind))
+      if (new Set(names).size === names.length) continue
+      violates(
+        "AMBIGUOUS_TYPE_ALIAS",
+        "",
+        collision(`branches of the writer's union of ${list([...type.positions.keys()])}`)
+      )
     }
-    for (const branch of union.branches) {
-      if (!isNamed(branch)) continue
-      findings.spend(branch.aliases.length * LOOKUP_STEPS)
-      add(this.byName, branch.name, branch)
-      for (const alias of usableAliases(branch)) add(this.byAlias, alias.fullName, branch)
+    if (type.kind !== "record") continue
+    if (resolver.fieldsOf(type).size < type.fields.size) {
+      violates("AMBIGUOUS_FIELD_ALIAS", "", collision(`fields of the writer's ${label(type)}`))
     }
-  }
-
-  /** Returns the `n`th candidate, or undefined after the last one. The best match is first, and may appear again. */
-  candidate(writer: AvroType, n: number): AvroType | undefined {
-    const exact: Array<AvroType> = []
-    for (const name of READERS[writer.kind] ?? [typeName(writer)]) {
-      const branch = this.union.branches[this.union.positions.get(name) ?? -1]
-      if (branch !== undefined) exact.push(branch)
+    for (const field of type.fields.values()) {
+      if (field.default === undefined || defaultPasses(field, "validated", spend, (one) => resolver.fieldsOf(one)))
+        continue
+      violates(
+        "WRITER_DEFAULT_INVALID",
+        "",
+        () =>
+          `The default of the writer's field ${type.fullName}.${field.name} does not fit its type, so Java cannot ` +
+          "read the data with a schema that has aliases. Correct the default, or remove the reader's aliases."
+      )
     }
-    if (n < exact.length || !isNamed(writer)) return exact[n]
-    const aliased = this.byAlias.get(writer.fullName) ?? []
-    const rest = n - exact.length
-    return aliased[rest] ?? this.byName.get(writer.name)?.[rest - aliased.length]
   }
 }

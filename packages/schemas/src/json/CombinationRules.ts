@@ -21,6 +21,7 @@ function unionRules(prover: Prover, { keyword, branches }: Union, writer: Shape,
   const candidates = [...branches.entries()].filter(([, one]) => !areDistinct(prover, writer, prover.shapes.of([one])))
   // Trying an unchanged branch first saves a full comparison with every branch before it.
   const unchanged = candidates.find(([, one]) => writer.parts.some((part) => prover.equivalence.same(one, part)))
+  let ambiguous: Reasons | undefined
   let closest: Reasons | undefined
   for (const [index, branch] of unchanged ? [unchanged] : candidates) {
     const reasons = prover.acceptsWhole(branch, writer, mode)
@@ -29,14 +30,16 @@ function unionRules(prover: Prover, { keyword, branches }: Union, writer: Shape,
     if (keyword === "anyOf") return PROVEN
     const second = candidates.find(([other, one]) => other !== index && mayMatch(prover, one, writer, mode))
     if (second === undefined) return PROVEN
-    return reason(
+    ambiguous ??= reason(
       "ONE_OF_AMBIGUOUS",
       `A value of the writer may match both branch ${index + 1} and branch ${second[0] + 1} of the reader's oneOf, ` +
         "which then rejects it. Use anyOf, or give each branch a required property with its own const."
     )
+    // A closed branch may have passed only because it skips properties, so a later branch can still be the right one.
+    if (mode !== "lenient") break
   }
   const message = `No branch of the reader's ${keyword} accepts the writer's ${describe(prover, writer)}.`
-  return closest ?? reason("UNION_BRANCH_REMOVED", `${message} Add a branch for it.`)
+  return ambiguous ?? closest ?? reason("UNION_BRANCH_REMOVED", `${message} Add a branch for it.`)
 }
 
 function mayMatch(prover: Prover, branch: Schema, writer: Shape, mode: Mode): boolean {

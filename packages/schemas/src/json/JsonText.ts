@@ -9,14 +9,19 @@ export type JsonObject = Map<string, Json>
 const STRICT: Dialect<Decimal> = { Number: Decimal, nestingMax: NESTING_MAX, lenient: false }
 
 export const parseJson = (text: string, reject: Reject): Json => new JsonParser(text, STRICT, reject).parse()
+export const parseSchemaJson = (text: string, reject: Reject): Json =>
+  new JsonParser(text, { ...STRICT, nonFinite: true }, reject).parse()
 export const compactJson = (text: string, reject: Reject): string => new JsonParser(text, STRICT, reject).compact()
 
 export const sortedEntries = <Value>(map: ReadonlyMap<string, Value>): Array<[string, Value]> =>
   [...map].sort((a, b) => (a[0] < b[0] ? -1 : 1))
 
-/** Prints JSON without spaces. `sorted` sorts the keys. `canonical` also gives equal numbers the same text. */
-export function printJson(value: Json, style: "given" | "sorted" | "canonical" = "given"): string {
-  if (value instanceof Decimal) return style === "canonical" ? value.key : value.text
+/**
+ * Prints JSON without spaces. `sorted` sorts the keys, `numeric` gives equal numbers the same text, and `canonical` does
+ * both.
+ */
+export function printJson(value: Json, style: "given" | "sorted" | "numeric" | "canonical" = "given"): string {
+  if (value instanceof Decimal) return style === "canonical" || style === "numeric" ? value.key : value.text
   if (value === null || typeof value !== "object") return JSON.stringify(value)
   // Concatenation does not copy the text at each level of nesting, as `join` would.
   let text = ""
@@ -28,7 +33,7 @@ export function printJson(value: Json, style: "given" | "sorted" | "canonical" =
     }
     return `[${text}]`
   }
-  for (const [name, member] of style === "given" ? value : sortedEntries(value)) {
+  for (const [name, member] of style === "given" || style === "numeric" ? value : sortedEntries(value)) {
     text += `${comma}${JSON.stringify(name)}:${printJson(member, style)}`
     comma = ","
   }

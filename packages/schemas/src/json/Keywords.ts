@@ -2,8 +2,7 @@
  * Checks the keywords of one schema object and turns them into a `Schema`. Compiling a meta-schema for this check would
  * cost the first registration tens of milliseconds.
  *
- * Unknown keywords are annotations, and so is `format`. As in Ajv, the keywords beside `$ref` apply in every draft, and
- * drafts 4 and 6 have the keywords of draft 7.
+ * Unknown keywords are annotations, and so is `format`. `Readings.ts` has the keywords that validators disagree about.
  */
 import { InvalidSchema } from "../model/SchemaFormat.ts"
 import { Decimal } from "./Decimal.ts"
@@ -96,14 +95,11 @@ const isTypes = (value: Json): value is string | Array<string> =>
   isType(value) || (isArray(value) && value.length > 0 && value.every(isType))
 const EXPECTED_TYPES = `one or more of ${[...TYPES.keys()].join(", ")}`
 
-/** Reads everything except identifiers and references. */
+/** Reads everything except identifiers, definitions and references. */
 export function readKeywords(keywords: Keywords, draft: Draft): Schema {
   const schema = new Schema()
   for (const annotation of ["title", "description", "format"]) keywords.string(annotation)
-  keywords.map("definitions")
-  // Before 2019-09, `$defs` is an unknown keyword, which may also hold other things than schemas.
-  keywords.map("$defs", (json, place) => (draft >= 2019 || isObject(json) ? keywords.read(json, place) : ANYTHING))
-  schema.hasDefault = keywords.json.has("default")
+  schema.default = keywords.json.get("default")
   schema.allOf = keywords.list("allOf", 1) ?? schema.allOf
   const before = keywords.found
   readValueKeywords(keywords, schema)

@@ -20,7 +20,7 @@ export function objectRules(prover: Prover, reader: Schema, writer: Shape, mode:
       ...unnamedPropertyRules(prover, reader, writer, mode),
       ...propertyNameRules(prover, reader, writer)
     ]),
-    ...collect(reader.dependencies, ([name, wanted]) => dependencyRules(prover, wanted, writer, name, mode)),
+    ...collect(reader.dependencies, ([name]) => dependencyRules(prover, reader, writer, name, mode)),
     ...sizeRules(reader, writer, "Properties")
   ]
 }
@@ -41,13 +41,24 @@ export function mentions(prover: Prover, writer: Shape, name: string): boolean {
   return false
 }
 
+/** A validator checks a default after it has filled it in. */
+function defaultFits(prover: Prover, reader: Schema, name: string, holder: Schema): boolean {
+  const { shapes, cases } = prover
+  const value = shapes.of([shapes.derive("default", [holder], () => cases.literal(holder.default!))])
+  const { parts } = shapes.property(shapes.of([reader]), name)
+  return prover.inside(() => parts.every((part) => prover.accepts(part, value, "strict").length === 0))
+}
+
 function requiredRules(prover: Prover, reader: Schema, writer: Shape, name: string, mode: Mode): Reasons {
   if (writer.required.has(name)) return PROVEN
   const parts = prover.shapes.flatten(reader.properties.get(name) ?? ANYTHING)
   prover.spend(parts.length / 50)
-  if (mode !== "exact" && parts.some((part) => part.hasDefault)) return PROVEN
-  const message =
-    "The reader requires this property, but the writer may omit it. Make it optional, or give it a default."
+  const fallback = mode === "exact" ? undefined : parts.find((part) => part.default !== undefined)
+  if (fallback !== undefined && defaultFits(prover, reader, name, fallback)) return PROVEN
+  const advice = fallback
+    ? `correct its default: ${quote(fallback.default!)} does not match its schema`
+    : "give it a default"
+  const message = `The reader requires this property, but the writer may omit it. Make it optional, or ${advice}.`
   return reason("REQUIRED_PROPERTY_ADDED", message, propertyStep(name))
 }
 
@@ -65,13 +76,14 @@ function propertyRules(prover: Prover, reader: Schema, writer: Shape, name: stri
     const same = writer.parts.flatMap((part) => part.patternProperties.get(pattern) ?? [])
     return prover.accepts(wanted, shapes.of([...given.parts, ...same]), mode)
   })
+  if (mode === "lenient" && additional === NOTHING) additional = undefined
   const wanted = named ?? additional
   const own = wanted ? prover.accepts(wanted, given, mode) : PROVEN
   if (own.length === 0 && matched.length === 0) return PROVEN
   const step = propertyStep(name)
   prover.spend(writer.parts.length / 10)
   if (named && !writer.parts.some((part) => part.properties.has(name))) {
-    if (mode === "lenient" && !mentions(prover, writer, name)) return PROVEN
+    if (mode === "lenient" && given === shapes.anything && !mentions(prover, writer, name)) return PROVEN
     return addedProperty(given === shapes.anything, step)
   }
   if (additional !== NOTHING || own.length === 0) return under(step, [...own, ...matched], prover.spend)
@@ -81,18 +93,18 @@ function propertyRules(prover: Prover, reader: Schema, writer: Shape, name: stri
 }
 
 function addedProperty(open: boolean, step: string): Reasons {
-  const lenient = "or set the subject's compatibilityPolicy to LENIENT."
   return open
     ? reason(
         "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL",
         "The reader restricts this property, but the writer's object is open, so its data may hold any value under " +
-          `this name. Use additionalProperties: false from the first version, ${lenient}`,
+          "this name. Use additionalProperties: false from the first version, or set the subject's " +
+          "compatibilityPolicy to LENIENT.",
         step
       )
     : reason(
         "PROPERTY_ADDED_TO_PARTIALLY_OPEN_CONTENT_MODEL",
         "The reader rejects values that the writer's additionalProperties or patternProperties allow under this " +
-          `name. Accept those values too, ${lenient}`,
+          "name. Accept those values too.",
         step
       )
 }
@@ -114,7 +126,11 @@ function unnamedPropertyRules(prover: Prover, reader: Schema, writer: Shape, mod
     })
     return shapes.of(schemas)
   }
+  // A branch that is still undecided may name or restrict more properties.
+  const isOpen = (pattern: string | undefined): boolean =>
+    unnamed(pattern) === shapes.anything && prover.cases.undecided(writer).length === 0
   const patterns = collect(reader.patternProperties, ([pattern, wanted]) => {
+    if (mode === "lenient" && isOpen(pattern)) return PROVEN
     const reasons = prover.accepts(wanted, unnamed(pattern), mode)
     if (reasons.length === 0 || writer.parts.some((part) => part.patternProperties.has(pattern)))
       return under(".*", reasons, prover.spend)
@@ -122,6 +138,7 @@ function unnamedPropertyRules(prover: Prover, reader: Schema, writer: Shape, mod
     return reason("PATTERN_PROPERTY_ADDED", `${message} Remove the pattern from the reader's patternProperties.`, ".*")
   })
   if (reader.additionalProperties === undefined) return patterns
+  if (mode === "lenient" && (reader.additionalProperties === NOTHING || isOpen(undefined))) return patterns
   const reasons = prover.accepts(reader.additionalProperties, unnamed(undefined), mode)
   if (reasons.length === 0 || reader.additionalProperties !== NOTHING)
     return [...patterns, ...under(".*", reasons, prover.spend)]
@@ -145,7 +162,7 @@ function propertyNameRules(prover: Prover, reader: Schema, writer: Shape): Reaso
   return reason("PROPERTY_NAMES_NARROWED", message)
 }
 
-function dependencyRules(prover: Prover, wanted: Schema, writer: Shape, name: string, mode: Mode): Reasons {
+function dependencyRules(prover: Prover, reader: Schema, writer: Shape, name: string, mode: Mode): Reasons {
   const { shapes } = prover
   const present = shapes.derive(`has ${name}`, [], () => makeSchema({ types: OBJECT, required: new Set([name]) }))
   const given = shapes.of([
@@ -153,8 +170,10 @@ function dependencyRules(prover: Prover, wanted: Schema, writer: Shape, name: st
     present,
     ...writer.parts.flatMap((part) => part.dependencies.get(name) ?? [])
   ])
-  const [first] = prover.accepts(wanted, given, mode)
-  if (first === undefined || (mode === "lenient" && !mentions(prover, writer, name))) return PROVEN
+  const [first] = prover.accepts(reader.dependencies.get(name)!, given, mode)
+  if (first === undefined) return PROVEN
+  if (mode === "lenient" && mentions(prover, shapes.of([reader]), name) && !mentions(prover, writer, name))
+    return PROVEN
   const context = `The reader has a dependency for objects with ${quote(name)} that the writer does not ensure.`
   return reason("DEPENDENCY_NARROWED", `${context} ${first.message}`, first.path)
 }

@@ -12,7 +12,8 @@ export type Reasons = ReadonlyArray<Incompatibility>
 
 /**
  * `strict` assumes that the reader fills in the default of a missing required property. `lenient` also assumes that the
- * writer sends no property that it does not name. `exact` assumes neither, as a proof under a negation must.
+ * writer's open objects have no property that they do not name, and that the reader's closed objects skip unknown
+ * properties. `exact` assumes nothing, as a proof under a negation must.
  */
 export type Mode = "exact" | "strict" | "lenient"
 

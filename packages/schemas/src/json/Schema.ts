@@ -107,7 +107,7 @@ export class Schema {
   not: Schema | undefined
   condition: Condition | undefined
 
-  hasDefault = false
+  default: Json | undefined
   /** OpenAPI's `discriminator.propertyName`. */
   discriminator: string | undefined
   /** Whether only `allOf` restricts the value. */

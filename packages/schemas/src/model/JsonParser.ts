@@ -7,6 +7,8 @@ export interface Dialect<N> {
   readonly nestingMax: number
   /** Allows what Avro's Java parser allows: comments, control characters after the value, and any exponent. */
   readonly lenient: boolean
+  /** Reads a bare `NaN` or `Infinity`, which Python prints, as a string. */
+  readonly nonFinite?: boolean
 }
 
 /** Makes the error to throw. `position` has the line and the column. */
@@ -147,7 +149,8 @@ export class JsonParser<N> {
       if (number.length > NUMBER_CHARACTERS_MAX) this.fail(`a number of more than ${NUMBER_CHARACTERS_MAX} characters`)
       return new this.dialect.Number(number)
     }
-    const word = WORDS.find((one) => this.text.startsWith(String(one), this.at))
+    const words = this.dialect.nonFinite ? [...WORDS, "NaN", "Infinity", "-Infinity"] : WORDS
+    const word = words.find((one) => this.text.startsWith(String(one), this.at))
     if (word === undefined) this.fail("expected a value")
     this.at += String(word).length
     return word

@@ -13,6 +13,9 @@ const reasons = (reader: Node, writer: Node) => compare(reader, writer).map(({ r
 const order = (...fields: ReadonlyArray<Node>) => record("shop.Order", ...fields)
 const list = (value: string) => record("List", field("next", ["null", "List"]), field("value", value))
 const id = field("id", "int")
+const time = (logicalType: string) => ({ type: "long", logicalType })
+const badDefault = field("note", "string", { default: null })
+const key = field("key", "int", { aliases: ["id"] })
 
 it("allows exactly the promotions of the specification", () => {
   const promotions = PRIMITIVES.flatMap((writer) =>
@@ -36,8 +39,20 @@ it.each([
   ["the enum has a default", { ...enumOf("E", "A"), default: "A" }, enumOf("E", "A", "B")],
   ["a type becomes a union", ["null", "long"], "int"],
   ["one type reads all branches", "double", ["int", "float"]],
-  ["a second branch with the same name fits", [record("a.R", id), record("b.R")], record("a.R")],
-  ["a logical type changes", decimal(4, 2), decimal(9, 0)],
+  ["one of two moved records fits", [record("a.R"), record("b.R", id)], record("c.R")],
+  ["only the namespace in a union changes", ["null", enumOf("b.E", "A")], ["null", enumOf("a.E", "A")]],
+  [
+    "one of two uses of a record is renamed",
+    order(field("a", { ...record("B"), aliases: ["A"] }), field("b", ["null", record("A")])),
+    order(field("a", record("A")), field("b", ["null", "A"]))
+  ],
+  ["a decimal gets more digits", decimal(9, 2), decimal(4, 2)],
+  ["a logical type is added", time("timestamp-millis"), "long"],
+  ["a bad default is not used", order(badDefault), order(badDefault, id)],
+  ["a bad default is in an unchanged union", [order(badDefault), record("B")], [order(badDefault), record("B")]],
+  ["a schema with a bad default only gets a doc", { ...order(key, badDefault), doc: "d" }, order(key, badDefault)],
+  ["a default fits the second branch", order(field("f", ["string", "null"], { default: null })), order()],
+  ["a default is not finite", order(field("f", "double", { default: "NaN" })), order()],
   ["a recursive type is promoted", list("long"), list("int")]
 ])("is compatible if %s", (_, reader, writer) => {
   expect(compare(reader, writer)).toEqual([])
@@ -46,6 +61,15 @@ it.each([
 it.each([
   ["READER_FIELD_MISSING_DEFAULT_VALUE Order.id", order(id), order()],
   ["READER_FIELD_MISSING_DEFAULT_VALUE Order.e", order(field("e", { ...enumOf("E", "A"), default: "A" })), order()],
+  ["READER_FIELD_MISSING_DEFAULT_VALUE R.id", [record("a.R", id), record("b.R")], record("a.R")],
+  ["READER_FIELD_MISSING_DEFAULT_VALUE Order.id", order(key, id), order(id)],
+  ["READER_FIELD_MISSING_DEFAULT_VALUE Order.key", record("other.Order", key), order(id)],
+  ["READER_DEFAULT_INVALID B", [order(badDefault), record("B")], record("B")],
+  ["WRITER_DEFAULT_INVALID Order", order(key), order(id, badDefault)],
+  ["AMBIGUOUS_TYPE_ALIAS A", { ...record("A"), aliases: ["B"] }, [record("A"), record("B")]],
+  ["MISSING_UNION_BRANCH E", ["null", enumOf("b.E", "A", "B")], ["null", enumOf("a.E", "A")]],
+  ["LOGICAL_TYPE_MISMATCH bytes", decimal(9, 2), decimal(9, 0)],
+  ["LOGICAL_TYPE_MISMATCH long", ["null", time("timestamp-micros")], time("timestamp-millis")],
   ["TYPE_MISMATCH Order.id", order(id), order(field("id", "long"))],
   ["TYPE_MISMATCH Order.id", order(id), order(field("id", ["null", "int"]))],
   ["TYPE_MISMATCH Order.f[]{}", order(field("f", array(map("int")))), order(field("f", array(map("string"))))],
@@ -67,14 +91,25 @@ it.each([
   expect(reasons(reader, writer)).toEqual([reason])
 })
 
-it("does not keep a result that relied on a pair which failed later", () => {
-  // The pair of the Inner records looks compatible while the first pair of R records is still being compared.
-  // Java keeps that result and calls the schemas compatible, although it cannot read the second field.
-  const inner = record("Inner", field("back", "a.R"))
-  const reader = [record("a.R", field("inner", inner), id), record("b.R")]
-  const writer = record("a.R", field("inner", inner))
-  const outer = (first: Node) => record("Outer", field("first", first), field("second", "a.Inner"))
-  expect(reasons(outer(reader), outer(writer))).toEqual(["READER_FIELD_MISSING_DEFAULT_VALUE Outer.second.back.id"])
+it.each<[Node, Node]>([
+  ["string", null],
+  ["int", "0"],
+  ["int", 2 ** 31],
+  ["long", 1.5],
+  ["boolean", "false"],
+  [decimal(4, 2), 0],
+  [["null", "int"], "null"],
+  [enumOf("E", "A"), "B"],
+  [[enumOf("E", "A"), "null"], null],
+  [array("int"), null],
+  [array("int"), ["1"]],
+  [map("int"), []],
+  [record("R", id), {}],
+  ["Order", {}]
+])("a new field of the type %j cannot have the default %j", (type, value) => {
+  expect(compare(order(field("f", type, { default: value })), order())).toEqual([
+    { rule: "READER_FIELD_MISSING_DEFAULT_VALUE", path: "Order.f", message: expect.stringContaining("does not fit") }
+  ])
 })
 
 describe("large schemas", () => {
@@ -106,14 +141,14 @@ describe("large schemas", () => {
   })
 
   it("gives up if every branch has to be compared with every branch", () => {
-    const union = (length: number, size: number) => times(length, (i) => fixed(`n${i}.Value`, size))
+    const union = (length: number, n: number) => times(length, (i) => record(`n${n}_${i}.V`, field(`f${n}`, "int")))
     expect(() => compare(union(300, 1), union(300, 2))).toThrow(
       expect.objectContaining({
         constructor: InvalidSchema,
         message: expect.stringContaining("too complex to compare")
       })
     )
-    expect(() => compare(union(300, 1), union(300, 2))).toThrow(/in 1\d{4} steps/)
+    expect(() => compare(union(300, 1), union(300, 2))).toThrow(/in 2\d{4} steps/)
     expect(() => compare(union(5_000, 1), union(5_000, 2))).toThrow("in 200000 steps")
   })
 })

@@ -21,6 +21,11 @@ describe("the stored text", () => {
       '{"type":"fixed","name":"F","namespace":"my-db.2024","size":1}'
     ],
     ["allows control characters at the end", '"int"\0\x1a', '"int"'],
+    [
+      "unwraps the use of a name",
+      source(record("a.Outer$.R", field("f", ["null", { type: "R", p: 1 }]))).text,
+      '{"type":"record","name":"R","namespace":"a.Outer$","fields":[{"name":"f","type":["null","R"]}]}'
+    ],
     ["allows comments", '/* a */ [ // b\n"int"]\n', '["int"]'],
     [
       "keeps the order of properties and the digits of integers",
@@ -96,7 +101,7 @@ describe("an invalid schema", () => {
     [record("R", field("a-b", "int")), '"a-b" is not valid as a field name'],
     [record("R", field("f", "int", { order: "up" })), 'at R.f: "order" must be'],
     [record("R", field("f", "float", { default: "x" })), 'the default "x" is not a number'],
-    [record("R", field("f", { type: "R" })), "write its name without the enclosing object"],
+    [record("R", field("f", { type: "S" })), "Undefined schema: S"],
     [record("my app.R"), '"my app" is not valid as a part of a namespace'],
     [record("int"), "is a primitive type"],
     [{ type: "record", name: "R" }, '"fields" must be an array'],

@@ -40,6 +40,7 @@ const SYMBOLS = ["RED", "GREEN", "BLUE", "NaN", "_4"]
 const LOGICAL = [
   { type: "int", logicalType: "date" },
   { type: "long", logicalType: "timestamp-micros" },
+  { type: "long", logicalType: "timestamp-millis" },
   { type: "string", logicalType: "uuid" },
   { type: "bytes", logicalType: "decimal", precision: 30, scale: 4 },
   { type: "bytes", logicalType: "decimal", precision: 2, scale: 5 },
@@ -103,10 +104,26 @@ export class SchemaGenerator {
     return this.decorate(node)
   }
 
+  /** Returns a default that usually fits the type, or one of its branches. */
+  private defaultFor(type: Node): Node {
+    const { random } = this
+    if (random.percent(8)) return this.json()
+    if (Array.isArray(type)) return this.defaultFor(random.pick(type))
+    if (type.symbols) return random.pick(SYMBOLS)
+    if (type.items) return random.percent(50) ? [] : [this.defaultFor(type.items)]
+    if (type.values) return random.percent(50) ? {} : { key: this.defaultFor(type.values) }
+    const kind = type.type ?? type
+    if (kind === "null" || kind === "boolean") return kind === "null" ? null : true
+    if (["string", "bytes", "fixed"].includes(kind)) return random.pick(TEXTS)
+    if (PRIMITIVES.includes(kind)) return random.percent(70) ? 1 : `#${random.pick(NUMBERS)}`
+    const fields: Array<Node> = (type.fields ?? []).filter(() => random.percent(90))
+    return Object.fromEntries(fields.map((field) => [field.name, this.defaultFor(field.type)]))
+  }
+
   field(name: string, namespace: string, depth: number): Node {
     const { random } = this
     const field: Node = { name, type: this.type(namespace, depth) }
-    if (random.percent(40)) field.default = this.json()
+    if (random.percent(40)) field.default = this.defaultFor(field.type)
     if (random.percent(10)) field.order = random.pick(["ascending", "descending", "IGNORE"])
     if (random.percent(8)) field.aliases = [`old_${name}`, "former"]
     return this.decorate(field)
@@ -119,6 +136,7 @@ export class SchemaGenerator {
     const usable = this.defined.filter((name) => namespace === "" || name.includes("."))
     if (choice === 4 && usable.length > 0) {
       const name = random.pick(usable)
+      if (random.percent(15)) return { type: name, doc: "dropped" }
       const simple = name.slice(name.lastIndexOf(".") + 1)
       return name === `${namespace}.${simple}` && random.percent(60) ? simple : name
     }
@@ -169,7 +187,11 @@ export class SchemaGenerator {
       return random.percent(15) ? (node[0] ?? "null") : random.shuffled(node).slice(random.below(2))
     }
     if (!inUnion && node !== "null" && random.percent(15)) return ["null", node]
+    if (!inUnion && isNamed(node) && random.percent(10)) {
+      return random.shuffled([this.changeNamed(structuredClone(node)), { ...node, namespace: "moved" }])
+    }
     if (isNamed(node)) return this.changeNamed(node)
+    if (node?.logicalType !== undefined && random.percent(50)) return structuredClone(random.pick(LOGICAL))
     if (node?.items !== undefined && random.percent(30)) return { type: "map", values: node.items }
     if (!PRIMITIVES.includes(node?.type ?? node)) return node
     return random.pick(["string", "bytes"].includes(node.type ?? node) ? ["string", "bytes"] : PRIMITIVES.slice(1, 6))
@@ -189,7 +211,8 @@ export class SchemaGenerator {
       return { ...node, symbols, default: random.percent(30) ? symbols[0] : undefined }
     }
     const [first, ...rest] = random.shuffled<Node>(node.fields)
-    const choice = first === undefined ? 0 : random.below(5)
+    const choice = first === undefined ? 0 : random.below(6)
+    if (choice === 5) node.fields.push({ name: `${first.name}3`, type: first.type, aliases: [first.name] })
     if (choice === 0) node.fields.push(this.field(`added${random.below(100)}`, node.namespace ?? "", 2))
     if (choice === 1) node.fields = node.fields.filter((field: Node) => field !== first)
     if (choice === 2) node.fields = [first, ...rest]

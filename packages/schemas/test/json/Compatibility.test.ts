@@ -61,6 +61,12 @@ describe("a newly required property", () => {
     expect(broken(object({ a: withDefault }, required), object({ a: STRING }))).toEqual([])
   })
 
+  test.each([null, 1, "too long"])("cannot have the default %j, which its schema rejects", (value) => {
+    expect(compare(closed({ a: { ...STRING, maxLength: 3, default: value } }, required), closed({}))).toMatchObject([
+      { rule: "REQUIRED_PROPERTY_ADDED", message: expect.stringContaining("correct its default") }
+    ])
+  })
+
   test("may have its default in a definition", () => {
     const reader = closed({ a: { $ref: "#/$defs/a" } }, { ...required, $defs: { a: withDefault } })
     expect(broken(reader, closed({}))).toEqual([])
@@ -92,6 +98,22 @@ describe("the LENIENT policy", () => {
     expect(broken(wrap(before), wrap(after), true)).toEqual([])
   })
 
+  test.each([
+    ["closing an object", closed({ id: STRING }), before],
+    ["restricting unnamed properties", { ...before, additionalProperties: NUMBER }, before],
+    ["a new pattern", { ...before, patternProperties: { "^x": NUMBER } }, before],
+    ["removing a property from a closed object", closed({}), closed({ id: STRING })],
+    ["a new property with a dependency", { ...after, dependencies: { note: ["author"] } }, before]
+  ])("allows %s", (_, reader, writer) => {
+    expect(broken(reader, writer)).not.toEqual([])
+    expect(broken(reader, writer, true)).toEqual([])
+  })
+
+  test("finds the right one among closed branches", () => {
+    const branch = (id: object): object => closed({ id }, { required: ["id"] })
+    expect(broken({ oneOf: [closed({}), branch(NUMBER)] }, branch(INTEGER), true)).toEqual([])
+  })
+
   test("allows a branch that requires a new property", () => {
     const branches = ["card", "iban", "cash"].map((name) => object({ [name]: STRING }, { required: [name] }))
     expect(broken({ oneOf: branches }, { oneOf: branches.slice(0, 2) })).toEqual(["ONE_OF_AMBIGUOUS $"])
@@ -101,7 +123,14 @@ describe("the LENIENT policy", () => {
   test.each([
     ["REQUIRED_PROPERTY_ADDED $.note", { ...after, required: ["id", "note"] }, before],
     ["TYPE_CHANGED $.id", object({ id: NUMBER }), before],
-    ["PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL $.id", closed({}), closed({ id: STRING })]
+    ["TYPE_CHANGED $.*", { additionalProperties: NUMBER }, { additionalProperties: STRING }],
+    ["TYPE_CHANGED $.id", { additionalProperties: NUMBER }, { anyOf: [before] }],
+    [
+      "PROPERTY_ADDED_TO_PARTIALLY_OPEN_CONTENT_MODEL $.a",
+      object({ a: NUMBER }),
+      object({}, { additionalProperties: STRING })
+    ],
+    ["DEPENDENCY_NARROWED $.b", { dependencies: { a: ["b"] } }, before]
   ])("still reports %s", (expected, reader, writer) => {
     expect(broken(reader, writer, true)).toEqual([expected])
   })
@@ -116,6 +145,34 @@ test("a discriminator keeps the branches of a oneOf apart, although it is not re
     ] as const
   expect(broken(...pair({ discriminator: { propertyName: "kind" } }))).toEqual([])
   expect(broken(...pair({}))).toEqual(["ONE_OF_AMBIGUOUS $"])
+})
+
+describe("a keyword that some validators ignore", () => {
+  const event = (id: object, beside: object): object => ({ ...beside, $ref: "#/$defs/a", $defs: { a: object({ id }) } })
+
+  test.each([
+    ["TYPE_CHANGED $.id", event(INTEGER, { type: "array" }), event(STRING, { type: "array" })],
+    ["REQUIRED_PROPERTY_ADDED $.id", event(STRING, { required: ["id"] }), event(STRING, {})],
+    ["REQUIRED_PROPERTY_ADDED $.id", { required: ["id"] }, event(STRING, { required: ["id"] })],
+    ["ENUM_ADDED $", { const: 1 }, { ...DRAFT_4, const: 1 }],
+    [
+      "DEPENDENCY_NARROWED $.b",
+      { ...DRAFT_2020, dependentRequired: { a: ["b"] } },
+      { ...DRAFT_2020, dependencies: { a: ["b"] } }
+    ]
+  ])("does not hide %s", (expected, reader, writer) => {
+    expect(broken(reader, writer)).toEqual([expected])
+  })
+
+  test("does not prevent a compatible change", () => {
+    expect(broken(event(NUMBER, { required: ["id"] }), event(INTEGER, { required: ["id"] }))).toEqual([])
+  })
+
+  test("counts in a reference that takes its draft from the root", () => {
+    const parse = (item: object) =>
+      jsonFormat.parse(source({ ...DRAFT_2020, $ref: "a" }, { a: { prefixItems: [item] } }))
+    expect(jsonFormat.compare(parse(INTEGER), parse(STRING), false)).toMatchObject([{ rule: "TYPE_CHANGED" }])
+  })
 })
 
 describe("references", () => {

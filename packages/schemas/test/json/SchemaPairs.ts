@@ -72,7 +72,10 @@ export class Generator {
   schema(depth: number, inside: boolean): Generated {
     const kind = this.random()
     if (kind < 0.08) return kind < 0.05
-    if (kind < 0.2 && inside) return { $ref: this.pick(["#", "#/definitions/shared"]) }
+    if (kind < 0.2 && inside) {
+      const beside = kind < 0.13 ? this.keyword(this.pick([...TYPES, "any"]), 0, true) : {}
+      return { $ref: this.pick(["#", "#/definitions/shared"]), ...beside }
+    }
     const type = this.pick(depth > 0 ? [...TYPES, "object", "object", "object", "array", "any", "any", "any"] : TYPES)
     const keywords = this.many(0, 3, () => this.keyword(this.random() < 0.8 ? type : "any", depth, inside))
     return Object.assign(type === "any" || this.random() < 0.2 ? {} : { type }, ...keywords)
