@@ -59,7 +59,9 @@ export class Resolver {
   private readonly fieldAliases = new Map<string, Map<string, string>>()
   private readonly renamedFields = new Map<RecordType, ReadonlyMap<string, Field>>()
   private readonly records = new Map<UnionType, Map<string, Array<RecordType>>>()
-  private readonly fragile = new Map<UnionType, ReadonlyArray<RecordType>>()
+  /** The reader's fields whose default Java cannot build, and the types that contain them. */
+  private readonly broken = new Set<Field>()
+  private readonly fragile = new Set<AvroType>()
   private readonly spend: (steps: number) => void
   /** Whether the reader applies aliases. */
   readonly renames: boolean = false
@@ -67,7 +69,9 @@ export class Resolver {
   constructor(reader: AvroType, writer: AvroType, spend: (steps: number) => void) {
     this.spend = spend
     // Of two types with the same alias, the one that is used last wins.
-    for (const type of [...new Set([...typesOf(reader)].reverse())].reverse()) {
+    const types = [...new Set([...typesOf(reader)].reverse())].reverse()
+    this.findBrokenDefaults(types)
+    for (const type of types) {
       if (!isNamed(type)) continue
       for (const alias of type.aliases) this.typeAliases.set(alias.fullName, type)
       if (type.kind !== "record") continue
@@ -114,28 +118,52 @@ export class Resolver {
     return namesakes.findLast((one, i) => i === 0 || this.looksReadable(one, writer))
   }
 
-  /** Java tries each record before the right branch, and fails if it meets a default there that it cannot build. */
-  obstacle(union: UnionType, writer: AvroType): { readonly record: RecordType; readonly field: Field } | undefined {
-    if (writer.kind !== "record") return undefined
-    const isBroken = (field: Field): boolean => field.default !== undefined && !defaultPasses(field, "read", this.spend)
-    if (!this.fragile.has(union)) {
-      const records = union.branches.filter((branch) => branch.kind === "record")
-      this.fragile.set(
-        union,
-        records.length < 2 ? [] : records.filter(({ fields }) => [...fields.values()].some(isBroken))
-      )
-    }
-    const end = union.positions.get(this.nameOf(writer).fullName) ?? Infinity
-    for (const record of this.fragile.get(union)!) {
-      if (union.positions.get(record.fullName)! >= end) break
-      for (const field of record.fields.values()) {
-        this.spend(LOOKUP_STEPS)
-        if (this.fieldsOf(writer).has(field.name)) continue
-        if (field.default === undefined) break
-        if (isBroken(field)) return { record, field }
+  /** Java tries each record before the right branch. Returns the field whose default makes such a trial throw. */
+  obstacle(union: UnionType, writer: AvroType): string | undefined {
+    if (writer.kind !== "record" || this.broken.size === 0) return undefined
+    const seen = new Map<AvroType, Set<AvroType>>()
+    const pairs: Array<readonly [AvroType, AvroType]> = this.triedBefore(union, writer).map((one) => [one, writer])
+    for (const [a, b] of pairs) {
+      this.spend(LOOKUP_STEPS)
+      if (seen.get(a)?.has(b)) continue
+      seen.set(a, (seen.get(a) ?? new Set()).add(b))
+      if (b.kind === "union") for (const branch of b.branches) pairs.push([a, branch])
+      else if (a.kind === "union") {
+        for (const one of [...this.triedBefore(a, b), this.exactBranch(a, b)]) if (one) pairs.push([one, b])
+      } else if ("element" in a && "element" in b && a.kind === b.kind) pairs.push([a.element, b.element])
+      if (a.kind !== "record" || b.kind !== "record") continue
+      this.spend(a.fields.size * LOOKUP_STEPS)
+      let hasGivenUp = false
+      for (const field of a.fields.values()) {
+        const given = this.fieldsOf(b).get(field.name)
+        if (given !== undefined) pairs.push([field.type, given.type])
+        else if (field.default === undefined) hasGivenUp = true
+        else if (!hasGivenUp && this.broken.has(field)) return `${a.fullName}.${field.name}`
       }
     }
     return undefined
+  }
+
+  /** Returns the records that precede the writer's branch and contain a broken default. */
+  private triedBefore(union: UnionType, writer: AvroType): ReadonlyArray<AvroType> {
+    if (writer.kind !== "record") return []
+    const end = union.positions.get(this.nameOf(writer).fullName) ?? union.branches.length
+    this.spend(end * LOOKUP_STEPS ** 3)
+    return union.branches.slice(0, end).filter((one) => one.kind === "record" && this.fragile.has(one))
+  }
+
+  private findBrokenDefaults(types: ReadonlyArray<AvroType>): void {
+    for (const type of types) {
+      for (const field of type.kind === "record" ? type.fields.values() : []) {
+        if (field.default === undefined || defaultPasses(field, "read", this.spend)) continue
+        this.broken.add(field)
+        this.fragile.add(type)
+      }
+    }
+    if (this.broken.size === 0) return
+    const uses = types.flatMap((parent) => childrenOf(parent).map((child) => ({ parent, child })))
+    const byChild = Map.groupBy(uses, ({ child }) => child)
+    for (const type of this.fragile) for (const { parent } of byChild.get(type) ?? []) this.fragile.add(parent)
   }
 
   /** `encoding` compares unqualified names and the layout. `equal` ignores only docs, aliases and enum defaults. */

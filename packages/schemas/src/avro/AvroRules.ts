@@ -152,7 +152,7 @@ const checkBranch = (reader: UnionType, writer: AvroType, findings: Findings): v
       "READER_DEFAULT_INVALID",
       "",
       () =>
-        `The default of the reader's field ${obstacle.record.fullName}.${obstacle.field.name} does not fit its type, ` +
+        `The default of the reader's field ${obstacle} does not fit its type, ` +
         `so Java fails while it searches the union for the writer's ${label(writer)}. Correct the default.`
     )
   }

@@ -65,6 +65,11 @@ it.each([
   ["READER_FIELD_MISSING_DEFAULT_VALUE Order.id", order(key, id), order(id)],
   ["READER_FIELD_MISSING_DEFAULT_VALUE Order.key", record("other.Order", key), order(id)],
   ["READER_DEFAULT_INVALID B", [order(badDefault), record("B")], record("B")],
+  [
+    "READER_DEFAULT_INVALID B",
+    [record("A", field("f", array(order(badDefault)))), record("B")],
+    record("B", field("f", array(record("C"))))
+  ],
   ["WRITER_DEFAULT_INVALID Order", order(key), order(id, badDefault)],
   ["AMBIGUOUS_TYPE_ALIAS A", { ...record("A"), aliases: ["B"] }, [record("A"), record("B")]],
   ["MISSING_UNION_BRANCH E", ["null", enumOf("b.E", "A", "B")], ["null", enumOf("a.E", "A")]],
