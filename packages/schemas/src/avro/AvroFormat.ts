@@ -1,15 +1,32 @@
 /** The rules for Avro schemas. They follow Apache Avro's Java library 1.12: `npm run oracle:avro` compares the two. */
 import { InvalidSchema, type SchemaFormat } from "../model/SchemaFormat.ts"
-import { compareAvro } from "./AvroCompatibility.ts"
+import { budgetFor, compareAvro } from "./AvroCompatibility.ts"
+import { defaultPasses } from "./AvroDefaults.ts"
+import { identifier, reject } from "./AvroNames.ts"
 import { parseAvro } from "./AvroParser.ts"
 import { printAvro } from "./AvroPrinter.ts"
-import type { AvroSchema } from "./AvroType.ts"
+import { typesOf } from "./AvroResolver.ts"
+import { type AvroSchema, isNamed } from "./AvroType.ts"
+import { describe } from "./ExactJson.ts"
 
 const inlined = (schema: AvroSchema): AvroSchema => ({ ...schema, referenced: new Set() })
+
+const validate = ({ root, characters }: AvroSchema): void => {
+  const spend = budgetFor(characters)
+  for (const type of new Set(typesOf(root))) {
+    if (!isNamed(type)) continue
+    for (const part of type.fullName.split(".")) identifier(part, "a part of a namespace", type.fullName)
+    for (const field of type.kind === "record" ? type.fields.values() : []) {
+      if (field.default === undefined || defaultPasses(field, "validated", spend)) continue
+      reject(`${type.fullName}.${field.name}`, `the default, ${describe(field.default)}, does not fit the field's type`)
+    }
+  }
+}
 
 export const avroFormat: SchemaFormat<AvroSchema> = {
   fieldNames: ({ root }) => (root.kind === "record" ? root.fields.keys() : []),
   parse: parseAvro,
+  validate,
   print: (schema, normalize) => printAvro(schema, normalize ? "sorted" : "given"),
   compare: compareAvro,
   resolve: (schema) => printAvro(inlined(schema), "given"),

@@ -36,14 +36,21 @@ const childrenOf = (type: AvroType): ReadonlyArray<AvroType> => {
   return type.kind === "union" ? type.branches : "element" in type ? [type.element] : []
 }
 
-/** Returns every use of a type, in the order of the text. */
-export function* typesOf(root: AvroType): Generator<AvroType> {
+/** Returns every use of a type, in the order of the text. Meanwhile, `enclosing` holds the types around that use. */
+export function* typesOf(root: AvroType, enclosing = new Set<AvroType>()): Generator<AvroType> {
   const seen = new Set<AvroType>()
-  const stack = [root]
-  for (let type = stack.pop(); type !== undefined; type = stack.pop()) {
-    yield type
-    if (!seen.has(type)) for (const child of childrenOf(type).toReversed()) stack.push(child)
-    seen.add(type)
+  const stack: Array<AvroType | { readonly endOf: AvroType }> = [root]
+  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
+    if ("endOf" in next) {
+      enclosing.delete(next.endOf)
+      continue
+    }
+    yield next
+    if (seen.has(next)) continue
+    seen.add(next)
+    enclosing.add(next)
+    stack.push({ endOf: next })
+    for (const child of childrenOf(next).toReversed()) stack.push(child)
   }
 }
 

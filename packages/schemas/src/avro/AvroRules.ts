@@ -217,7 +217,10 @@ export const checkPair = (reader: AvroType, writer: AvroType, findings: Findings
 export const checkRenaming = (writer: AvroType, { resolver, spend, violates }: Findings): void => {
   const collision = (what: string) => () =>
     `The reader's aliases give the same name to two ${what}. Remove one of the aliases.`
-  for (const type of new Set(typesOf(writer))) {
+  const [seen, enclosing] = [new Set<AvroType>(), new Set<AvroType>()]
+  for (const type of typesOf(writer, enclosing)) {
+    if (seen.has(type)) continue
+    seen.add(type)
     if (type.kind === "union") {
       const names = type.branches.map((branch) => (isNamed(branch) ? resolver.nameOf(branch).fullName : branch.kind))
       if (new Set(names).size === names.length) continue
@@ -232,13 +235,19 @@ export const checkRenaming = (writer: AvroType, { resolver, spend, violates }: F
       violates("AMBIGUOUS_FIELD_ALIAS", "", collision(`fields of the writer's ${label(type)}`))
     }
     for (const field of type.fields.values()) {
-      if (field.default === undefined || defaultPasses(field, "validated", spend, (one) => resolver.fieldsOf(one)))
-        continue
+      if (field.default === undefined) continue
+      let isRecursive = false
+      const fits = defaultPasses(field, "validated", spend, (record) => {
+        isRecursive ||= record === type || enclosing.has(record)
+        return resolver.fieldsOf(record)
+      })
+      if (fits && !isRecursive) continue
+      const problem = isRecursive ? "is a record around that field" : "does not fit its type"
       violates(
         "WRITER_DEFAULT_INVALID",
         "",
         () =>
-          `The default of the writer's field ${type.fullName}.${field.name} does not fit its type, so Java cannot ` +
+          `The default of the writer's field ${type.fullName}.${field.name} ${problem}, so Java cannot ` +
           "read the data with a schema that has aliases. Correct the default, or remove the reader's aliases."
       )
     }

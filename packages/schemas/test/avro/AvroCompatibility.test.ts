@@ -70,6 +70,7 @@ it.each([
     [record("A", field("f", array(order(badDefault)))), record("B")],
     record("B", field("f", array(record("C"))))
   ],
+  ["WRITER_DEFAULT_INVALID Order", order(key), order(id, field("f", array("Order"), { default: [{ id: 1, f: [] }] }))],
   ["WRITER_DEFAULT_INVALID Order", order(key), order(id, badDefault)],
   ["AMBIGUOUS_TYPE_ALIAS A", { ...record("A"), aliases: ["B"] }, [record("A"), record("B")]],
   ["MISSING_UNION_BRANCH E", ["null", enumOf("b.E", "A", "B")], ["null", enumOf("a.E", "A")]],

@@ -119,6 +119,16 @@ describe("an invalid schema", () => {
   it("names the invalid reference", () => rejects(source("int", "Nope"), 'The reference "reference0" is invalid'))
 })
 
+it("rejects a bad default or namespace only in the optional validation", () => {
+  const validate = (name: string, value: unknown) => {
+    const schema = avroFormat.parse(source(record(name, field("f", "int", { default: value }))))
+    return () => avroFormat.validate!(schema)
+  }
+  expect(validate("a.R", 1)).not.toThrow()
+  expect(validate("a.R", null)).toThrow("at a.R.f: the default, null, does not fit")
+  expect(validate("my-db.R", 1)).toThrow('"my-db" is not valid as a part of a namespace')
+})
+
 describe("limits", () => {
   const nested = (depth: number) => raw(`${'{"type":"array","items":'.repeat(depth)}"int"${"}".repeat(depth)}`)
 
