@@ -12,7 +12,7 @@ import { Facts, Problem, Waiting } from "../parts/Notes.tsx"
 import { PAGE_SIZE, Table } from "../parts/Table.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 import { DiffView } from "./DiffView.tsx"
-import { NewVersion } from "./NewVersion.tsx"
+import { RegisterVersion } from "./RegisterVersion.tsx"
 import { comparedText, prettyOf, type Stored } from "./SchemaTexts.ts"
 
 const POLL_MS = 5_000
@@ -82,7 +82,12 @@ export function SubjectPage({ subject, version: asked, base }: SubjectProps) {
             </button>
           </Bar>
           {edited !== undefined && (
-            <NewVersion details={value} base={edited} onDone={showRegistered} onClose={() => setEdited(undefined)} />
+            <RegisterVersion
+              details={value}
+              base={edited}
+              onDone={showRegistered}
+              onClose={() => setEdited(undefined)}
+            />
           )}
           <VersionView details={value} version={Number(version)} base={base} />
         </>

@@ -19,6 +19,7 @@ import { type Authenticator, CurrentAuthenticator } from "../network/Authenticat
 import type { RegistryHealth, RegistryPort } from "../network/RegistryPort.ts"
 import { PeerTunnels } from "../peer/Peers.ts"
 import { AUDITED_API, withPermissions } from "./Access.ts"
+import { makeWriteLimits, withinRequestTime } from "./RequestLimits.ts"
 import { SchemaLog } from "./SchemaLog.ts"
 import { makeWriter, type Write } from "./SchemaWriter.ts"
 import { sharingRuns } from "./SharedRuns.ts"
@@ -37,23 +38,12 @@ const CATCH_UP_MS = 5_000
 /** The reads that wait for the topic at once. One event can complete all of them in the same tick. */
 const CATCH_UPS_MAX = 128
 const PROBE_MS = 2_000
-const REQUEST_MS_MAX = 25_000
-/** Leaves some of the port's 4,096 connections to reads while writes are stuck. */
-const PENDING_WRITES_MAX = 2_500
 
 export const NOT_RUNNING = new RegistryError(
   Code.UNAVAILABLE,
   "The node is starting or stopping. Try again in a moment."
 )
 const DEFECT = new RegistryError(Code.STORE_FAILED, "Internal error. See the node's log for details.")
-const BUSY = new RegistryError(Code.UNAVAILABLE, `${PENDING_WRITES_MAX} writes are waiting. Try again in a moment.`)
-const TOO_SLOW = new RegistryError(
-  Code.TIMED_OUT,
-  `The request took more than ${REQUEST_MS_MAX} ms. Try again, or use a smaller schema.`
-)
-
-export const withinRequestTime = <A, E, R>(request: Effect.Effect<A, E, R>): Effect.Effect<A, E | RegistryError, R> =>
-  Effect.timeoutOrElse(request, { duration: REQUEST_MS_MAX, orElse: () => Effect.fail(TOO_SLOW) })
 
 const makeRead = (log: SchemaLog, runTask: RunTask) => {
   const catchUp = Semaphore.makeUnsafe(CATCH_UPS_MAX).withPermit(sharingRuns(log.catchUp))
@@ -75,18 +65,6 @@ const probe = Effect.fnUntraced(function* (log: SchemaLog): Effect.fn.Return<Reg
   if (log.placement.leader < 0 && !log.replayed.isLoaded) return "awaits-nodes"
   return Option.isSome(yield* Effect.timeoutOption(log.catchUp, PROBE_MS)) ? "readable" : "unreadable"
 })
-
-/** Returns a function that rejects a write if too many are pending. */
-const makeAdmission = () => {
-  const places = Semaphore.makeUnsafe(PENDING_WRITES_MAX)
-  return (plan: Plan, serve: Effect.Effect<RegistryResponse, RegistryError>): typeof serve =>
-    plan.kind === "write"
-      ? Effect.map(
-          places.withPermitsIfAvailable(1)(serve),
-          Option.getOrElse(() => BUSY.response)
-        )
-      : serve
-}
 
 /** Returns both ends of forwarding, or undefined on a standalone node. */
 const makeForwarding = Effect.fnUntraced(function* (
@@ -123,7 +101,7 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   const forwarding = yield* makeForwarding(write, clusterId, fork)
   const writeAtLeader = yield* makeWrites(log, write, forwarding?.send)
   const read = makeRead(log, runners.reads)
-  const admit = makeAdmission()
+  const withinWriteLimits = makeWriteLimits()
   const execute = Effect.fnUntraced(function* (plan: Plan, request: RegistryRequest, requester: Requester | undefined) {
     if (plan.kind !== "write") {
       const atOnce = Effect.catchIf(
@@ -150,10 +128,11 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   const respond: Registry["respond"] = (request, requester) =>
     withPermissions(access, store, requester, (permissions) =>
       attempt(() => planOf(request, permissions, { clusterId })).pipe(
-        Effect.flatMap((plan) => admit(plan, execute(plan, request, requester)))
+        Effect.flatMap((plan) =>
+          (plan.kind === "write" ? withinWriteLimits : withinRequestTime)(execute(plan, request, requester))
+        )
       )
     ).pipe(
-      withinRequestTime,
       Effect.catch((error) => Effect.succeed(error.response)),
       Effect.catchDefect((defect) =>
         Effect.as(

@@ -20,7 +20,8 @@ import { MEMORY } from "../io/MemoryBudgets.ts"
 import type { Certificates } from "../network/Certificates.ts"
 import { authenticate } from "./Access.ts"
 import { isForeignHost } from "./HostCheck.ts"
-import { NOT_RUNNING, type Registry, withinRequestTime } from "./Registry.ts"
+import { NOT_RUNNING, type Registry } from "./Registry.ts"
+import { withinRequestTime } from "./RequestLimits.ts"
 
 export interface ServerOptions {
   readonly listener: ListenerSetting

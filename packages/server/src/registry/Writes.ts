@@ -23,11 +23,14 @@ export const makeWrites = Effect.fnUntraced(function* (log: SchemaLog, write: Wr
   const store = yield* MetadataStore
   const { nodeId } = yield* NodeConfig
   const places = Semaphore.makeUnsafe(IN_PROGRESS_MAX)
+  const createOnce = Semaphore.makeUnsafe(1).withPermit(Effect.suspend(() => ensureTopic(store)))
   const tryOnce = Effect.fnUntraced(function* (
     request: RegistryRequest,
     run: Step<Outcome>
   ): Effect.fn.Return<RegistryResponse, RegistryError | WriteFailed> {
-    const topic = yield* Effect.mapError(ensureTopic(store), (reason) => writeFailed(`it cannot be created: ${reason}`))
+    const topic =
+      store.image().topic(SCHEMAS_TOPIC) ??
+      (yield* Effect.mapError(createOnce, (reason) => writeFailed(`it cannot be created: ${reason}`)))
     const problem = topicProblem(topic, store.brokerConfig())
     if (problem !== undefined) return yield* Effect.fail(new RegistryError(Code.STORE_FAILED, problem))
     const { placement } = log

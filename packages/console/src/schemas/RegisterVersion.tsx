@@ -15,7 +15,7 @@ interface Props {
   readonly onClose: () => void
 }
 
-export function NewVersion({ details: { subject, compatibility, versions }, base, onDone, onClose }: Props) {
+export function RegisterVersion({ details: { subject, compatibility, versions }, base, onDone, onClose }: Props) {
   const [schema, setSchema] = useState(() => prettyOf(base))
   const [numbers, setNumbers] = useState(base.references.map(({ version }) => String(version)))
   const [last, setLast] = useState<{ input: string; verdict?: Success<"CheckSchema">; done?: string }>()
