@@ -26,6 +26,25 @@ it("takes writes on every node, and shows them at once on the next", async () =>
   }
 })
 
+it("follows an alias once, on the node that checks the client's permissions", async () => {
+  const { call, register, send } = at(next(cluster.leaderOf("_schemas", 0)))
+  await call("PUT /config/short", { alias: "full/name" })
+  await call("PUT /config/full%2Fname", { alias: "third" })
+  const id = await register("short", avro("aliased"))
+  expect(await call("DELETE /subjects/short/versions/1")).toBe(1)
+  expect(await call(`GET /schemas/ids/${id}`)).toMatchObject({
+    subject: "full/name",
+    deleted: true,
+    ts: expect.any(Number)
+  })
+  const resource = { resourceType: "topic", resourceName: "/subjects/full/name", patternType: "literal" } as const
+  await cluster.adminClient.createAcls({
+    acls: [{ ...resource, principal: "User:*", operation: "describe", permission: "allow", host: "*" }]
+  })
+  await expect.poll(() => call("GET /subjects/short/versions/1")).toBe(40301)
+  expect((await send("DELETE /subjects/short?permanent=true")).body).toMatch(/lacks the permission.*full\/name/)
+})
+
 it("withdraws a forwarded write from the writer if its permission is revoked", async () => {
   const writer = await cluster.moveLeader("_schemas", 0, cluster.controller())
   await at(next(writer)).register("revoked", avro("revoked"))

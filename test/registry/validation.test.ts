@@ -70,6 +70,12 @@ it("checks keys, accepts a GUID in a header, and rejects a deleted version", asy
   expect(await send({ key: framed(id) })).toBe(INVALID_RECORD)
 })
 
+it("accepts the schemas of an alias's target", async () => {
+  await rest().call("PUT /config/renamed-value", { alias: "original-value" })
+  const { topic, id } = await validated("renamed")
+  expect((await produce(peer, topic, batch([{ value: framed(id) }]))).errorCode).toBe(NONE)
+})
+
 it("keeps the order of a connection's batches while it checks large and unknown ones", async () => {
   const { topic, id } = await validated("ordered")
   const large = (last: number) => batch([{ value: framed(id, 8 * 2 ** 20) }, { value: framed(last) }], Codec.GZIP)

@@ -39,6 +39,11 @@ describe("the kit", () => {
     }
   })
 
+  test("does not encode with the id of a namesake in another context", async ({ broker }) => {
+    await broker.registerSchema(":.other:orders-value", ORDER)
+    await expect(broker.produce("orders", { value: { count: 1 } }, ENCODED)).rejects.toThrow("'orders-value' not found")
+  })
+
   test("finds a GUID in a header, and explains what it cannot decode", async ({ broker }) => {
     await broker.registerSchema("orders-value", ORDER)
     const { guid = "" } = await broker.adminClient.schemaVersion({ subject: "orders-value" })

@@ -2,10 +2,10 @@
 
 import { createHash } from "node:crypto"
 import { SCHEMA_TYPES } from "../../src/model/SchemaFormat.ts"
-import { UNRESTRICTED } from "../../src/registry/Call.ts"
+import type { Permissions } from "../../src/registry/Call.ts"
 import { decodeLazily } from "../../src/registry/LazyVersion.ts"
 import { type EncodedRecord, encodeRecords } from "../../src/registry/Records.ts"
-import { RegistryError } from "../../src/registry/RegistryError.ts"
+import { Code, fail, RegistryError } from "../../src/registry/RegistryError.ts"
 import { type Md5, RegistryState } from "../../src/registry/RegistryState.ts"
 import { planOf } from "../../src/registry/Router.ts"
 import { loadFormat } from "../../src/rules/Formats.ts"
@@ -16,6 +16,14 @@ const formats = new Map(await Promise.all(SCHEMA_TYPES.map(async (type) => [type
 export class MemoryRegistry {
   readonly log: Array<EncodedRecord> = []
   readonly state = new RegistryState(md5)
+  /** The subjects on which the client has no permission. */
+  readonly denied = new Set<string | null>()
+  readonly #permissions: Permissions = {
+    allows: (_, subject) => !this.denied.has(subject),
+    demand: (action, subject) => {
+      if (this.denied.has(subject)) fail(Code.FORBIDDEN, `may not ${action} ${subject}`)
+    }
+  }
 
   append(stored: EncodedRecord): void {
     this.log.push(stored)
@@ -32,7 +40,7 @@ export class MemoryRegistry {
   text(request: string, body?: unknown): string {
     const [method = "", url = ""] = request.split(" ")
     try {
-      const task = planOf({ method, url, body: JSON.stringify(body) }, UNRESTRICTED, { clusterId: "memory" }).run(
+      const task = planOf({ method, url, body: JSON.stringify(body) }, this.#permissions, { clusterId: "memory" }).run(
         this.state
       )
       let step = task.next()
