@@ -73,14 +73,18 @@ export function* candidateOf(state: RegistryState, { subject, request, ...propos
   return { subject, request, normalize, content: { ...content, schema }, source }
 }
 
-/** An invalid schema passes only if it is a version of the subject, which another registry has accepted. */
+/** An invalid schema passes only if the config allows it, or if the subject has it from another registry. */
 function* storedText(state: RegistryState, given: Candidate): Task<string> {
   const { subject, content, source, normalize } = given
   const { text, invalid } = yield { kind: "print", type: content.schemaType, source, normalize }
   if (text !== undefined) return text
   const versions = state.versions(subject, true).filter((one) => isSame(one, { ...content, schema: one.schema }))
   const known = yield* equivalent(state, given, versions.toReversed())
-  return known?.schema ?? fail(Code.INVALID_SCHEMA, `Invalid ${content.schemaType} schema: ${invalid}`)
+  if (known !== undefined) return known.schema
+  const type = content.schemaType
+  const needsOnlySyntax = type === "PROTOBUF" && state.setting("configs", subject, "validateFields") === false
+  if (needsOnlySyntax && (yield { kind: "fields", type, source }).invalid === undefined) return source.text
+  return fail(Code.INVALID_SCHEMA, `Invalid schema of type ${type}, details: ${invalid}`)
 }
 
 /** Returns the one of `versions` that is the candidate. Among equally close ones, the newest wins. */

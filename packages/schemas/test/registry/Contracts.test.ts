@@ -120,6 +120,14 @@ describe("configs", () => {
     expect(reserving("z")).toContain("y (RESERVED_FIELD_REMOVED)")
   })
 
+  it("validateFields=false accepts Protobuf with an unknown type, but no syntax error", () => {
+    const body = { schemaType: "PROTOBUF", schema: 'syntax = "proto3"; message A { Unknown x = 1; }' }
+    expect(reason("POST /subjects/a/versions", body)).toMatch(/^Invalid schema of type PROTOBUF.*Cannot resolve/)
+    call("PUT /config/a", { validateFields: false })
+    expect(call("POST /subjects/a/versions", body)).toMatchObject(body)
+    expect(reason("POST /subjects/a/versions", { ...body, schema: "message A {" })).toMatch(/^Invalid schema/)
+  })
+
   it("validateNewSchemas rejects a default of the wrong type", () => {
     const schema = avro("x?").replace("0", "null")
     expect(register("a", schema)).toBe(1)

@@ -26,6 +26,7 @@ it("shows deleted versions and referrers only on request", () => {
   expect(call("GET /subjects/a/versions/latest?deleted=true").version).toBe(1)
   expect(reason("DELETE /subjects/a/versions/latest?permanent=true")).toContain("Version 1 was not deleted first")
   expect(call("GET /schemas/ids/1?fetchMaxId=true").maxId).toBe(3)
+  expect([1, 2].map(() => call("DELETE /subjects/a/versions/latest"))).toEqual([1, 40402])
 })
 
 it("calls an invalid schema incompatible only with verbose", () => {
