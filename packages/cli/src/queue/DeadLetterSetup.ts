@@ -2,16 +2,16 @@
 
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import { alterConfigs, describeConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
-import { topicNameOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { DEAD_LETTER_PREFIX, deadLetterTopicOf, VALID_NAME } from "@chronik-effect/client/jobs/JobTopics.ts"
 import {
-  configsOf,
-  configsToKeep,
   createLike,
   ifAllowed,
   isChronik,
   isForbidden,
+  keepsLess,
   requireAccess,
-  topicExists
+  topicExists,
+  unmetNeeds
 } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
@@ -24,8 +24,8 @@ const TOPIC_NAME = "errors.deadletterqueue.topic.name"
 const PREFIX = "errors.deadletterqueue.topic.name.prefix"
 const COPY_RECORD = "errors.deadletterqueue.copy.record.enable"
 const ACCEPTS = "errors.deadletterqueue.group.enable"
-const DEFAULT_PREFIX = "dlq."
-const VALID_NAME = /^(?!__)[\w.-]{1,249}$/
+const NAME_RULE = 'use up to 249 ASCII letters, digits, ".", "_" and "-", and no "__" at the start'
+const OLD_BROKER = "The broker's dead letters need share.version 2, as in chronik-effect or Apache Kafka 4.4"
 
 export interface DeadLetters {
   /** The topic that the worker writes to, if it can. */
@@ -46,6 +46,9 @@ export interface DeadLetterRequest {
 }
 
 const refuse = (reason: string): ClientError => clientError("unsupported", reason)
+const warnOf = ({ warn }: DeadLetterRequest, message: string): void => warn(new QueueError("CONFIG", message))
+const mayExist = (client: KafkaClient, name: string): Effect.Effect<boolean, ClientError> =>
+  ifAllowed(topicExists(client, name), true)
 
 /** Returns the error of a step that cannot succeed, and fails only if another try might. */
 const obstacleOf = (step: Effect.Effect<unknown, ClientError>): Effect.Effect<ClientError | undefined, ClientError> =>
@@ -77,142 +80,116 @@ export const createDeadLetterTopic = Effect.fnUntraced(function* (
   return yield* createLike(client, jobTopic, { name, configs })
 })
 
-/** Gives an existing topic the configs that it lacks, and warns about those that lose dead letters. */
-const adoptTopic = Effect.fnUntraced(function* ({ client, topic, warn }: DeadLetterRequest, name: string) {
+/** Creates the topic, or gives it the configs that it lacks and warns about those that lose dead letters. */
+const prepareTopic = Effect.fnUntraced(function* (request: DeadLetterRequest, name: string, isOperators: boolean) {
+  const { client, topic } = request
+  const isNew = yield* Effect.catchIf(createDeadLetterTopic(client, topic, name), isForbidden, (error) =>
+    Effect.flatMap(mayExist(client, name), (may) => (may ? Effect.succeed(false) : error))
+  )
+  if (isNew) return
   const resource = { kind: "topic", name } as const
-  yield* requireAccess(client, name)
-  const described = yield* describeConfigs(client, resource)
-  const own = ownOf(described)
+  yield* ifAllowed(requireAccess(client, name), undefined)
+  const described = Effect.map(describeConfigs(client, resource), ownOf)
+  // A worker needs no permission on a topic that an operator has chosen.
+  const own = yield* isOperators ? ifAllowed(described, undefined) : described
+  if (own === undefined) return
   if (isFalse(own[ACCEPTS])) return yield* refuse(`Topic ${name} has ${ACCEPTS}=false`)
+  const needed = yield* unmetNeeds(client, topic, name)
+  const isRefused =
+    needed.length > 0 && (yield* obstacleOf(setMissing(client, resource, own, Object.fromEntries(needed))))
+  const unmet = needed.filter(([key]) => isRefused || key in own)
+  if (unmet.length > 0) warnOf(request, keepsLess(topic, name, unmet))
   if (!(ACCEPTS in own) && (yield* shareVersionOf(client)) >= 2)
     yield* setMissing(client, resource, own, { [ACCEPTS]: "true" })
-  const ofJobs = yield* configsOf(client, topic)
-  const needed = [...configsToKeep(ofJobs, new Map(described.map((one) => [one.name, one.value])))]
-  if (ofJobs.size === 0 || needed.length === 0) return
-  const obstacle = yield* obstacleOf(setMissing(client, resource, own, Object.fromEntries(needed)))
-  const unmet = needed.filter(([key]) => obstacle !== undefined || key in own).map((entry) => entry.join("="))
-  if (unmet.length > 0)
-    warn(
-      new QueueError(
-        "CONFIG",
-        `Topic ${name} keeps less than ${topic}, so it may lose dead letters. Set ${unmet.join(" and ")} on it.`
-      )
-    )
 })
 
-/** Whatever the user has not asked for explicitly is a warning if it fails. */
-export const prepareDeadLetters = Effect.fnUntraced(function* (
+/** `current` is the name in the group's configs. Apache Kafka checks a name only when it drops a job. */
+const chooseName = Effect.fnUntraced(function* (request: DeadLetterRequest, current: string | undefined) {
+  const { client, group, wanted, configureGroup } = request
+  const prefix = configureGroup ? yield* prefixOf(client) : ""
+  const name = typeof wanted === "string" ? wanted : current || deadLetterTopicOf(group, prefix || undefined)
+  if (current !== undefined && current !== name) yield* refuse(`Its ${TOPIC_NAME} is already "${current}"`)
+  if (!VALID_NAME.test(name)) yield* refuse(`"${name}" is not a valid name: ${NAME_RULE}`)
+  if (!name.startsWith(prefix ?? "")) yield* refuse(`"${name}" must start with "${prefix}", the broker's ${PREFIX}`)
+  if (prefix === undefined && !name.startsWith(DEAD_LETTER_PREFIX)) {
+    const risk = `Apache Kafka drops its own dead letters unless "${name}" starts with its ${PREFIX}`
+    warnOf(request, `${risk}, by default "${DEAD_LETTER_PREFIX}". This worker may not read that config, so check it.`)
+  }
+  return name
+})
+
+/** Finds out whether the broker, the worker or both can write dead letters. */
+const prepareWriters = Effect.fnUntraced(function* (
   request: DeadLetterRequest
-): Effect.fn.Return<DeadLetters, ClientError | QueueError> {
+): Effect.fn.Return<DeadLetters, ClientError> {
   const { client, topic, group, wanted, configureGroup, warn } = request
-  if (wanted === false) return { brokerKeeps: false }
-  const problem = (consequence: string, cause: ClientError, advice = "Correct that, or pass deadLetter: false") =>
-    wanted === undefined
-      ? Effect.sync(() => warn(configError(`Group ${group} ${consequence}`, cause, advice)))
-      : Effect.fail(
-          configError(
-            `Cannot set up dead letters for group ${group}`,
-            cause,
-            "Correct that, or remove the deadLetter option"
-          )
-        )
-  const without = (cause: ClientError, advice?: string) =>
-    Effect.as(
-      problem("may DISCARD rejected and exhausted jobs, because this worker cannot set up dead letters", cause, advice),
-      { brokerKeeps: false }
-    )
-  if (!configureGroup && wanted === undefined) {
-    const advice = "Pass the topic's name as deadLetter, or pass deadLetter: false to leave them to the group's configs"
-    return yield* without(refuse("With configureGroup: false, it does not know the dead-letter topic"), advice)
+  const resource = { kind: "group", name: group } as const
+  const own = ownOf(configureGroup ? yield* describeConfigs(client, resource) : [])
+  const name = yield* chooseName(request, own[TOPIC_NAME]?.trim())
+  if (name === topic) {
+    const risk = "so a job that fails there is dropped, or on Apache Kafka returns forever"
+    warnOf(request, `Group ${group} reads its own dead-letter topic, ${risk}. Use another group.`)
+    return { brokerKeeps: true }
+  }
+  const isOperators = TOPIC_NAME in own || !configureGroup
+  const forBroker: typeof obstacleOf = (step) => {
+    if (!configureGroup) return Effect.undefined
+    return wanted === undefined ? obstacleOf(step) : Effect.as(step, undefined)
   }
 
-  const resource = { kind: "group", name: group } as const
-  const described = yield* Effect.result(configureGroup ? describeConfigs(client, resource) : Effect.succeed([]))
-  if (described._tag === "Failure")
-    return yield* described.failure.retriable ? described.failure : without(described.failure)
-  const own = ownOf(described.success)
-  const current = own[TOPIC_NAME]?.trim()
-  const prefix = configureGroup ? yield* prefixOf(client) : ""
-  const plain = (prefix || DEFAULT_PREFIX) + group
-  const name =
-    typeof wanted === "string"
-      ? wanted
-      : current || (VALID_NAME.test(plain) ? plain : topicNameOf(prefix || DEFAULT_PREFIX, group))
-  if (current !== undefined && current !== name)
-    return yield* without(refuse(`Its ${TOPIC_NAME} is already "${current}"`))
-  if (!VALID_NAME.test(name))
-    return yield* without(
-      refuse(
-        `"${name}" is not a valid name: use up to 249 ASCII letters, digits, ".", "_" and "-", and no "__" at the start`
-      )
+  // The group is checked first, so that a failure leaves no topic behind.
+  let ofBroker = (yield* shareVersionOf(client)) < 2 ? yield* forBroker(refuse(OLD_BROKER)) : undefined
+  if (!isOperators)
+    ofBroker ??= yield* forBroker(
+      alterConfigs(client, resource, [{ _tag: "Set", name: TOPIC_NAME, value: name }], true)
     )
-  if (!name.startsWith(prefix ?? ""))
-    return yield* without(refuse(`"${name}" must start with "${prefix}", the broker's ${PREFIX}`))
-  if (name === topic)
-    return yield* Effect.as(
-      Effect.sync(() =>
-        warn(
-          new QueueError(
-            "CONFIG",
-            `Group ${group} reads its own dead-letter topic, so a job that fails there returns forever. Use another group.`
-          )
-        )
-      ),
-      { brokerKeeps: true }
-    )
-  if (prefix === undefined && !name.startsWith(DEFAULT_PREFIX))
-    warn(
-      new QueueError(
-        "CONFIG",
-        `Apache Kafka drops its own dead letters unless "${name}" starts with its ${PREFIX}, by default "${DEFAULT_PREFIX}". This worker may not read that config, so check it.`
-      )
-    )
+  const ofTopic = yield* obstacleOf(prepareTopic(request, name, isOperators))
+  if (ofTopic && !isForbidden(ofTopic)) return yield* ofTopic
+  if (ofTopic && !isOperators) ofBroker ??= yield* forBroker(ofTopic)
+  ofBroker ??= yield* forBroker(setMissing(client, resource, own, { [TOPIC_NAME]: name, [COPY_RECORD]: "true" }))
+  if (configureGroup) ofBroker ??= ofTopic
+  const isMissing = ofTopic && !(yield* mayExist(client, name))
+  const ofWorker = isMissing ? ofTopic : yield* obstacleOf(requireAccess(client, name, "Write"))
 
-  // The group comes first, so that a failure leaves no topic behind.
-  let ofBroker: ClientError | undefined
-  if (configureGroup && (yield* shareVersionOf(client)) < 2)
-    ofBroker = refuse("The broker's dead letters need share.version 2, as in chronik-effect or Apache Kafka 4.4")
-  else if (configureGroup && current === undefined)
-    ofBroker = yield* obstacleOf(alterConfigs(client, resource, [{ _tag: "Set", name: TOPIC_NAME, value: name }], true))
-  if (ofBroker !== undefined && wanted !== undefined) return yield* without(ofBroker)
-  const ofTopic = yield* obstacleOf(
-    Effect.flatMap(createDeadLetterTopic(client, topic, name), (isNew) =>
-      isNew ? Effect.void : adoptTopic(request, name)
-    )
-  )
-  // A worker needs no permission to manage a topic that an operator has chosen.
-  const isOperators = current !== undefined || !configureGroup
-  if (ofTopic !== undefined && !(isOperators && isForbidden(ofTopic))) return yield* without(ofTopic)
-  if (configureGroup)
-    ofBroker ??= yield* obstacleOf(setMissing(client, resource, own, { [TOPIC_NAME]: name, [COPY_RECORD]: "true" }))
-  const brokerKeeps = configureGroup && ofBroker === undefined && !isFalse(own[COPY_RECORD])
-
-  const exists = ofTopic === undefined || (yield* ifAllowed(topicExists(client, name), true))
-  const ofWorker = exists ? yield* obstacleOf(requireAccess(client, name, "Write")) : ofTopic
-  if (ofWorker !== undefined && (!configureGroup || ofBroker !== undefined)) return yield* without(ofWorker)
-  if (ofBroker !== undefined)
-    yield* problem(
-      "gets dead letters only from its workers, so a job that keeps crashing them may be discarded",
-      ofBroker,
-      "Correct that if you can"
-    )
-  if (ofWorker !== undefined)
-    warn(
-      configError(
-        `Group ${group} gets dead letters only from the broker, without the last error`,
-        ofWorker,
-        `Allow the worker to write to ${name}`
-      )
-    )
+  if (ofWorker && !configureGroup) return yield* ofWorker
+  if (ofWorker && ofBroker) return without(request, ofWorker)
+  const only = `Group ${group} gets dead letters only from`
+  const risk = "so a job that keeps crashing them may be discarded"
+  if (ofBroker) warn(configError(`${only} its workers, ${risk}`, ofBroker, "Correct that if you can"))
+  if (ofWorker)
+    warn(configError(`${only} the broker, without the last error`, ofWorker, `Allow the worker to write to ${name}`))
   // An operator who forbids copies wants no payloads in that topic.
   if (isFalse(own[COPY_RECORD])) {
-    warn(
-      new QueueError(
-        "CONFIG",
-        `The dead letters of group ${group} have no payload and no error, because it has ${COPY_RECORD}=false. Remove that config, or pass deadLetter: false.`
-      )
-    )
-    return { brokerKeeps }
+    const loss = `The dead letters of group ${group} have no payload and no error`
+    warnOf(request, `${loss}, because it has ${COPY_RECORD}=false. Remove that config, or pass deadLetter: false.`)
+    return { brokerKeeps: false }
   }
-  return { topic: ofWorker === undefined ? name : undefined, brokerKeeps, brokerKeepsHeaders: yield* isChronik(client) }
+  return {
+    topic: ofWorker ? undefined : name,
+    brokerKeeps: configureGroup && !ofBroker,
+    brokerKeepsHeaders: yield* isChronik(client)
+  }
 })
+
+function without({ group, warn }: DeadLetterRequest, cause: ClientError, advice?: string): DeadLetters {
+  const problem = `Group ${group} may DISCARD rejected and exhausted jobs, because this worker cannot set up dead letters`
+  warn(configError(problem, cause, advice ?? "Correct that, or pass deadLetter: false"))
+  return { brokerKeeps: false }
+}
+
+/** Whatever the user has not asked for explicitly is a warning if it fails. */
+export function prepareDeadLetters(request: DeadLetterRequest): Effect.Effect<DeadLetters, ClientError | QueueError> {
+  const { group, wanted, configureGroup } = request
+  if (wanted === false) return Effect.succeed({ brokerKeeps: false })
+  if (wanted === undefined && !configureGroup) {
+    const cause = refuse("With configureGroup: false, it does not know the dead-letter topic")
+    const advice = "Pass the topic's name as deadLetter, or pass deadLetter: false to leave them to the group's configs"
+    return Effect.sync(() => without(request, cause, advice))
+  }
+  return Effect.catch(prepareWriters(request), (error): Effect.Effect<DeadLetters, ClientError | QueueError> => {
+    if (error.retriable) return error
+    if (wanted === undefined) return Effect.succeed(without(request, error))
+    const advice = "Correct that, or remove the deadLetter option"
+    return Effect.fail(configError(`Cannot set up dead letters for group ${group}`, error, advice))
+  })
+}

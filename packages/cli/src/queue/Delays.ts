@@ -6,7 +6,14 @@ import { Election } from "@chronik-effect/client/jobs/Election.ts"
 import type { Content } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { runMover, sendToWait } from "@chronik-effect/client/jobs/Mover.ts"
-import { ensureWaitTopic, isForbidden, requireAccess, topicExists } from "@chronik-effect/client/jobs/TopicSetup.ts"
+import {
+  ensureWaitTopic,
+  growLike,
+  isForbidden,
+  requireAccess,
+  sameSize,
+  topicExists
+} from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"
@@ -44,7 +51,8 @@ export class Delays {
           requireAccess(client, topic, "Write"),
           ensureWaitTopic(client, topic)
         ]
-        this.#setups.set(topic, new Setup(Effect.all(steps), this.#scope))
+        const grow = growLike(client, topic, waitTopicOf(topic), sameSize)
+        this.#setups.set(topic, new Setup(Effect.all(steps), grow, this.#scope))
         yield* Effect.forkIn(this.#standIn(topic), this.#scope)
       }
       yield* this.#setups.get(topic)!.before(() => sendToWait(this.producer, topic, job, { delayMs, sinceMs: 0 }))

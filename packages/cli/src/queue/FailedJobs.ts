@@ -5,7 +5,8 @@
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type Content, type History, header, withHistory } from "@chronik-effect/client/jobs/JobHeaders.ts"
 import { PRECISION_MS } from "@chronik-effect/client/jobs/JobTopics.ts"
-import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
+import { growLike, roomForHeaders } from "@chronik-effect/client/jobs/TopicSetup.ts"
+import type { Delivery, Outcome } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { backoffMs } from "@chronik-effect/client/share/ShareSession.ts"
 import { DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_MESSAGES } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import * as Deferred from "effect/Deferred"
@@ -56,7 +57,8 @@ export class FailedJobs {
     const { delays, topic, deadLetters, scope } = options
     this.#options = options
     this.#deadLetterTopic = new Setup(
-      Effect.suspend(() => createDeadLetterTopic(delays.client, topic, deadLetters.topic!)),
+      createDeadLetterTopic(delays.client, topic, deadLetters.topic!),
+      growLike(delays.client, topic, deadLetters.topic!, roomForHeaders),
       scope
     )
   }
@@ -64,6 +66,11 @@ export class FailedJobs {
   /** Returns whether a job has its last delivery, and may have lost the one before by crashing a worker. */
   readonly isSuspect = (delivery: Delivery): boolean =>
     delivery.deliveryCount >= this.#options.rules.deliveryLimit && !this.#released.has(idOf(delivery))
+
+  /** Whether a new job that is released has only its last delivery left. */
+  get hasNoSpareDelivery(): boolean {
+    return this.#options.rules.deliveryLimit <= 2
+  }
 
   /** Returns whether to count a suspect job as failed without running it, because another crash would lose some of it. */
   mustRescue(delivery: Delivery): boolean {
@@ -78,22 +85,25 @@ export class FailedJobs {
     return delayMs < PRECISION_MS ? withJitter(delayMs) : 0
   }
 
-  /** Fails if the job's lock is lost first. */
-  settle(failure: Failure): Effect.Effect<void, ClientError> {
-    return Effect.raceFirst(this.#settle(failure), failure.delivery.lost)
+  /** Returns the outcome to report. Fails if the job's lock is lost first. */
+  settle(failure: Failure): Effect.Effect<Outcome, ClientError> {
+    const settled: Effect.Effect<Outcome, ClientError> =
+      failure.kind === "rejected"
+        ? Effect.map(this.#end(failure, "rejected"), (hasEnded) => (hasEnded ? "reject" : "release"))
+        : Effect.as(this.#retry(failure), "release")
+    return Effect.raceFirst(settled, failure.delivery.lost)
   }
 
-  #settle(failure: Failure): Effect.Effect<void, ClientError> {
+  #retry(failure: Failure): Effect.Effect<unknown, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const { rules, policy, retryTopics, deadLetters, stopping } = this.#options
       const { delivery, content, history, kind } = failure
-      if (kind === "rejected") return yield* this.#end(failure, "rejected")
       if (kind === "failed" && history.attempts >= policy.attempts) return yield* this.#end(failure, "exhausted")
       const delayMs = kind === "stopped" ? 0 : policy.delayAfter(history.attempts)
       const isLong = delayMs >= PRECISION_MS
       const deliveriesLeft = rules.deliveryLimit - delivery.deliveryCount
-      // A last delivery stalls its worker, so it is left to jobs that crash.
-      if (isLong || deliveriesLeft <= 1) {
+      // A last delivery stalls its worker, so it is left to jobs that crash. With an unknown limit, any may be the last.
+      if (isLong || deliveriesLeft <= 1 || !rules.areKnown) {
         const copy = retryTopics.send(withHistory(content, history), withJitter(delayMs))
         if (yield* this.#store(failure, copy, ({ retriable }) => retriable))
           return yield* delivery.acknowledge("accept", "retried")
@@ -110,12 +120,15 @@ export class FailedJobs {
     })
   }
 
-  #end(failure: Failure, cause: "rejected" | "exhausted"): Effect.Effect<void, ClientError> {
+  /** Returns false if the worker has stopped before it could store the letter, so that the job runs again. */
+  #end(failure: Failure, cause: "rejected" | "exhausted"): Effect.Effect<boolean, ClientError> {
     const { delays, group, rules, deadLetters, stopping } = this.#options
     const { delivery, content, history } = failure
-    const byBroker = delivery.acknowledge(
-      cause === "exhausted" && rules.areKnown && delivery.deliveryCount >= rules.deliveryLimit ? "release" : "reject"
-    )
+    const byBroker = delivery
+      .acknowledge(
+        cause === "exhausted" && rules.areKnown && delivery.deliveryCount >= rules.deliveryLimit ? "release" : "reject"
+      )
+      .pipe(Effect.as(true))
     const name = deadLetters.topic
     if (name === undefined) return byBroker
     const { topic, partition, offset, attempts } = history
@@ -137,8 +150,8 @@ export class FailedJobs {
       ({ retriable }) => retriable || !deadLetters.brokerKeeps
     )
     return Effect.flatMap(stored, (isStored) => {
-      if (isStored) return delivery.acknowledge("accept", cause)
-      return Deferred.isDoneUnsafe(stopping) ? delivery.acknowledge("release") : byBroker
+      if (isStored) return Effect.as(delivery.acknowledge("accept", cause), true)
+      return Deferred.isDoneUnsafe(stopping) ? Effect.as(delivery.acknowledge("release"), false) : byBroker
     })
   }
 

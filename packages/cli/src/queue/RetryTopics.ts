@@ -11,8 +11,10 @@ import { sendToWait } from "@chronik-effect/client/jobs/Mover.ts"
 import {
   ensureRetryTopic,
   ensureWaitTopic,
+  growLike,
   isForbidden,
   requireAccess,
+  sameSize,
   topicExists
 } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
@@ -55,9 +57,11 @@ export class RetryTopics {
     this.name = retryTopicOf(group, topic)
     this.#options = options
     const direct = [ensureRetryTopic(delays.client, group, topic), this.#read]
-    this.#direct = new Setup(Effect.all(direct), scope)
+    const grow = growLike(delays.client, topic, this.name)
+    this.#direct = new Setup(Effect.all(direct), grow, scope)
     this.#delayed = new Setup(
       Effect.all([...direct, ensureWaitTopic(delays.client, this.name), delays.move(this.name, onError)]),
+      Effect.andThen(grow, growLike(delays.client, this.name, waitTopicOf(this.name), sameSize)),
       scope
     )
   }
@@ -68,9 +72,11 @@ export class RetryTopics {
 
   readonly #read: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
     if (this.#isRead) return
-    yield* requireAccess(this.#options.delays.client, this.name, "Read")
+    const { delays, topic, read, onError } = this.#options
+    yield* requireAccess(delays.client, this.name, "Read")
     this.#isRead = true
-    this.#options.read(this.name)
+    read(this.name)
+    yield* growLike(delays.client, topic, this.name).pipe(recover(onError))
   })
 
   readonly #refused = (cause: ClientError): Effect.Effect<false> =>
@@ -96,7 +102,7 @@ export class RetryTopics {
 
   /** Warns now if the first retry would fail, and looks for the topics until the scope closes. */
   readonly start: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
-    const { delays, topic, sendsRetries, scope, onError } = this.#options
+    const { delays, group, topic, sendsRetries, scope, onError } = this.#options
     const { client } = delays
     const waitTopic = waitTopicOf(this.name)
     const creatable = (name: string) =>
@@ -115,26 +121,32 @@ export class RetryTopics {
       { name: waitTopic, use: delays.move(this.name, onError), nextAtMs: 0 },
       { name: waitTopicOf(topic), use: delays.move(topic, onError), nextAtMs: 0 }
     ]
-    const look = Effect.gen(function* () {
+    const look = Effect.gen({ self: this }, function* () {
       const due = uses.filter(({ nextAtMs }) => nextAtMs <= performance.now())
       if (due.length === 0) return
       const { topics } = yield* client.atAny(() => client.metadata(due.map(({ name }) => name)))
+      const codeOf = (wanted: string) => topics.find(({ name }) => name === wanted)?.errorCode
       for (const one of due) {
-        const code = topics.find(({ name }) => name === one.name)?.errorCode
+        const code = codeOf(one.name)
         if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) one.nextAtMs = performance.now() + DENIED_INTERVAL_MS
         if (code !== ErrorCode.NONE) continue
-        yield* Effect.catchIf(one.use, isForbidden, (cause) =>
-          Effect.sync(() => {
-            one.nextAtMs = performance.now() + DENIED_INTERVAL_MS
-            onError(
-              configError(
-                `This worker cannot take the jobs in ${one.name}`,
-                cause,
-                `${ADVICE}, and Write on ${topic} for delayed jobs`
+        // Waiting retries outlast a retry topic that is deleted.
+        const isOrphan = one.name === waitTopic && codeOf(this.name) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        yield* Effect.catchIf(
+          isOrphan ? Effect.asVoid(ensureRetryTopic(client, group, topic)) : one.use,
+          isForbidden,
+          (cause) =>
+            Effect.sync(() => {
+              one.nextAtMs = performance.now() + DENIED_INTERVAL_MS
+              onError(
+                configError(
+                  `This worker cannot take the jobs in ${one.name}`,
+                  cause,
+                  `${ADVICE}, and Write on ${topic} for delayed jobs`
+                )
               )
-            )
-          })
-        )
+            })
+        ).pipe(recover(onError))
       }
     }).pipe(recover(onError))
     yield* look

@@ -1,17 +1,24 @@
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { isDeleted } from "@chronik-effect/client/jobs/Mover.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 
-/** Prepares a topic once for any number of sends, and again after it was deleted. */
+/** Prepares a topic once for any number of sends, and again after it was deleted. Runs `grow` if a job does not fit. */
 export class Setup {
   readonly #steps: Effect.Effect<unknown, ClientError>
+  readonly #grow: Effect.Effect<unknown, ClientError>
   readonly #scope: Scope.Scope
   #current: Deferred.Deferred<unknown, ClientError> | undefined
 
-  constructor(steps: Effect.Effect<unknown, ClientError>, scope: Scope.Scope) {
+  constructor(
+    steps: Effect.Effect<unknown, ClientError>,
+    grow: Effect.Effect<unknown, ClientError>,
+    scope: Scope.Scope
+  ) {
     this.#steps = steps
+    this.#grow = grow
     this.#scope = scope
   }
 
@@ -33,6 +40,9 @@ export class Setup {
       const used = this.#current
       return Effect.tapError(send(), (error) => Effect.sync(() => isDeleted(error) && this.#forget(used)))
     })
-    return Effect.catchIf(attempt, isDeleted, () => attempt)
+    return Effect.catch(attempt, (error) => {
+      if (error.code === ErrorCode.MESSAGE_TOO_LARGE) return Effect.andThen(this.#grow, attempt)
+      return isDeleted(error) ? attempt : error
+    })
   }
 }

@@ -147,7 +147,11 @@ type Parsed<F> = { readonly format?: F } & ([F] extends ["text"] | ["bytes"] ? {
 
 interface Work {
   <T extends string = string>(topic: string, handler: Handler<T>, options: Unparsed<T, "text">): Promise<Worker>
-  (topic: string, handler: Handler<Uint8Array>, options: Unparsed<Uint8Array, "bytes">): Promise<Worker>
+  <T extends Uint8Array = Uint8Array>(
+    topic: string,
+    handler: Handler<T>,
+    options: Unparsed<T, "bytes">
+  ): Promise<Worker>
   <T = unknown, F extends Format = Format>(
     topic: string,
     handler: Handler<T>,

@@ -15,7 +15,7 @@ import { CONTROL, type Control } from "./Control.ts"
 import { prepareDeadLetters } from "./DeadLetterSetup.ts"
 import type { Delays } from "./Delays.ts"
 import { QueueError, RejectJob } from "./Errors.ts"
-import { FailedJobs } from "./FailedJobs.ts"
+import { FailedJobs, type Failure } from "./FailedJobs.ts"
 import { DEFAULT_RULES, prepareGroup } from "./GroupSetup.ts"
 import { jobOf, payloadOf, runningHeaders } from "./Records.ts"
 import { callHook, jobError, print, queueErrorOf, storedReasonOf } from "./Reports.ts"
@@ -30,9 +30,9 @@ const ISOLATION_MS_MAX = 10_000
 /** A job whose value is set once its payload has been parsed. */
 type StartedJob<T> = Job<T | undefined> & { value: T | undefined }
 
-const outcomeOf = (error: QueueError | undefined): Outcome => {
-  if (error === undefined) return "accept"
-  return error.code === "REJECTED" || error.code === "INVALID_PAYLOAD" ? "reject" : "release"
+const kindOf = ({ code }: QueueError): Failure["kind"] => {
+  if (code === "CLOSED") return "stopped"
+  return code === "REJECTED" || code === "INVALID_PAYLOAD" ? "rejected" : "failed"
 }
 
 export class JobWorker<T> {
@@ -89,8 +89,10 @@ export class JobWorker<T> {
       const start = (delivery: Delivery) =>
         Effect.gen({ self: this }, function* () {
           let isHeld = false
+          const resume = () => this.#isolated.delete(delivery) && consumer.resume()
           // Further waiting jobs keep their slots, so that a worker whose jobs all fail stops fetching.
           const onHold = () => {
+            resume()
             isHeld = this.#held < concurrency
             if (!isHeld) return
             this.#held++
@@ -102,16 +104,13 @@ export class JobWorker<T> {
           })
           const job = yield* FiberSet.run(
             running,
-            this.#declines(delivery)
+            this.#declines(delivery) && !failed.hasNoSpareDelivery
               ? delivery.acknowledge("release").pipe(recover(this.#onError))
               : Effect.ensuring(this.#process(delivery, failed, onHold), end)
           )
           if (!this.#isolated.has(delivery)) return
           // If this job crashes the process, it must not take the last attempts of other jobs with it.
-          yield* FiberSet.run(
-            running,
-            Effect.map(Effect.timeoutOption(Fiber.await(job), ISOLATION_MS_MAX), consumer.resume)
-          )
+          yield* FiberSet.run(running, Effect.map(Effect.timeoutOption(Fiber.await(job), ISOLATION_MS_MAX), resume))
         })
       yield* Effect.forkScoped(Effect.forever(Effect.flatMap(consumer.take, (taken) => Effect.forEach(taken, start))))
       const onPull = this.#options[CONTROL]?.onPull
@@ -159,7 +158,7 @@ export class JobWorker<T> {
       for (const warning of warnings) onError(warning)
       const common = { delays, group, topic, scope: yield* Effect.scope, onError }
       // Only the broker can apply a delivery limit that the worker cannot read.
-      const sendsRetries = rules.areKnown || retry !== undefined
+      const sendsRetries = rules.areKnown || retry !== undefined || deadLetters.topic !== undefined
       const policy = retryPolicyOf(retry, sendsRetries ? rules.chosenLimit : Number.POSITIVE_INFINITY)
       const retryTopics = new RetryTopics({ ...common, sendsRetries, read: consumer.subscribe })
       const failed = new FailedJobs({ ...common, rules, policy, retryTopics, deadLetters, stopping: this.#stopping })
@@ -220,21 +219,20 @@ export class JobWorker<T> {
       if (job.signal.aborted) return
       if (error?.code === "TIMED_OUT" || error?.code === "CLOSED") abort(error)
       else if (error !== undefined) this.#report(error, job)
-      const outcome = outcomeOf(error)
-      const kind = outcome === "reject" ? "rejected" : error?.code === "CLOSED" ? "stopped" : "failed"
-      const settled =
+      const settled: Effect.Effect<Outcome, ClientError> =
         error === undefined
-          ? delivery.acknowledge("accept")
+          ? Effect.as(delivery.acknowledge("accept"), "accept")
           : failed.settle({
               delivery,
               content,
               history: { ...origin, attempts, error: storedReasonOf(error) },
-              kind,
+              kind: kindOf(error),
               onHold
             })
       // `lose` reports a failure.
-      if ((yield* Effect.isSuccess(settled)) && onAcknowledged)
-        callHook("onAcknowledged", () => onAcknowledged(job, outcome))
+      const result = yield* Effect.result(settled)
+      if (result._tag === "Success" && onAcknowledged)
+        callHook("onAcknowledged", () => onAcknowledged(job, result.success))
     })
   }
 

@@ -7,7 +7,7 @@ import { describeConfigs } from "../ConfigAdmin.ts"
 import { type DescribedGroup, groupOffsets, listReadableGroups, lookUpGroup } from "../GroupAdmin.ts"
 import type { KafkaClient } from "../KafkaClient.ts"
 import { shareOffsets } from "../ShareGroupAdmin.ts"
-import { CLOCK_PARTITION, retryTopicOf, topicNameOf, waitTopicOf } from "./JobTopics.ts"
+import { CLOCK_PARTITION, deadLetterTopicOf, retryTopicOf, waitTopicOf } from "./JobTopics.ts"
 import { type Range, rangesOf } from "./Pages.ts"
 import { ifAllowed, topicExists } from "./TopicSetup.ts"
 
@@ -57,8 +57,8 @@ export const findDeadLetterTopic = Effect.fnUntraced(function* (
     return yield* notFound(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The dead-letter topic ${given} does not exist.`)
   }
   const configs = yield* ifAllowed(describeConfigs(client, { kind: "group", name: group }), [])
-  const byDefault = /^[\w.-]{1,245}$/.test(group) ? `dlq.${group}` : topicNameOf("dlq.", group)
-  const topic = configs.find(({ name }) => name === "errors.deadletterqueue.topic.name")?.value?.trim() || byDefault
+  const topic =
+    configs.find(({ name }) => name === "errors.deadletterqueue.topic.name")?.value?.trim() || deadLetterTopicOf(group)
   return (yield* topicExists(client, topic)) ? topic : undefined
 })
 

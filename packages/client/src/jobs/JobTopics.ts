@@ -4,6 +4,8 @@ import { murmur2 } from "@chronik-effect/core/record/Partitioner.ts"
 
 export const RETRY_PREFIX = "queue.retry."
 export const WAIT_PREFIX = "queue.wait."
+export const DEAD_LETTER_PREFIX = "dlq."
+export const VALID_NAME = /^(?!__)[\w.-]{1,249}$/
 
 /** Makes a valid topic name. The hash tells apart names that are cut, or that differ only in replaced characters. */
 export function topicNameOf(prefix: string, ...parts: Array<string>): string {
@@ -11,6 +13,10 @@ export function topicNameOf(prefix: string, ...parts: Array<string>): string {
   const hash = murmur2(utf8Bytes(JSON.stringify(parts))) >>> 0
   return `${(prefix + readable).slice(0, 200)}-${hash.toString(16).padStart(8, "0")}`
 }
+
+/** The dead-letter topic of a group that names none. */
+export const deadLetterTopicOf = (group: string, prefix = DEAD_LETTER_PREFIX): string =>
+  VALID_NAME.test(prefix + group) ? prefix + group : topicNameOf(prefix, group)
 
 /** The topic through which jobs of `topic` return to one group. It has one partition. */
 export const retryTopicOf = (group: string, topic: string): string => topicNameOf(RETRY_PREFIX, group, topic)

@@ -1,5 +1,6 @@
 /** Creates the topics that hold copies of jobs, so that a copy is as safe as its original. */
 
+import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Clock from "effect/Clock"
@@ -7,7 +8,7 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { createTopic, type NewTopic, topicConfigs, validateTopic } from "../Admin.ts"
 import { brokerError, type ClientError, clientError } from "../ClientError.ts"
-import { describeConfigs } from "../ConfigAdmin.ts"
+import { alterConfigs, describeConfigs, describeConfigsAt } from "../ConfigAdmin.ts"
 import { listFeatures } from "../FeatureAdmin.ts"
 import { type KafkaClient, retrying } from "../KafkaClient.ts"
 import { makeProducer } from "../Produce.ts"
@@ -73,33 +74,86 @@ export const requireAccess = (
     })
   )
 
-/** Returns the configs that a topic must change to keep whole copies of jobs for as long as their own topic does. */
-export function configsToKeep(jobs: Configs, copies: Configs): Map<string, string> {
-  const changes = new Map<string, string>()
-  const unlimited = (value: number) => (value < 0 ? Number.POSITIVE_INFINITY : value)
-  const raise = (name: string, value: string) => {
-    if (unlimited(Number(copies.get(name) ?? 0)) < unlimited(Number(value))) changes.set(name, value)
-  }
-  raise("retention.ms", jobs.get("cleanup.policy")?.includes("delete") ? (jobs.get("retention.ms") ?? "-1") : "-1")
-  raise("retention.bytes", "-1")
-  raise(SIZE, `${Math.min(Number(jobs.get(SIZE) ?? DEFAULT_SIZE) + HEADER_BYTES_MAX, 0x7fff_ffff)}`)
-  if (copies.get("cleanup.policy") !== "delete") changes.set("cleanup.policy", "delete")
-  return changes
+/** Returns the configs that a topic of copies must change. `sizeMax` is the largest size that the broker allows. */
+type Needs = (model: Configs, copies: Configs, sizeMax: number) => Array<readonly [name: string, value: string]>
+
+function atLeast(copies: Configs, name: string, value: string): ReturnType<Needs> {
+  const unlimited = (limit: number) => (limit < 0 ? Number.POSITIVE_INFINITY : limit)
+  return unlimited(Number(copies.get(name) ?? 0)) < unlimited(Number(value)) ? [[name, value]] : []
 }
+
+export const sameSize: Needs = (model, copies) => atLeast(copies, SIZE, model.get(SIZE) ?? "0")
+
+export const roomForHeaders: Needs = (jobs, copies, sizeMax) =>
+  atLeast(copies, SIZE, `${Math.min(Number(jobs.get(SIZE) ?? DEFAULT_SIZE) + HEADER_BYTES_MAX, sizeMax)}`)
+
+/** Keeps whole copies of jobs for as long as their own topic keeps them. */
+const keepsCopies: Needs = (jobs, copies, sizeMax) => [
+  ...atLeast(
+    copies,
+    "retention.ms",
+    (jobs.get("cleanup.policy")?.includes("delete") && jobs.get("retention.ms")) || "-1"
+  ),
+  ...atLeast(copies, "retention.bytes", "-1"),
+  ...roomForHeaders(jobs, copies, sizeMax),
+  ...(copies.get("cleanup.policy") === "delete" ? [] : [["cleanup.policy", "delete"] as const])
+]
+
+const sizeMaxOf = (client: KafkaClient): Effect.Effect<number, ClientError> =>
+  Effect.map(isChronik(client), (is) => (is ? MAX_MESSAGE_BYTES_LIMIT : 0x7fff_ffff))
+
+/** Returns the configs that an existing topic must change, as far as the client may know. */
+export const unmetNeeds = (
+  client: KafkaClient,
+  model: string,
+  name: string,
+  needs = keepsCopies
+): Effect.Effect<ReturnType<Needs>, ClientError> =>
+  Effect.map(
+    Effect.all([configsOf(client, model), configsOf(client, name), sizeMaxOf(client)]),
+    ([jobs, copies, sizeMax]) => (jobs.size > 0 && copies.size > 0 ? needs(jobs, copies, sizeMax) : [])
+  )
+
+export const keepsLess = (model: string, name: string, unmet: ReturnType<Needs>): string =>
+  `Topic ${name} keeps less than ${model}, so it may lose jobs. Set ${unmet.map((one) => one.join("=")).join(" and ")} on it.`
+
+/** Raises the limits of a topic whose model has grown, and waits until every broker applies them. */
+export const growLike = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  model: string,
+  name: string,
+  needs?: Needs
+): Effect.fn.Return<void, ClientError> {
+  const unmet = yield* unmetNeeds(client, model, name, needs)
+  if (unmet.length === 0) return
+  const resource = { kind: "topic", name } as const
+  const changes = unmet.map(([key, value]) => ({ _tag: "Set", name: key, value }) as const)
+  yield* Effect.catchIf(alterConfigs(client, resource, changes), isForbidden, () =>
+    clientError("unsupported", keepsLess(model, name, unmet))
+  )
+  yield* client.atEach((connection) =>
+    Effect.filterOrFail(
+      describeConfigsAt(connection, resource),
+      (configs) => unmet.every(([key, value]) => configs.some((one) => one.name === key && one.value === value)),
+      () => clientError("timeout", `The broker ${connection.address} has not received the configs of ${name}.`)
+    )
+  )
+})
 
 /** Creates a missing topic with the replication of `model`. Returns whether it did. */
 export const createLike = Effect.fnUntraced(function* (
   client: KafkaClient,
   model: string,
   topic: NewTopic,
-  configsFor: (ofModel: Configs, defaults: Configs) => Iterable<readonly [string, string]> = configsToKeep
+  needs: Needs = keepsCopies
 ): Effect.fn.Return<boolean, ClientError> {
-  if (yield* topicExists(client, topic.name)) return false
+  // The permission to create a topic does not include the one to see it.
+  if (yield* ifAllowed(topicExists(client, topic.name), false)) return false
   const { partitions } = yield* client.atAny(() => client.placement(model))
   const ofModel = yield* configsOf(client, model)
   const create = Effect.fnUntraced(function* (replicationFactor?: number, minInSync?: string | null) {
     const defaults = yield* validateTopic(client, { ...topic, replicationFactor })
-    const configs = new Map([...configsFor(ofModel, defaults), ...(topic.configs ?? [])])
+    const configs = new Map([...needs(ofModel, defaults, yield* sizeMaxOf(client)), ...(topic.configs ?? [])])
     if (minInSync && minInSync !== defaults.get(MIN_IN_SYNC)) configs.set(MIN_IN_SYNC, minInSync)
     yield* createTopic(client, { ...topic, replicationFactor, configs })
     return true
@@ -117,8 +171,12 @@ export const createLike = Effect.fnUntraced(function* (
 })
 
 /** Retention never deletes a waiting job, and the topic rejects a job that is too large for its destination. */
-export const ensureWaitTopic = (client: KafkaClient, destination: string): Effect.Effect<unknown, ClientError> =>
-  createLike(client, destination, { name: waitTopicOf(destination), partitions: STAY_MS.length }, (model) =>
+export const ensureWaitTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  destination: string
+): Effect.fn.Return<void, ClientError> {
+  const name = waitTopicOf(destination)
+  yield* createLike(client, destination, { name, partitions: STAY_MS.length }, (model) =>
     Object.entries({
       "message.timestamp.type": "LogAppendTime",
       "cleanup.policy": "delete",
@@ -129,6 +187,12 @@ export const ensureWaitTopic = (client: KafkaClient, destination: string): Effec
       ...(model.get(SIZE) ? { [SIZE]: model.get(SIZE)! } : {})
     })
   )
+  if ((yield* client.atAny(() => client.placement(name))).partitions.length < STAY_MS.length)
+    yield* clientError(
+      "unsupported",
+      `Topic ${name} needs ${STAY_MS.length} partitions. Delete it, and the queue creates it again.`
+    )
+})
 
 /** Returns the group's retry topic for `topic`, once the group is certain to get every job that is sent to it. */
 export const ensureRetryTopic = Effect.fnUntraced(function* (
