@@ -4,12 +4,22 @@ import { budgetFor, compareAvro } from "./AvroCompatibility.ts"
 import { defaultPasses } from "./AvroDefaults.ts"
 import { identifier, reject } from "./AvroNames.ts"
 import { parseAvro } from "./AvroParser.ts"
-import { printAvro } from "./AvroPrinter.ts"
+import { printAvro, type Style } from "./AvroPrinter.ts"
 import { typesOf } from "./AvroResolver.ts"
 import { type AvroSchema, isNamed } from "./AvroType.ts"
 import { describe } from "./ExactJson.ts"
 
 const inlined = (schema: AvroSchema): AvroSchema => ({ ...schema, referenced: new Set() })
+
+const identity = (schema: AvroSchema, style: Style): string => {
+  try {
+    return printAvro(inlined(schema), style)
+  } catch (error) {
+    // If the inlined text would be invalid, no client can send it.
+    if (error instanceof InvalidSchema) return printAvro(schema, style)
+    throw error
+  }
+}
 
 const validate = ({ root, characters }: AvroSchema): void => {
   const spend = budgetFor(characters)
@@ -30,14 +40,9 @@ export const avroFormat: SchemaFormat<AvroSchema> = {
   print: (schema, normalize) => printAvro(schema, normalize ? "sorted" : "given"),
   compare: compareAvro,
   resolve: (schema) => printAvro(inlined(schema), "given"),
-  identify(schema, normalize) {
-    const style = normalize ? "loose" : "sorted"
-    try {
-      return printAvro(inlined(schema), style)
-    } catch (error) {
-      // If the inlined text would be invalid, no client can send it.
-      if (error instanceof InvalidSchema) return printAvro(schema, style)
-      throw error
-    }
+  identify(schema, normalize, role) {
+    if (!normalize) return identity(schema, "sorted")
+    // A registration must not lose a default, but a lookup must find a version that Confluent's registry normalized.
+    return [identity(schema, "loose"), ...(role === "lookup" ? [identity(schema, "lossy")] : [])]
   }
 }

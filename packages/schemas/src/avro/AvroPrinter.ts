@@ -60,13 +60,23 @@ const inside = (depth: number): number =>
 
 /**
  * `sorted` sorts properties, aliases and the keys of JSON objects. `loose` is never stored: it also drops a type's empty
- * doc, and gives equal numbers the same text.
+ * doc, and gives equal numbers the same text. `lossy` also drops the defaults that Confluent's normalization loses.
  */
-export type Style = "given" | "sorted" | "loose"
+export type Style = "given" | "sorted" | "loose" | "lossy"
+
+const firstKind = (type: AvroType): string => (type.kind === "union" ? (type.branches[0] ?? type) : type).kind
+
+/** A number or a string is lost unless it fits the type, or a union's first branch. */
+const isLost = ({ type, default: value }: Field): boolean => {
+  const kind = firstKind(type)
+  if (kind === "float" || kind === "double") return false
+  if (value instanceof JsonNumber) return !isInteger(value) || (kind !== "int" && kind !== "long")
+  return typeof value === "string" && !["string", "enum", "bytes", "fixed"].includes(kind)
+}
 
 /** A float keeps only some of its default's digits. */
 const roundedDefault = (type: AvroType, value: Json): Json => {
-  const { kind } = type.kind === "union" ? (type.branches[0] ?? type) : type
+  const kind = firstKind(type)
   if (!(value instanceof JsonNumber) || (kind !== "float" && kind !== "double")) return value
   const number = kind === "float" ? Math.fround(Number(value.text)) : Number(value.text)
   return Number.isFinite(number) ? new JsonNumber(formatDouble(number)) : value
@@ -78,12 +88,14 @@ class Printer {
   private readonly finished: Set<string>
   private readonly normalize: boolean
   private readonly loose: boolean
+  private readonly lossy: boolean
 
   constructor(referenced: ReadonlySet<NamedType>, style: Style) {
     this.defined = new Set(referenced)
     this.finished = new Set(Array.from(referenced, ({ fullName }) => fullName))
     this.normalize = style !== "given"
-    this.loose = style === "loose"
+    this.lossy = style === "lossy"
+    this.loose = this.lossy || style === "loose"
   }
 
   type(type: AvroType, namespace: string, depth: number): string {
@@ -119,7 +131,8 @@ class Printer {
 
   private definition(type: NamedType, namespace: string, depth: number): string {
     this.defined.add(type)
-    let text = `{"type":"${type.kind === "record" && type.isError ? "error" : type.kind}","name":"${type.name}"`
+    const kind = type.kind === "record" && type.isError && !this.loose ? "error" : type.kind
+    let text = `{"type":"${kind}","name":"${type.name}"`
     if (type.namespace !== namespace) text += `,"namespace":"${type.namespace}"`
     if (!this.loose || type.doc !== "") text += docOf(type.doc)
     if (type.kind === "record") {
@@ -137,7 +150,7 @@ class Printer {
 
   private field(field: Field, namespace: string, depth: number): string {
     let text = `{"name":"${field.name}","type":${this.type(field.type, namespace, depth)}${docOf(field.doc)}`
-    if (field.default !== undefined) {
+    if (field.default !== undefined && !(this.lossy && isLost(field))) {
       text += `,"default":${this.json(this.loose ? roundedDefault(field.type, field.default) : field.default, depth)}`
     }
     if (field.order !== "ascending") text += `,"order":"${field.order}"`

@@ -39,3 +39,13 @@ it.each([
   )
   expect(found.map((one) => one.id ?? one)).toEqual([when === "always" ? 1 : 40403, when === "never" ? 40403 : 1])
 })
+
+it("finds a version whose default another registry has lost, but registers the default", () => {
+  const registry = new MemoryRegistry()
+  registry.register("s", withField(["null", "string"]))
+  const schema = withField(["null", "string"], { default: "" })
+  const ids = ["", "/versions", ""].map(
+    (path) => registry.call(`POST /subjects/s${path}?normalize=true`, { schema }).id
+  )
+  expect(ids).toEqual([1, 2, 2])
+})
