@@ -48,7 +48,11 @@ export function* equivalent(
   if (versions.length === 0) return undefined
   const { normalize } = wanted
   const known = identities[normalize ? 1 : 0]
-  for (const identity of yield* identitiesOf(state, wanted, wanted.isLookup ? "lookup" : "registration")) {
+  const role = wanted.isLookup ? "lookup" : "registration"
+  // Karapace stores a JSON Schema with sorted keys, while its clients keep sending their own order.
+  const triesSorted = !normalize && wanted.content.schemaType === "JSON"
+  const sorted = triesSorted ? yield* identitiesOf(state, { ...wanted, normalize: true }, role) : []
+  for (const identity of new Set([...(yield* identitiesOf(state, wanted, role)), ...sorted])) {
     for (const version of versions) {
       const source = known.has(version) ? undefined : completeSource(state, version)
       if (source !== undefined) known.set(version, yield* identitiesOf(state, { ...wanted, source }, "version"))

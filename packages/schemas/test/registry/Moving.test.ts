@@ -128,6 +128,14 @@ it("takes Karapace's empty value as a tombstone", () => {
   expect(registry.call("GET /subjects?deleted=true")).toEqual([])
 })
 
+it("finds a JSON Schema whose keys Karapace has sorted", () => {
+  const registry = replayed([
+    version("a", 7, "")[0],
+    { id: 7, schemaType: "JSON", schema: '{"title":"A","type":"null"}' }
+  ])
+  expect(registry.register("a", '{"type":"null","title":"A"}', { schemaType: "JSON" })).toBe(7)
+})
+
 describe("the import mode", () => {
   const importing = (): MemoryRegistry =>
     replayed(other("MODE", null, { mode: "IMPORT" }), other("CONFIG", "a", { normalize: true }))
