@@ -2,8 +2,12 @@
 
 import { PROTOCOL_TYPE } from "@chronik-effect/client/jobs/Election.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
+import { Data, Effect } from "effect"
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
+import { planBackup } from "../../packages/cli/src/backup/BackupPlan.ts"
+import { Progress } from "../../packages/cli/src/backup/Progress.ts"
 import { connectQueue, type Handler, RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { connectTo } from "../testkit/FaultWire.ts"
@@ -99,6 +103,55 @@ it("skips backoff in a wait, but no delay, until the test advances the clock", a
   await queue.send("jobs", 6)
   await group.waitUntilCaughtUp()
   expect([attempts.length, clock.elapsed]).toEqual([16, 0])
+})
+
+it("configures the group again for a worker that outlives a reset", async () => {
+  const values: Array<number> = []
+  const queue = await deploy(({ value }) => values.push(value))
+  await queue.send("jobs", 1)
+  await group.waitUntilCaughtUp()
+  await broker.reset()
+  await broker.produce("jobs", { value: "2" })
+  await group.waitUntilCaughtUp({ timeout: 20_000 })
+  expect(values).toEqual([1, 2])
+  expect(await broker.topic("dlq.jobs").records()).toEqual([])
+})
+
+it("keeps the reason of an error without a message", async () => {
+  const refused = new AggregateError([new Error("ECONNREFUSED ::1"), new Error("ECONNREFUSED 127.0.0.1")])
+  class Down extends Data.TaggedError("Down")<{ status: number }> {}
+  const causes = [refused, new Down({ status: 503 }), new RangeError()]
+  const queue = await deploy(({ value }) => Promise.reject(new RejectJob("failed", { cause: causes[value] })))
+  for (const value of causes.keys()) await queue.send("jobs", value)
+  await group.waitUntilCaughtUp()
+  expect((await admin.jobs(JOBS)).dead.jobs.map(({ error }) => error)).toEqual([
+    "failed: ECONNREFUSED ::1; ECONNREFUSED 127.0.0.1",
+    "failed: Down { status: 503 }",
+    "failed: RangeError"
+  ])
+})
+
+it("rejects bytes that the workers of a typed topic could not read", async () => {
+  const jobs = (await deploy(() => {})).topic<Uint8Array>("jobs")
+  await expect(jobs.send(Uint8Array.of(1))).rejects.toThrow("the job's JSON is invalid")
+})
+
+it("warns about the waiting jobs that a backup leaves out or can miss", async () => {
+  const warningsOf = async (...topics: Array<string>) => {
+    const progress = new Progress({ isTerminal: false, print: () => true }, true)
+    const client = makeKafkaClient({ bootstrap: broker.bootstrap })
+    await Effect.runPromise(Effect.scoped(Effect.flatMap(client, (one) => planBackup(one, topics, true, progress))))
+    return progress.warnings.join()
+  }
+  const queue = await deploy(({ attempt }) => attempt === 1 && down())
+  expect(await warningsOf("jobs")).toBe("")
+  await queue.send("jobs", 1)
+  await queue.send("jobs", 2, { delayMs: 600_000 })
+  await group.waitUntilCaughtUp()
+  expect(await warningsOf("jobs")).toContain([RETRIES, waitTopicOf("jobs"), waitTopicOf(RETRIES)].join(" --topic "))
+  expect(await warningsOf()).toContain("The job queue is running")
+  await queue.close()
+  await expect.poll(() => warningsOf(), { timeout: 30_000 }).toBe("")
 })
 
 describe("a redrive", () => {

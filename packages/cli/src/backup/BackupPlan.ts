@@ -3,6 +3,7 @@ import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
+import { retryTopicOf, WAIT_PREFIX, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
@@ -41,6 +42,13 @@ export const planBackup = Effect.fnUntraced(function* (
     yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
   // Group offsets are read first, so after a restore a consumer may repeat records but never skips one.
   const groups = withGroups ? yield* planGroups(client, names, selection.length === 0, progress) : { offsets: [] }
+  const retryTopics = groups.offsets.map(({ group, topic }) => retryTopicOf(group, topic))
+  const withJobs = new Set([...names, ...retryTopics].flatMap((name) => [name, waitTopicOf(name)]))
+  const omitted = all.flatMap(({ name }) => (withJobs.has(name!) && !names.has(name!) ? [`--topic ${name}`] : []))
+  if (omitted.length > 0)
+    progress.warn(
+      `The backup lacks the job queue's delayed jobs and retries. To include them, add ${omitted.join(" ")}.`
+    )
   const topics = yield* Effect.forEach(chosen, (topic) => planTopic(client, topic, progress))
   return { complete: false, startedAt, clusterId, selection, withGroups, topics, ...groups }
 })
@@ -51,7 +59,15 @@ const planGroups = Effect.fnUntraced(function* (
   isFull: boolean,
   progress: Progress
 ): Effect.fn.Return<Pick<Manifest, "offsets" | "shareGroups">, ClientError> {
-  const groups = new Map((yield* listGroups(client)).map(({ groupId, groupType }) => [groupId, groupType === "share"]))
+  const listed = yield* listGroups(client)
+  const movers = listed.filter(({ groupId }) => groupId.startsWith(WAIT_PREFIX) && topics.has(groupId))
+  if (movers.some(({ groupState }) => groupState !== "Empty")) {
+    progress.warn(
+      "The job queue is running, so the backup can miss delayed jobs and retries that move while it is copying. " +
+        "To include them all, stop the queue's workers and senders first."
+    )
+  }
+  const groups = new Map(listed.map(({ groupId, groupType }) => [groupId, groupType === "share"]))
   for (const [group, isShare] of groups) {
     if (!isShare || (yield* resolveGroup(client, group, false)).isShare) continue
     progress.warn(`The backup lacks share group ${group}: it was just deleted, or share groups are disabled.`)

@@ -6,6 +6,8 @@ import { QueueError, type QueueErrorCode } from "./Errors.ts"
 import { runningHeaders } from "./Records.ts"
 import type { Job } from "./Types.ts"
 
+const ONE_LINE = { breakLength: Number.POSITIVE_INFINITY }
+
 export const configError = (problem: string, cause: ClientError, advice: string): QueueError =>
   new QueueError("CONFIG", `${problem}. ${cause.message.replace(/\.$/, "")}. ${advice}.`, cause)
 
@@ -15,8 +17,14 @@ export const queueErrorOf = (error: ClientError | QueueError): QueueError =>
 /** Describes whatever a handler throws. */
 export function reasonOf(thrown: unknown): string {
   try {
-    const message: unknown = typeof thrown === "string" ? thrown : Object(thrown).message
-    return typeof message === "string" ? message : inspect(thrown, { breakLength: Number.POSITIVE_INFINITY })
+    if (typeof thrown === "string") return thrown
+    const { message, name, errors } = Object(thrown)
+    if (typeof message !== "string") return inspect(thrown, ONE_LINE)
+    if (message !== "") return message
+    // Node reports a refused connection as an `AggregateError` without a message. Effect's errors often have only fields.
+    if (Array.isArray(errors) && errors.length > 0) return errors.map(reasonOf).join("; ")
+    const fields = Object.entries(Object(thrown)).filter(([key]) => !["_tag", "name", "message", "cause"].includes(key))
+    return `${name ?? "Error"}${fields.length > 0 ? ` ${inspect(Object.fromEntries(fields), ONE_LINE)}` : ""}`
   } catch {
     return "a value that cannot be printed"
   }

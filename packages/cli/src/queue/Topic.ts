@@ -37,7 +37,8 @@ export function topicOf<T, Input>(
   // This checks what a worker will read. A `Date`, for example, is a string by then.
   const check = async (stored: Uint8Array | null) => {
     try {
-      await parse?.(payloadOf(stored, "json"))
+      const payload = payloadOf(stored, "json")
+      await parse?.(payload)
     } catch (cause) {
       throw new QueueError(
         "INVALID_PAYLOAD",
@@ -47,7 +48,7 @@ export function topicOf<T, Input>(
     }
   }
   return {
-    send: (value, options) => send(name, value, options, check),
+    send: (value, options) => send(name, value, options, parse || ArrayBuffer.isView(value) ? check : undefined),
     work: async (handler, options = {}) => {
       checkArgument("work()", "options", options, fields(WORKER_CHECKS))
       return work<T>(name, handler, { ...options, parse })

@@ -147,12 +147,18 @@ export class JobWorker<T> {
         return this.#isolated.has(delivery)
       }
       const replacesAccepted = this.#options[CONTROL]?.onPull === undefined
+      // A broker that was reset has also lost the group's configs, without which the group skips jobs.
+      const onRecreated = prepareDeadLetters({ client, topic, group, wanted, configureGroup, warn: onError }).pipe(
+        Effect.catch((error) => Effect.sync(() => onError(error))),
+        Effect.andThen(configureGroup ? prepareGroup(client, group, onError) : Effect.void)
+      )
       const consumer = yield* makeShareConsumer(client, {
         group,
         topic,
         renew: rules.renew,
         replacesAccepted,
         pausesAt,
+        onRecreated,
         onError
       })
       for (const warning of warnings) onError(warning)

@@ -34,6 +34,8 @@ export interface ShareConsumerOptions {
   readonly replacesAccepted?: boolean | undefined
   /** Each record that this accepts pauses fetching until one call of `resume`. */
   readonly pausesAt?: ((delivery: Delivery) => boolean) | undefined
+  /** Runs before the first fetch from a topic that was deleted and created again. It is repeated if it fails. */
+  readonly onRecreated?: Effect.Effect<unknown, ClientError> | undefined
   /** Receives the errors that the consumer retries, except leader changes. Must not throw. */
   readonly onError: (error: ClientError) => void
 }
@@ -64,6 +66,7 @@ class Consumer implements ShareConsumer, SessionOwner {
   heartbeatNow: (() => void) | undefined
   isClosing = false
   readonly #onError: ShareConsumerOptions["onError"]
+  readonly #onRecreated: Effect.Effect<unknown, ClientError>
   readonly #pausesAt: (delivery: Delivery) => boolean
   readonly #ready: Queue.Queue<ReadonlyArray<Delivery>>
   readonly #sessions = new Map<number, ShareSession>()
@@ -90,6 +93,7 @@ class Consumer implements ShareConsumer, SessionOwner {
     this.nowMs = () => Number((clock.monotonicTimeNanosUnsafe() - startNanos) / 1_000_000n)
     this.take = Queue.take(ready)
     this.#onError = options.onError
+    this.#onRecreated = options.onRecreated ?? Effect.void
     this.#pausesAt = options.pausesAt ?? (() => false)
     this.topics = new Set([options.topic])
     this.#ready = ready
@@ -159,6 +163,7 @@ class Consumer implements ShareConsumer, SessionOwner {
       const code = topics.find(({ name }) => name === topic)?.errorCode
       if (topic !== this.topic && code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
       const { topicId, partitions } = yield* client.atAny(() => client.placement(topic))
+      if (topic === this.topic && this.topicNames.size > 0 && !this.topicNames.has(topicId)) yield* this.#onRecreated
       this.topicNames.set(topicId, topic)
       for (const { partitionIndex: partition } of partitions) all.push({ topic, topicId, partition })
     }
