@@ -4,8 +4,10 @@ import { updateFeature } from "@chronik-effect/client/FeatureAdmin.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { configsOf } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
-import { afterAll, describe, expect, it, onTestFinished } from "vitest"
+import { appendSkip } from "@chronik-effect/server/testing/ClockJobs.ts"
+import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { RejectJob } from "../../packages/cli/src/queue/index.ts"
+import { withJitter } from "../../packages/cli/src/queue/Retry.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { forever, setUp } from "./Fixture.ts"
 
@@ -194,6 +196,16 @@ describe("with a delivery limit of 2", () => {
     }
   )
 
+  it("a job has two attempts by default, and a long error is cut", async () => {
+    const t = await start()
+    await t.configure(LIMIT, "2")
+    await t.send("a")
+    await t.work(() => Promise.reject("x".repeat(5_000)), { retry: undefined })
+    await broker.group(t.topic).waitUntilCaughtUp()
+    const [letter] = await t.deadLetters(1)
+    expect([t.started.length, letter!.headers["__queue.error"]!.length]).toEqual([2, 4_000])
+  })
+
   it("a worker that stops leaves no new job to its last delivery", async () => {
     const t = await start()
     await t.configure(LIMIT, "2")
@@ -268,11 +280,46 @@ describe("the topics of copies", () => {
     await t.untilConfirmed("release a#1", "accept a#2")
   })
 
+  it("get the min.insync.replicas of the job's topic", async () => {
+    const t = await start()
+    await t.create(1, { "min.insync.replicas": "3" })
+    await t.work()
+    expect(await t.configOf(t.dead, "min.insync.replicas")).toBe("3")
+  })
+
+  it("keep a due job that its topic refuses", async () => {
+    const t = await start()
+    faults.on("Produce", { topic: t.topic }).times(1).error("INVALID_RECORD")
+    await t.work()
+    await t.queue.send(t.topic, "a", { delayMs: 1 })
+    await expect.poll(() => t.errors.join()).toContain("will be tried again")
+    await t.withClient((client) => appendSkip(client, waitTopicOf(t.topic), 60_000))
+    await t.untilConfirmed("accept a#1")
+  })
+
+  it("are created after an outage that outlasts the request timeout", async () => {
+    const t = await setUp(broker, { requestTimeoutMs: 3_000 })
+    await t.work(down, { retry: HOUR })
+    {
+      using _outage = faults.on("CreateTopics").error("NOT_CONTROLLER")
+      await t.send("a")
+      await expect.poll(() => t.errors.join()).toContain("Cannot store the failed job")
+    }
+    await t.untilConfirmed("release a#1")
+  })
+
   it("must have the partitions of a wait topic", async () => {
     const t = await start()
     await admin.createTopic({ topic: waitTopicOf(t.topic) })
     await expect(t.queue.send(t.topic, "a", { delayMs: 1 })).rejects.toThrow("needs 12 partitions")
+    await admin.deleteTopic({ topic: waitTopicOf(t.topic) })
+    await t.queue.send(t.topic, "a", { delayMs: 1 })
   })
+})
+
+it("adds up to 20% of jitter to a wait", () => {
+  using _random = vi.spyOn(Math, "random").mockReturnValueOnce(0).mockReturnValueOnce(1)
+  expect([withJitter(1_000), withJitter(1_000)]).toEqual([1_000, 1_200])
 })
 
 it("reports a release if a worker stops before it has stored a dead letter", async () => {
