@@ -210,6 +210,7 @@ describe("types", () => {
       parse: Number,
       group: `${topic}b`
     })
+    void (() => queue.work(topic, (job: Job<Uint8Array<ArrayBuffer>>) => job, { format: "bytes" }))
     // @ts-expect-error: bytes are not a string
     void (() => queue.work(topic, (job: Job<string>) => job, { format: "bytes" }))
     await expect.poll(() => seen.sort()).toEqual([12, 2])

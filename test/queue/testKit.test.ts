@@ -59,6 +59,17 @@ describe("the clock", () => {
     expect(await group.deliveries()).toMatchObject({ deadLettered: 0, discarded: 0 })
   })
 
+  it("lets a worker store a failed job before its lock expires", async () => {
+    let calls = 0
+    const queue = await deploy(() => ++calls && reject())
+    broker.faults.on("Produce", { topic: "dlq.jobs" }).times(1).delay(800)
+    await queue.send("jobs", 1)
+    await expect.poll(() => calls).toBe(1)
+    await clock.advance("1 minute")
+    await group.waitUntilCaughtUp()
+    expect(calls).toBe(1)
+  })
+
   it("ends a delay of days on time, also in a fork and without a worker", async () => {
     const queue = await deploy(() => {})
     await queue.send("jobs", 1, { delayMs: 60_000 })

@@ -18,7 +18,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"
 import { withClient } from "./KitClient.ts"
-import { queueMembers } from "./QueueClients.ts"
+import { queueMembers, storingRequests } from "./QueueClients.ts"
 import { type Outcome, waitFor } from "./Wait.ts"
 
 const POLL_MS = 10
@@ -39,8 +39,9 @@ export async function settleJobs(harness: Harness): Promise<void> {
     for (let idle = 0, before = ""; idle < IDLE_POLLS_MAX; idle++) {
       const views = yield* Effect.forEach(workerGroups(harness), (group) => viewGroup(client, harness, group))
       if (views.every((view) => view === undefined || totalLag(view) === 0)) return
-      const state = JSON.stringify(views)
-      if (state !== before) idle = 0
+      const storing = storingRequests(harness)
+      const state = JSON.stringify([views, storing.map(({ id }) => id)])
+      if (state !== before || storing.some(({ outcome }) => outcome === "pending")) idle = 0
       before = state
       yield* Effect.sleep(POLL_MS)
     }
