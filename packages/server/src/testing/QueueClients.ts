@@ -21,7 +21,8 @@ export function noteQueueClient(harness: Harness, entry: LogEntry): void {
     if (request.memberEpoch === -1) members.get(connection)?.delete(request.memberId)
     else members.get(connection)?.set(request.memberId, String(request.groupId))
   } else if (request.clientSoftwareName === SOFTWARE.clientSoftwareName && clientId !== "chronik-effect-cli") {
-    members.set(connection, new Map())
+    // A client repeats this request to read the features.
+    if (!members.has(connection)) members.set(connection, new Map())
   }
 }
 
