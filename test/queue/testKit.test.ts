@@ -24,10 +24,10 @@ const RETRIES = retryTopicOf("jobs", "jobs")
 const down = () => Promise.reject(new Error("down"))
 const reject = () => Promise.reject(new RejectJob("invalid"))
 
-async function deploy(handler: Handler<number>, { brokers } = broker) {
+async function deploy(handler: Handler<number>, { brokers } = broker, concurrency = 1) {
   const queue = await connectQueue({ brokers, clientId: "app" })
   onTestFinished(() => queue.close({ timeoutMs: 0 }))
-  await queue.work("jobs", handler, { onError: () => {} })
+  await queue.work("jobs", handler, { concurrency, onError: () => {} })
   return queue
 }
 
@@ -39,15 +39,18 @@ describe("the clock", () => {
       calls[value]!++
       return clock.elapsed <= 600_000 ? down() : done.push(value)
     }
-    let queue = await deploy(handler)
+    let queue = await deploy(handler, broker, 20)
     await Promise.all(range(20).map((value) => queue.send("jobs", value)))
+    // An advance expires the locks of a worker that is still busy, which repeats their jobs.
+    const allWait = () => expect.poll(async () => (await admin.jobs(JOBS)).waiting.count, { timeout: 30_000 }).toBe(20)
     for (const step of range(10)) {
+      await allWait()
       await clock.advance("1 minute")
       if (![0, 2, 6].includes(step)) continue
       await queue.close()
-      queue = await deploy(handler)
+      queue = await deploy(handler, broker, 20)
     }
-    await expect.poll(async () => (await admin.jobs(JOBS)).waiting.count).toBe(20)
+    await allWait()
     expect(await group.lag()).toBe(20)
     await expect(group.waitUntilCaughtUp({ topic: "jobs", timeout: 0 })).rejects.toThrow(
       /20 jobs waiting for a retry.*advance the clock/
