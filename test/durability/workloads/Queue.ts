@@ -14,7 +14,7 @@ import { WAIT_MS_MAX, type Workload } from "./Workload.ts"
 
 const OFFSETS_PARTITIONS = 3
 const FULL = { workers: 20, perKill: 3, perSecond: 50, calmMsMax: 6_000, delayed: 5_000, spanMs: 60_000 }
-const LIGHT = { workers: 3, perKill: 2, perSecond: 10, calmMsMax: 1_000, delayed: 100, spanMs: 2_000 }
+const LIGHT = { workers: 3, perKill: 2, perSecond: 10, calmMsMax: 200, delayed: 100, spanMs: 2_000 }
 const DOWN_MS_MAX = 3_000
 
 export const queue: Workload<"killWorkers" | "killJobsLeader" | "killCoordinator"> = {

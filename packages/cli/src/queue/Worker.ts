@@ -80,45 +80,47 @@ export class JobWorker<T> {
       const { consumer, failed } = yield* Effect.raceFirst(this.#join(delays), stopped)
       const { concurrency = 1 } = this.#options
       const running = yield* FiberSet.make()
+      const fork = yield* FiberSet.runtime(running)()
       const request = (slots: number, pulls: number) => {
         const count = Math.min(this.#slots + slots, this.#pulls + pulls)
         this.#slots += slots - count
         this.#pulls += pulls - count
         consumer.request(count)
       }
-      const start = (delivery: Delivery) =>
-        Effect.gen({ self: this }, function* () {
-          let isHeld = false
-          const resume = () => this.#isolated.delete(delivery) && consumer.resume()
-          // Further waiting jobs keep their slots, so that a worker whose jobs all fail stops fetching.
-          const onHold = () => {
-            resume()
-            isHeld = this.#held < concurrency
-            if (!isHeld) return
-            this.#held++
-            request(1, 0)
-          }
-          const end = Effect.sync(() => {
-            if (isHeld) this.#held--
-            request(isHeld ? 0 : 1, this.#handled.has(delivery) ? 0 : 1)
-          })
-          const job = yield* FiberSet.run(
-            running,
-            this.#declines(delivery) && !failed.hasNoSpareDelivery
-              ? delivery.acknowledge("release").pipe(recover(this.#onError))
-              : Effect.ensuring(this.#process(delivery, failed, onHold), end)
-          )
-          if (!this.#isolated.has(delivery)) return
-          // If this job crashes the process, it must not take the last attempts of other jobs with it.
-          yield* FiberSet.run(running, Effect.map(Effect.timeoutOption(Fiber.await(job), ISOLATION_MS_MAX), resume))
+      const start = (delivery: Delivery): void => {
+        let isHeld = false
+        const resume = () => this.#isolated.delete(delivery) && consumer.resume()
+        // Further waiting jobs keep their slots, so that a worker whose jobs all fail stops fetching.
+        const onHold = () => {
+          resume()
+          isHeld = this.#held < concurrency
+          if (!isHeld) return
+          this.#held++
+          request(1, 0)
+        }
+        const end = Effect.sync(() => {
+          if (isHeld) this.#held--
+          request(isHeld ? 0 : 1, this.#handled.has(delivery) ? 0 : 1)
         })
-      yield* Effect.forkScoped(Effect.forever(Effect.flatMap(consumer.take, (taken) => Effect.forEach(taken, start))))
+        const job = fork(
+          this.#declines(delivery) && !failed.hasNoSpareDelivery
+            ? delivery.acknowledge("release").pipe(recover(this.#onError))
+            : Effect.ensuring(
+                Effect.gen(() => this.#process(delivery, failed, onHold)),
+                end
+              )
+        )
+        if (!this.#isolated.has(delivery)) return
+        // If this job crashes the process, it must not take the last attempts of other jobs with it.
+        fork(Effect.map(Effect.timeoutOption(Fiber.await(job), ISOLATION_MS_MAX), resume))
+      }
+      yield* Effect.forkScoped(Effect.forever(Effect.map(consumer.take, (taken) => taken.forEach(start))))
       const onPull = this.#options[CONTROL]?.onPull
       onPull?.(() => request(0, 1))
       request(concurrency, onPull === undefined ? Number.POSITIVE_INFINITY : 0)
       joined()
       yield* Deferred.await(this.#stopping)
-      yield* Effect.forEach(yield* consumer.stopFetching, start)
+      for (const delivery of yield* consumer.stopFetching) start(delivery)
       // A handler that calls `stop` at once is not in the set yet.
       yield* Effect.yieldNow
       yield* FiberSet.awaitEmpty(running)
@@ -187,12 +189,13 @@ export class JobWorker<T> {
     callHook("onError", () => (this.#options.onError ?? print)(error, job))
   }
 
-  #process(delivery: Delivery, failed: FailedJobs, onHold: () => void): Effect.Effect<void> {
+  /** A method, because V8 is slow to run a generator function that was created for one call. */
+  *#process(delivery: Delivery, failed: FailedJobs, onHold: () => void): Effect.fn.Return<void> {
     const { onAcknowledged } = this.#options
     const controller = new AbortController()
     const { record, partition, deliveryCount } = delivery
     if (delivery.topic !== this.#topic && isProbe(record))
-      return delivery.acknowledge("accept").pipe(recover(this.#onError))
+      return yield* delivery.acknowledge("accept").pipe(recover(this.#onError))
     const retried = delivery.topic === this.#topic ? undefined : splitHistory(record)
     const content = retried?.content ?? record
     const origin = retried?.history ?? {
@@ -213,33 +216,31 @@ export class JobWorker<T> {
       this.#report(error, job)
     }
     const lose = (cause: ClientError) => abort(jobError(job, "LOCK_LOST", "lost its lock and may run again", cause))
-    return Effect.gen({ self: this }, function* () {
-      // A handler that has lost its lock keeps its slot, so that no more than `concurrency` handlers run.
-      delivery.onLost(lose)
-      const pauseMs = failed.pauseBeforeMs(delivery, attempts)
-      if (pauseMs > 0) yield* Effect.sleep(pauseMs)
-      if (job.signal.aborted) return
-      const error = isRescued
-        ? jobError(job, "LOCK_LOST", "ended without an outcome. It may be crashing its workers")
-        : yield* this.#limitedAttempt(job, delivery)
-      if (job.signal.aborted) return
-      if (error?.code === "TIMED_OUT" || error?.code === "CLOSED") abort(error)
-      else if (error !== undefined) this.#report(error, job)
-      const settled: Effect.Effect<Outcome, ClientError> =
-        error === undefined
-          ? Effect.as(delivery.acknowledge("accept"), "accept")
-          : failed.settle({
-              delivery,
-              content,
-              history: { ...origin, attempts, error: storedReasonOf(error) },
-              kind: kindOf(error),
-              onHold
-            })
-      // `lose` reports a failure.
-      const result = yield* Effect.result(settled)
-      if (result._tag === "Success" && onAcknowledged)
-        callHook("onAcknowledged", () => onAcknowledged(job, result.success))
-    })
+    // A handler that has lost its lock keeps its slot, so that no more than `concurrency` handlers run.
+    delivery.onLost(lose)
+    const pauseMs = failed.pauseBeforeMs(delivery, attempts)
+    if (pauseMs > 0) yield* Effect.sleep(pauseMs)
+    if (job.signal.aborted) return
+    const error = isRescued
+      ? jobError(job, "LOCK_LOST", "ended without an outcome. It may be crashing its workers")
+      : yield* this.#limitedAttempt(job, delivery)
+    if (job.signal.aborted) return
+    if (error?.code === "TIMED_OUT" || error?.code === "CLOSED") abort(error)
+    else if (error !== undefined) this.#report(error, job)
+    const settled: Effect.Effect<Outcome, ClientError> =
+      error === undefined
+        ? Effect.as(delivery.acknowledge("accept"), "accept")
+        : failed.settle({
+            delivery,
+            content,
+            history: { ...origin, attempts, error: storedReasonOf(error) },
+            kind: kindOf(error),
+            onHold
+          })
+    // `lose` reports a failure.
+    const result = yield* Effect.result(settled)
+    if (result._tag === "Success" && onAcknowledged)
+      callHook("onAcknowledged", () => onAcknowledged(job, result.success))
   }
 
   /** Waits for an attempt, its timeout or `abandon`. A race of fibers would take most of a short job's CPU time. */
