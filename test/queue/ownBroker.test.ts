@@ -1,6 +1,7 @@
 /** The tests of the queue that need the test kit: faults, dead letters and security. */
 
 import { createPrivateKey } from "node:crypto"
+import { RESOURCE_TYPES } from "@chronik-effect/client/ConfigAdmin.ts"
 import { updateFeature } from "@chronik-effect/client/FeatureAdmin.ts"
 import { Locks } from "@chronik-effect/client/share/Locks.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -230,6 +231,18 @@ describe("a worker", () => {
 })
 
 describe("the setup of a worker", () => {
+  it("continues if the broker whose configs it reads is killed", async () => {
+    await using cluster = await startCluster()
+    const t = await setUp(cluster)
+    const gate = cluster.faults
+      .on("DescribeConfigs", { where: ({ request }) => request?.resources[0]?.resourceType === RESOURCE_TYPES.broker })
+      .times(1)
+      .hold()
+    const [worker] = await Promise.all([t.work(), gate.waitUntilHeld().then(() => cluster.kill(cluster.controller()))])
+    await worker.stop()
+    expect(t.codes()).toEqual([])
+  })
+
   it("keeps the payloads of rejected, exhausted and invalid jobs in the dead-letter topic", async () => {
     const t = await setUp(await start())
     await t.send("bad", "poison", Buffer.from("{"))

@@ -59,17 +59,19 @@ const obstacleOf = (step: Effect.Effect<unknown, ClientError>): Effect.Effect<Cl
 
 /** Returns the broker's prefix, if the client may read it. */
 const prefixOf = (client: KafkaClient): Effect.Effect<string | undefined, ClientError> =>
-  client
-    .atAny(() => client.metadata([]))
-    .pipe(
+  client.atAny(() =>
+    client.metadata([]).pipe(
       Effect.flatMap(({ controllerId, brokers }) =>
         ifAllowed(
           describeConfigs(client, { kind: "broker", name: `${controllerId >= 0 ? controllerId : brokers[0]?.nodeId}` }),
           []
         )
       ),
+      // If that broker has left the cluster, the retry chooses another.
+      Effect.mapError((error) => (error.kind === "unsupported" ? clientError("connect", error.message) : error)),
       Effect.map((configs) => configs.find(({ name }) => name === PREFIX)?.value?.trim())
     )
+  )
 
 export const createDeadLetterTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
