@@ -39,6 +39,8 @@ interface Pending extends SendOptions {
 
 /** Batches are small because a share fetch gets the whole batch, even for one record. */
 const BATCH_BYTES_MAX = 32 * 1024
+/** For a caller that names the partition, as in a wait topic, which is read in order. */
+const ORDERED_BATCH_BYTES_MAX = 128 * 1024
 const RECORD_BYTES_MAX = 64 * 1024 * 1024
 const RECORD_OVERHEAD_BYTES = 64
 const SLOW_SEND_MS = 250
@@ -209,8 +211,8 @@ export class BatchingProducer {
           this.#sendBatch(topic, partition, batch.slice(0, batch.length >> 1)),
           this.#sendBatch(topic, partition, batch.slice(batch.length >> 1))
         )
-      if (batch.length > 1 && batch.reduce((sum, { bytes }) => sum + bytes, 0) > BATCH_BYTES_MAX)
-        return yield* inHalves()
+      const bytesMax = batch[0]?.partition === undefined ? BATCH_BYTES_MAX : ORDERED_BATCH_BYTES_MAX
+      if (batch.length > 1 && batch.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax) return yield* inHalves()
       const timestamp = yield* Clock.currentTimeMillis
       const producer = yield* this.#producer
       const result = yield* Effect.result(

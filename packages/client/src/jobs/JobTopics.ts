@@ -21,8 +21,14 @@ export const deadLetterTopicOf = (group: string, prefix = DEAD_LETTER_PREFIX): s
 /** The topic through which jobs of `topic` return to one group. It has one partition. */
 export const retryTopicOf = (group: string, topic: string): string => topicNameOf(RETRY_PREFIX, group, topic)
 
+/** Each move of a job needs the name, which is costly to compute. */
+let latest: { readonly destination: string; readonly name: string } | undefined
+
 /** The topic in which jobs wait for a job topic or a retry topic. The group of its movers has the same name. */
-export const waitTopicOf = (destination: string): string => topicNameOf(WAIT_PREFIX, destination)
+export function waitTopicOf(destination: string): string {
+  if (latest?.destination !== destination) latest = { destination, name: topicNameOf(WAIT_PREFIX, destination) }
+  return latest.name
+}
 
 /** The partition of a wait topic whose records only tell the time. */
 export const CLOCK_PARTITION = 0
