@@ -8,6 +8,7 @@ import { expect, it, onTestFinished, vi } from "vitest"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { compiled, proto3, source } from "../../packages/schemas/test/protobuf/Samples.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { freePort } from "../support/Ports.ts"
 import { avro, restAt } from "./Rest.ts"
@@ -143,6 +144,17 @@ it("checks a large schema in a thread, and rejects bad requests", async () => {
   expect(await post({ "content-type": "text/plain" })).toBe(415)
   expect(await post({ origin: "http://example.com" })).toBe(40301)
   expect(await post({}, Uint8Array.of(0xff))).toBe(400)
+})
+
+it("stores a descriptor's map entry only for a client whose message indexes count it", async () => {
+  await using broker = await startEmbedded({ schemaRegistry: true })
+  const schema = compiled(source(proto3("message M { map<string, int32> tags = 1; message N {} }")))
+  const storedBy = async (client: string, query: string) => {
+    const rest = restAt(broker.schemaRegistryUrl, { headers: { "confluent-client-version": `${client}/1.0.0` } })
+    return (await rest.call(`POST /subjects/${client}/versions${query}`, { schemaType: "PROTOBUF", schema })).schema
+  }
+  expect(await storedBy("python", "")).toContain("option map_entry = true;")
+  expect(await storedBy("javascript", "?normalize=false")).toContain("map<string, int32>")
 })
 
 it("is not throttled by the clients' quotas, and shows its idle fibers", async () => {

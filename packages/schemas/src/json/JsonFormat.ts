@@ -1,7 +1,7 @@
 /** The registry's rules for JSON Schema, drafts 4 to 2020-12. */
-import type { SchemaFormat, SchemaSource } from "../model/SchemaFormat.ts"
+import { InvalidSchema, type SchemaFormat, type SchemaSource } from "../model/SchemaFormat.ts"
 import { Comparison } from "./Comparison.ts"
-import { printJson, shorten } from "./JsonText.ts"
+import { parseSchemaJson, printJson, shorten } from "./JsonText.ts"
 import { type Mode, PROVEN, type Reasons } from "./Prover.ts"
 import type { Schema } from "./Schema.ts"
 import { type ParsedJsonSchema, parseJsonSchema, rootName } from "./SchemaParser.ts"
@@ -36,7 +36,10 @@ export const jsonFormat: SchemaFormat<ParsedJsonSchema> = {
   parse: parseJsonSchema,
   print: (schema, normalize) => printJson(schema.json, normalize ? "sorted" : "given"),
   // Java prints 1e-07 as 1E-7, and JavaScript prints 1.0 as 1.
-  identify: (schema, normalize) => printJson(schema.json, normalize ? "canonical" : "numeric"),
+  identifyText(text, normalize) {
+    const json = parseSchemaJson(text, (reason) => new InvalidSchema(reason))
+    return printJson(json, normalize ? "canonical" : "numeric")
+  },
   compare(reader, writer, lenient) {
     if (areIdentical(reader.source, writer.source)) return []
     const reasons = compareReadings(reader, writer, lenient ? "lenient" : "strict")

@@ -48,14 +48,17 @@ export interface SchemaFormat<Parsed> {
   /**
    * Returns the text that the registry stores. Two schemas with the same text get the same id, and printing that text
    * again does not change it. `normalize` also removes differences of order that have no meaning.
+   * `countsMapEntries` says that the message indexes of the client count the map entries of a Protobuf descriptor.
    */
-  print(schema: Parsed, normalize: boolean): string
+  print(schema: Parsed, normalize: boolean, countsMapEntries?: boolean): string
   /**
    * Returns a text that does not change when a client's library prints the schema in its own way. A lookup finds a
    * version with the same identity. If they have several, one in common is enough, and the request's first one is
    * preferred. The text is never stored. Default: `print`.
    */
   identify?(schema: Parsed, normalize: boolean, role: Role): string | ReadonlyArray<string>
+  /** Replaces `identify`, and also works for a version from another registry that `parse` rejects. */
+  identifyText?(text: string, normalize: boolean): string
   /** Returns the text for `format=ignore_extensions`. Default: `print`. */
   withoutExtensions?(schema: Parsed): string
   /** Returns a text that needs no references, for `format=resolved`. Throws `InvalidSchema`. Default: `print`. */

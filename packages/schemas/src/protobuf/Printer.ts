@@ -30,8 +30,11 @@ import {
 } from "./ProtoFile.ts"
 import { defaultText, stringLiteral } from "./Scalars.ts"
 
-/** The style `withoutExtensions` omits extensions, their ranges and custom options. */
-type Style = "plain" | "normalized" | "withoutExtensions"
+/**
+ * The style `withEntries` declares the map entries that shift a message's index. The style `withoutExtensions` omits
+ * extensions, their ranges and custom options.
+ */
+type Style = "plain" | "withEntries" | "normalized" | "withoutExtensions"
 
 export const printFile = (file: ProtoFile, style: Style, printOptions = optionTexts): string =>
   new Printer(file, style, printOptions).print()
@@ -59,6 +62,7 @@ class Printer {
   readonly #file: ProtoFile
   readonly #normalize: boolean
   readonly #hasExtensions: boolean
+  readonly #countedEntries: "declared" | "implied"
   readonly #printOptions: typeof optionTexts
   readonly #lines: Array<string> = []
   #indent = ""
@@ -70,6 +74,7 @@ class Printer {
     this.#file = file
     this.#normalize = style === "normalized"
     this.#hasExtensions = style !== "withoutExtensions"
+    this.#countedEntries = style === "withEntries" ? "implied" : "declared"
   }
 
   print(): string {
@@ -144,7 +149,7 @@ class Printer {
     const { messages } = container
     const extensions = this.#hasExtensions ? container.extensions : []
     // A client that declares map entries also counts them, and so does a client that reads this text.
-    const foldsMaps = this.#normalize || !countsMapEntries(container)
+    const foldsMaps = this.#normalize || !countsMapEntries(container, this.#countedEntries)
     const groups = new Map([...fields, ...extensions].filter((one) => one.isGroup).map((one) => [messageOf(one), one]))
     const isImplied = (message?: Message): boolean => groups.has(message) || (foldsMaps && !!message?.mapEntry)
     // Sorting would move the messages of groups. Map entries only swap places, and no record refers to them.

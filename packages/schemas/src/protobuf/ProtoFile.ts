@@ -240,9 +240,9 @@ export function allMessages(container: Container, found: Array<Message> = []): A
 
 export const withoutMapEntries = ({ messages }: Container): Array<Message> => messages.filter((one) => !one.mapEntry)
 
-/** Tells whether the text declares a map's entry type before another message, which shifts that message's index. */
-export function countsMapEntries({ messages }: Container): boolean {
-  const first = messages.findIndex((message) => message.mapEntry === "declared")
+/** Tells whether a map's entry type of this kind precedes another message, which shifts that message's index. */
+export function countsMapEntries({ messages }: Container, kind: "declared" | "implied" = "declared"): boolean {
+  const first = messages.findIndex((message) => message.mapEntry === kind)
   return first >= 0 && first < messages.findLastIndex((message) => message.mapEntry === undefined)
 }
 

@@ -56,7 +56,10 @@ export function* incompatibilities(
     for (const { skip, roles, ...pair } of directions) {
       if (level.startsWith(skip)) continue
       const { incompatibilities: found, invalid } = yield { kind: "compare", type, ...pair, lenient }
-      if (found === undefined) fail(Code.INVALID_SCHEMA, `The schema cannot be compared with ${name}: ${invalid}`)
+      if (found === undefined) {
+        const advice = "To skip the check, set the subject's compatibility level to NONE."
+        fail(Code.INVALID_SCHEMA, `The schema cannot be compared with ${name}: ${invalid} ${advice}`)
+      }
       messages.push(...found.map(({ path, rule, message }) => `${path} (${rule}): ${message} ${roles}`))
     }
     if (messages.length > 0) return [...messages.slice(0, INCOMPATIBILITIES_MAX), ...detailsOf(old, level)]

@@ -35,6 +35,8 @@ export interface Proposal {
   readonly subject: string
   readonly request: SchemaRequest
   readonly normalize: boolean
+  /** Confluent's JavaScript client sends Protobuf descriptors, but its message indexes skip their map entries. */
+  readonly skipsMapEntries?: boolean
 }
 
 /** A proposal in the form in which it would be stored. */
@@ -69,14 +71,15 @@ export function* candidateOf(state: RegistryState, { subject, request, ...propos
   const contract = isImporting(state, subject) ? asGiven(request) : contractOf(state, subject, request, latest)
   const content = { schemaType: given.schemaType, schema: given.schema, references, ...contract }
   const source = sourceOf(state, subject, content)
-  const schema = yield* storedText(state, { subject, request, normalize, content, source })
+  const schema = yield* storedText(state, { ...proposal, subject, request, normalize, content, source })
   return { subject, request, normalize, content: { ...content, schema }, source }
 }
 
 /** An invalid schema passes only if the config allows it, or if the subject has it from another registry. */
 function* storedText(state: RegistryState, given: Candidate): Task<string> {
   const { subject, content, source, normalize } = given
-  const { text, invalid } = yield { kind: "print", type: content.schemaType, source, normalize }
+  const countsMapEntries = !given.skipsMapEntries
+  const { text, invalid } = yield { kind: "print", type: content.schemaType, source, normalize, countsMapEntries }
   if (text !== undefined) return text
   const versions = state.versions(subject, true).filter((one) => isSame(one, { ...content, schema: one.schema }))
   const known = yield* equivalent(state, given, versions.toReversed())

@@ -25,7 +25,7 @@ const proposer = (call: Call): ((subject: string) => Proposal) => {
     if (request.schema === undefined) call.permissions.demand("read", subject)
     for (const reference of request.references)
       call.permissions.demand("read", qualify(reference.subject, contextOf(subject)))
-    return { subject, request, normalize }
+    return { subject, request, normalize, skipsMapEntries: call.texts("client").includes("javascript") }
   }
 }
 

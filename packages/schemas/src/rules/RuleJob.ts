@@ -12,7 +12,7 @@ import {
 } from "../model/SchemaFormat.ts"
 
 export type RuleJob = { readonly type: SchemaType; readonly source: SchemaSource } & (
-  | { readonly kind: "print"; readonly normalize: boolean }
+  | { readonly kind: "print"; readonly normalize: boolean; readonly countsMapEntries?: boolean }
   | { readonly kind: "identify"; readonly normalize: boolean; readonly role: Role }
   | { readonly kind: "resolve" | "withoutExtensions" }
   | { readonly kind: "serialize"; readonly fileName: string }
@@ -50,6 +50,8 @@ export const jobRunner = <Parsed>(
   }
   return (job) => {
     try {
+      if (job.kind === "identify" && format.identifyText)
+        return { identities: [format.identifyText(job.source.text, job.normalize)] }
       const schema = parse(job.source)
       switch (job.kind) {
         case "validate":
@@ -60,9 +62,13 @@ export const jobRunner = <Parsed>(
         case "compare":
           return { incompatibilities: format.compare(schema, parse(job.writer), job.lenient) }
         case "print":
-          return { text: format.print(schema, job.normalize) }
+          return { text: format.print(schema, job.normalize, job.countsMapEntries) }
         case "identify":
-          return { identities: [(format.identify ?? format.print)(schema, job.normalize, job.role)].flat() }
+          return {
+            identities: [
+              format.identify?.(schema, job.normalize, job.role) ?? format.print(schema, job.normalize)
+            ].flat()
+          }
         case "resolve":
         case "withoutExtensions":
           return { text: format[job.kind]?.(schema) ?? format.print(schema, false) }

@@ -128,6 +128,17 @@ describe("message indexes", () => {
     expect(lookUp(registered(stored), sent, normalize)).toBe(NOT_FOUND)
   })
 
+  it("a descriptor is stored with its map entries only if they shift an index", () => {
+    const text = (schema: string): string => registered(schema).call("GET /schemas/ids/1").schema
+    expect(text(descriptor(m3(MAP, N)))).toBe(text(m3(ENTRY, N)))
+    expect(text(descriptor(m3(N, MAP)))).toBe(text(m3(N, MAP)))
+    expect(text(descriptor(`edition = "2023"; message M { ${MAP} ${N} }`))).toContain(MAP)
+  })
+
+  it("a descriptor keeps the version that has its maps folded", () => {
+    expect(registered(m3(MAP, N)).register("s", descriptor(m3(MAP, N)), TYPE)).toBe(1)
+  })
+
   it("a client still finds its version after the config starts to normalize", () => {
     const registry = registered(m3(ENTRY, N))
     registry.call("PUT /config", { normalize: true })

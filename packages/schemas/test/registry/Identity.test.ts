@@ -49,3 +49,15 @@ it("finds a version whose default another registry has lost, but registers the d
   )
   expect(ids).toEqual([1, 2, 2])
 })
+
+it("finds a moved JSON Schema that is invalid here, and says how to replace it", () => {
+  const registry = new MemoryRegistry()
+  const register = (schema: string) => registry.text("POST /subjects/s/versions", { schemaType: "JSON", schema })
+  registry.call("PUT /mode", { mode: "IMPORT" })
+  registry.register("s", '{"oneOf":[]}', { schemaType: "JSON", id: 7 })
+  registry.call("PUT /mode", { mode: "READWRITE" })
+  expect(registry.call("POST /subjects/s", { schemaType: "JSON", schema: '{ "oneOf": [] }' }).id).toBe(7)
+  expect(register('{ "oneOf": [] }')).toContain('"id":7')
+  expect(register('{ "anyOf": [] }')).toContain("expected a non-empty array")
+  expect(register("{}")).toContain("compatibility level to NONE")
+})

@@ -157,7 +157,10 @@ export const makeRegistryServer = ({
     const principal = yield* principalOf(request, host, registry)
     if (queryOf(url) === undefined) return yield* reject(Code.BAD_REQUEST, INVALID_QUERY)
     const body = method === "POST" || method === "PUT" ? yield* readBody(request) : undefined
-    const response = registry.respond({ method, url, body }, { principal, host })
+    // The stored text depends on this client's way of counting messages, and a forwarded request has no headers.
+    const isJavaScript = method === "POST" && headers["confluent-client-version"]?.startsWith("javascript/")
+    const client = isJavaScript ? `${url.includes("?") ? "&" : "?"}client=javascript` : ""
+    const response = registry.respond({ method, url: url + client, body }, { principal, host })
     return yield* ALL_SCHEMAS.test(url) ? inTurn(response) : response
   })
   return serveHttp(Effect.match(app, { onSuccess: replyOf, onFailure: ({ response }) => replyOf(response) })).pipe(
