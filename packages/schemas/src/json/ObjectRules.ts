@@ -83,7 +83,8 @@ function propertyRules(prover: Prover, reader: Schema, writer: Shape, name: stri
   const step = propertyStep(name)
   prover.spend(writer.parts.length / 10)
   if (named && !writer.parts.some((part) => part.properties.has(name))) {
-    if (mode === "lenient" && given === shapes.anything && !mentions(prover, writer, name)) return PROVEN
+    const changesType = given !== shapes.anything && (given.types & shapes.of([named]).types) === 0
+    if (mode === "lenient" && !changesType && !mentions(prover, writer, name)) return PROVEN
     return addedProperty(given === shapes.anything, step)
   }
   if (additional !== NOTHING || own.length === 0) return under(step, [...own, ...matched], prover.spend)

@@ -83,8 +83,10 @@ export class Call {
   flag(name: string): boolean {
     const value = this.text(name)?.toLowerCase() ?? "false"
     // JavaScript and Python clients print a missing value into the URL.
-    if (["false", "", "undefined", "null", "none"].includes(value)) return false
-    return value === "true" || fail(Code.BAD_REQUEST, `The parameter "${name}" must be true or false.`)
+    if (["false", "0", "no", "", "undefined", "null", "none"].includes(value)) return false
+    return (
+      ["true", "1", "yes"].includes(value) || fail(Code.BAD_REQUEST, `The parameter "${name}" must be true or false.`)
+    )
   }
 
   /** Applies the parameters `offset` and `limit`. A negative limit means the default. */

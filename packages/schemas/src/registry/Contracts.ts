@@ -2,6 +2,7 @@
 import { normalForm, PARTS, type Part } from "./ContractShapes.ts"
 import { type Content, isObject, type JsonObject, type Version } from "./Records.ts"
 import type { RegistryState } from "./RegistryState.ts"
+import { canonicalText } from "./SchemaRequest.ts"
 
 export type Contract = Pick<Content, Part>
 
@@ -18,6 +19,12 @@ export const propertyOf = ({ metadata }: Contract, name: string): string | undef
   const { properties } = metadata ?? {}
   const value = isObject(properties) && Object.hasOwn(properties, name) ? properties[name] : null
   return typeof value === "object" ? undefined : String(value)
+}
+
+/** Returns the number in a request's `VERSION_PROPERTY`. With 0 or -1, a request leaves it to the registry. */
+export const namedVersion = (request: Contract): string | undefined => {
+  const number = propertyOf(request, VERSION_PROPERTY)
+  return number === "0" || number === "-1" ? undefined : number
 }
 
 export const rulesOf = (ruleSet: JsonObject = {}): ReadonlyArray<JsonObject> =>
@@ -75,22 +82,25 @@ const keyOf = (part: Part, { [part]: value }: Contract): string => {
 export const isSameContract = (a: Contract, b: Contract): boolean =>
   PARTS.every((part) => keyOf(part, a) === keyOf(part, b))
 
-/** Returns the versions that a request can mean, the closest first. `effective` is the request's `contractOf`. */
+/**
+ * Returns the versions that a request can mean, the closest first. A part that the request omits matches any.
+ * `effective` is the request's `contractOf`.
+ */
 export const byContract = (
   versions: ReadonlyArray<Version>,
   request: Contract,
   effective: Contract
 ): ReadonlyArray<Version> => {
-  const asked = propertyOf(request, VERSION_PROPERTY)
-  // A producer that names no rules gets the current ones, which may encrypt its records.
-  const closest = { metadata: request.metadata, ruleSet: request.ruleSet ?? effective.ruleSet }
-  const ranks: [Array<Version>, Array<Version>, Array<Version>, Array<Version>] = [[], [], [], []]
+  const [asked, isNumbered] = [namedVersion(request), propertyOf(request, VERSION_PROPERTY) !== undefined]
+  const parts = PARTS.filter((part) => request[part] !== undefined)
+  const [configured, exact, equal]: [Array<Version>, Array<Version>, Array<Version>] = [[], [], []]
   for (const one of versions) {
     const number = propertyOf(one, VERSION_PROPERTY)
-    if (asked !== undefined && asked !== (number ?? String(one.version))) continue
-    if (isSameContract(one, closest)) ranks[number === asked ? 0 : 1].push(one)
-    else if (isSameContract(one, effective)) ranks[2].push(one)
-    else if (PARTS.every((part) => !request[part] || keyOf(part, one) === keyOf(part, request))) ranks[3].push(one)
+    if (asked === undefined ? isNumbered && number === undefined : asked !== (number ?? String(one.version))) continue
+    if (parts.some((part) => keyOf(part, one) !== keyOf(part, request))) {
+      if (isSameContract(one, effective)) configured.push(one)
+    } else if (parts.every((part) => JSON.stringify(request[part]) === canonicalText(one[part] ?? {}))) exact.push(one)
+    else equal.push(one)
   }
-  return ranks[0].concat(...ranks.slice(1))
+  return configured.concat(exact, equal)
 }

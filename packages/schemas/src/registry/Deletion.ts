@@ -69,8 +69,7 @@ export const deleteSubject = (state: RegistryState, subject: string, permanent: 
 }
 
 export const deleteVersion = (state: RegistryState, subject: string, which: string, permanent: boolean): Outcome => {
-  const found = findVersion(state, subject, which, true)
-  if (found.deleted && !permanent && !/^\d+$/.test(which)) fail(Code.VERSION_NOT_FOUND, `Version ${which} not found.`)
+  const found = findVersion(state, subject, which, permanent || /^\d+$/.test(which))
   const { version, deleted } = found
   const name = `Subject '${subject}' Version ${version}`
   checkWritable(state, subject)

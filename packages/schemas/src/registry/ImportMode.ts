@@ -68,7 +68,8 @@ export function* importVersion(state: RegistryState, proposal: Proposal, id: num
   const { subject, request } = proposal
   checkName(subject)
   // Some serializers send the id 0 with every schema.
-  const repeated = id === 0 && request.version === undefined ? yield* repeatedRegistration(state, proposal) : undefined
+  const isUnset = id === 0 && (request.version === undefined || Boolean(state.version(subject, request.version)?.id))
+  const repeated = isUnset ? yield* repeatedRegistration(state, proposal) : undefined
   if (repeated !== undefined) return { version: repeated, records: [] }
   const context = contextOf(subject)
   const content = yield* contentOf(state, proposal)

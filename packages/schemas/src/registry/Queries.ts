@@ -20,7 +20,7 @@ export const versionsOf = (state: RegistryState, subject: string, withDeleted: b
   return versions.length > 0 ? versions : fail(Code.SUBJECT_NOT_FOUND, `Subject '${subject}' not found.`)
 }
 
-/** `which` is a number, or `latest` or -1. The latest version is a deleted one only if all are deleted. */
+/** `which` is a number, or `latest` or -1. */
 export const findVersion = (state: RegistryState, subject: string, which: string, withDeleted: boolean): Version => {
   const isLatest = which === "latest" || which === "-1"
   if (!isLatest && !(/^[1-9]\d{0,9}$/.test(which) && Number(which) < 2 ** 31)) {
@@ -30,9 +30,7 @@ export const findVersion = (state: RegistryState, subject: string, which: string
     )
   }
   const versions = versionsOf(state, subject, withDeleted)
-  const found = isLatest
-    ? (versions.findLast(({ deleted }) => !deleted) ?? versions.at(-1))
-    : state.version(subject, Number(which))
+  const found = isLatest ? versions.at(-1) : state.version(subject, Number(which))
   if (found !== undefined && (withDeleted || !found.deleted)) return found
   return fail(Code.VERSION_NOT_FOUND, `Version ${which} not found.`)
 }

@@ -11,10 +11,12 @@ import {
   hasContractConfigs,
   hasInlineTags,
   isSameContract,
+  namedVersion,
   propertyOf,
   VERSION_PROPERTY,
   withVersion
 } from "./Contracts.ts"
+import { hasContract } from "./Guid.ts"
 import { equivalent } from "./Identity.ts"
 import { findVersion, versionsOf } from "./Queries.ts"
 import type { Content, JsonObject, Reference, RegistryRecord, Version } from "./Records.ts"
@@ -55,10 +57,10 @@ const referencesKey = (references: ReadonlyArray<Reference>): string =>
 const nonEmpty = (value: JsonObject | undefined): JsonObject | undefined =>
   Object.keys(value ?? {}).length === 0 ? undefined : value
 
-/** Returns the request's metadata and rules as an import stores them. */
-export const asGiven = ({ metadata, ruleSet }: SchemaRequest): Contract => ({
-  metadata: nonEmpty(metadata),
-  ruleSet: nonEmpty(ruleSet)
+/** Returns the request's metadata and rules as its client wrote them, or else those of `latest`. */
+export const asGiven = ({ metadata, ruleSet }: SchemaRequest, latest?: Contract): Contract => ({
+  metadata: nonEmpty(metadata ?? latest?.metadata),
+  ruleSet: nonEmpty(ruleSet ?? latest?.ruleSet)
 })
 
 export function* candidateOf(state: RegistryState, { subject, request, ...proposal }: Proposal): Task<Candidate> {
@@ -128,16 +130,12 @@ export function* check(state: RegistryState, proposal: Proposal, version?: strin
 
 function* registered(state: RegistryState, candidate: Candidate): Task<Version | undefined> {
   const { subject, request, content } = candidate
-  const importing = isImporting(state, subject)
   const id = request.id || undefined
   let versions = state
     .versions(subject)
     .filter((one) => (id ?? one.id) === one.id && (request.version ?? one.version) === one.version)
-  if (!importing && request.asLatest) {
-    versions = versions.slice(-1).filter((one) => isSameContract(one, request) || propertyOf(one, VERSION_PROPERTY))
-  }
   // A version from before these configs must not let a producer skip their rules.
-  if (!importing && hasContractConfigs(state, subject))
+  if (!isImporting(state, subject) && hasContractConfigs(state, subject))
     versions = versions.filter((one) => isSameContract(one, content))
   return yield* matching(state, candidate, versions)
 }
@@ -219,25 +217,26 @@ function* assigned(state: RegistryState, candidate: Candidate): Task<Numbered> {
       `Schema being registered is incompatible with an earlier schema for subject "${subject}", details:\n${problems.join("\n")}`
     )
   }
-  if (request.asLatest || request.version !== undefined || propertyOf(content, VERSION_PROPERTY) !== undefined) {
-    return withId(state, subject, version, [{ ...content, metadata: withVersion(content.metadata, version) }])
+  if (propertyOf(content, VERSION_PROPERTY) !== undefined && namedVersion(request) === undefined) {
+    return withId(state, subject, version, { ...content, metadata: withVersion(content.metadata, version) })
   }
   // An import or an older release has stored the contract as its client wrote it.
-  const hasOtherSpelling = (request.metadata ?? request.ruleSet) !== undefined && isSameContract(request, content)
-  const spellings = hasOtherSpelling ? [content, { ...content, ...asGiven(request) }] : [content]
+  const given = { ...content, ...asGiven(request, earlier.at(-1)) }
+  const spellings = hasContract(given) && isSameContract(given, content) ? [given, content] : [content]
   // A moved schema has the text that its old registry printed, which is also what that registry's clients send.
   const { text } = candidate.source
   const asSent =
     candidate.normalize || text === content.schema ? [] : spellings.map((one) => ({ ...one, schema: text }))
-  return withId(state, subject, version, [...spellings, ...asSent])
+  return withId(state, subject, version, content, [...spellings, ...asSent])
 }
 
-/** Takes the id that the context has for one of a schema's spellings, or else gives the first spelling a new one. */
+/** Takes the id that the context has for one of a schema's spellings, or else gives `fresh` a new one. */
 const withId = (
   state: RegistryState,
   subject: string,
   version: number,
-  spellings: ReadonlyArray<Content>
+  fresh: Content,
+  spellings: ReadonlyArray<Content> = [fresh]
 ): Numbered => {
   const context = contextOf(subject)
   for (const content of spellings) {
@@ -249,5 +248,5 @@ const withId = (
   const id = (state.highestIds.get(context) ?? 0) + 1
   const isTaken = state.withId(id).some((one) => contextOf(one.subject) === context)
   assert(!isTaken || id > INT32_MAX, "a new schema must get an id that no other schema has")
-  return { ...spellings[0]!, id, version, guid: undefined }
+  return { ...fresh, id, version, guid: undefined }
 }

@@ -19,8 +19,6 @@ export interface SchemaRequest {
   readonly guid: string | undefined
   readonly deleted: boolean
   readonly maxId: number | undefined
-  /** Version -1 asks that the schema be the latest version, even if an earlier version has it. */
-  readonly asLatest: boolean
   readonly changesTags: boolean
   readonly propagatesTags: boolean
 }
@@ -58,7 +56,6 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
     guid: typeof body.guid === "string" && GUID.test(body.guid) ? body.guid.toLowerCase() : undefined,
     deleted: body.deleted === true,
     maxId: isInt32(body.maxId) ? body.maxId : undefined,
-    asLatest: numeric(body.version) === -1,
     changesTags: [body.schemaTagsToAdd ?? [], body.schemaTagsToRemove ?? []].flat().length > 0,
     propagatesTags: body.propagateSchemaTags === true
   }
@@ -118,7 +115,7 @@ export const propertiesOf = (body: JsonObject, name: string): JsonObject | undef
 }
 
 /** Clients and registries differ in the order of keys and in writing nulls. Neither may change a schema's id. */
-const canonicalText = (properties: JsonObject): string =>
+export const canonicalText = (properties: JsonObject): string =>
   JSON.stringify(properties, (_, part: unknown) =>
     isObject(part)
       ? Object.fromEntries(

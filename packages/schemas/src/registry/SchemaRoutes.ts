@@ -65,16 +65,9 @@ const usersOf = (state: RegistryState, call: Call): ReadonlyArray<Version> =>
   readable(state, call, "id").filter(({ deleted }) => !deleted || call.flag("deleted"))
 
 /** Returns the subjects that match the call's `subjectPrefix`. */
-export const listedSubjects = (
-  subjects: ReadonlyArray<string>,
-  call: Call,
-  defaultPrefix = ""
-): ReadonlyArray<string> => {
+export const listedSubjects = (subjects: ReadonlyArray<string>, call: Call): ReadonlyArray<string> => {
   const prefix = call.text("subjectPrefix")
-  return withPrefix(
-    subjects,
-    call.context === undefined ? (prefix ?? defaultPrefix) : qualify(prefix ?? "", call.context)
-  )
+  return withPrefix(subjects, call.context === undefined ? (prefix ?? ":*:") : qualify(prefix ?? "", call.context))
 }
 
 /** Returns the aliases that the call asks for, by their target. */
@@ -97,7 +90,10 @@ const listSchemas = (call: Call): Plan => ({
     const [deleted, latestOnly] = [call.flag("deleted"), call.flag("latestOnly")]
     if (needsAssociation(call)) return outcome([])
     const [aliases, ruleType] = [listedAliases(state, call), call.text("ruleType")]
-    const all = [...new Set([...listedSubjects(state.subjects, call), ...aliases.keys()])]
+    const subjects = listedSubjects(state.subjects, call)
+    // Without a prefix, Confluent's registry lists only the default context, so that context comes first.
+    const first = call.text("subjectPrefix") === undefined ? withPrefix(subjects, "") : []
+    const all = [...new Set([...first, ...subjects, ...aliases.keys()])]
       .filter((subject) => call.permissions.allows("read", subject))
       .flatMap((subject) => state.versions(subject, deleted).slice(latestOnly ? -1 : 0))
       .filter((version) => !ruleType || rulesOf(version.ruleSet).some(({ type }) => type === ruleType))

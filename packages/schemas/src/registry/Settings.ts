@@ -111,10 +111,16 @@ export const getConfig = (state: RegistryState, scope: Scope, inherited: boolean
   return { ...effective, ...own, compatibilityLevel: levelOf(state, scope) }
 }
 
-/** Changes the fields that the request has. A null field is removed. */
+/** Clients send null for those of these fields that they do not set. */
+const KEPT_BY_NULL = ["compatibility", "compatibilityPolicy", "compatibilityGroup", "normalize"]
+
+/** Changes the fields that the request has. Null removes a field, but one of `KEPT_BY_NULL` only if nothing is set. */
 export const putConfig = (state: RegistryState, scope: Scope, request: JsonObject): Outcome => {
   checkScope(state.configs, scope)
-  const given = Object.entries(request).filter(([name, value]) => value !== null || CONFIG_FIELDS.has(name))
+  const kept = Object.values(request).some((value) => value !== null) ? KEPT_BY_NULL : []
+  const given = Object.entries(request).filter(
+    ([name, value]) => value !== null || (CONFIG_FIELDS.has(name) && !kept.includes(name))
+  )
   if (given.length === 0) fail(Code.INVALID_CONFIG, 'The request sets nothing. Send {"compatibility": "BACKWARD"}.')
   const changes = given.map(([name, value]) => [
     name === "compatibility" ? "compatibilityLevel" : name,

@@ -170,7 +170,7 @@ export const SUBJECT_ROUTES: Routes = {
       const isShown = shownBy(call)
       const isDeleted = (subject: string) => state.versions(subject, true).every(({ deleted }) => deleted)
       return call.page(
-        listedSubjects(state.subjects, call, ":*:").filter(
+        listedSubjects(state.subjects, call).filter(
           (one) => isShown(isDeleted(one)) && call.permissions.allows("describe", one)
         )
       )

@@ -101,6 +101,7 @@ describe("the LENIENT policy", () => {
   test.each([
     ["closing an object", closed({ id: STRING }), before],
     ["restricting unnamed properties", { ...before, additionalProperties: NUMBER }, before],
+    ["narrowing an unnamed property", object({ a: INTEGER }), object({}, { additionalProperties: NUMBER })],
     ["a new pattern", { ...before, patternProperties: { "^x": NUMBER } }, before],
     ["removing a property from a closed object", closed({}), closed({ id: STRING })],
     ["a new property with a dependency", { ...after, dependencies: { note: ["author"] } }, before]

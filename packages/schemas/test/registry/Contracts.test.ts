@@ -14,10 +14,10 @@ const X = avro("x")
 const having = (properties: object) => ({ metadata: { properties } })
 const ruled = (...domainRules: ReadonlyArray<unknown>) => ({ ruleSet: { domainRules } })
 const lookUp = (more: object = {}) => call("POST /subjects/a", { schema: X, ...more }).version
-const store = (more: object) =>
+const store = (more: object, version = 1) =>
   registry.append({
-    key: JSON.stringify({ keytype: "SCHEMA", subject: "a", version: 1, magic: 1 }),
-    value: JSON.stringify({ subject: "a", version: 1, id: 1, ...more, schema: X, deleted: false })
+    key: JSON.stringify({ keytype: "SCHEMA", subject: "a", version, magic: 1 }),
+    value: JSON.stringify({ subject: "a", version, id: version, ...more, schema: X, deleted: false })
   })
 
 describe("spellings", () => {
@@ -44,6 +44,12 @@ describe("spellings", () => {
     expect(call("POST /subjects/b/versions", { schema: X, ...given })).toMatchObject({ id: 1, guid })
   })
 
+  it("keeps the ids of two spellings that were stored apart", () => {
+    const spellings = [{ metadata: { properties: { n: "1" }, tags: {} } }, having({ n: "1" })]
+    for (const [at, one] of spellings.entries()) store(one, at + 1)
+    expect(spellings.flatMap((one, at) => [register("a", X, one), register(`b${at}`, X, one)])).toEqual([1, 1, 2, 2])
+  })
+
   it("finds stored tags that are no list, and repairs them in the next version", () => {
     const malformed = { metadata: { tags: { x: "PII" } } }
     store(malformed)
@@ -66,19 +72,26 @@ describe("spellings", () => {
   })
 })
 
-it("matches a plain request to the plain version, unless the subject has rules", () => {
+it("matches a plain request to the newest version, whatever its contract", () => {
   for (const more of [{}, having({ owner: "shop" })]) register("a", X, more)
-  expect(lookUp()).toBe(1)
+  expect([lookUp(), register("a", X), lookUp({ metadata: {} })]).toEqual([2, 2, 1])
   register("a", X, ruled({ name: "encrypt" }))
   expect(lookUp()).toBe(3)
 })
 
-it("stores a requested version's number, so that an old schema can become the latest", () => {
+it("gives a schema the same id whatever version its request names", () => {
   for (const schema of [X, avro("x", "y?")]) register("a", schema)
-  expect([0, -1, -1, 4, 4].map((version) => register("a", X, { version }))).toEqual([1, 3, 3, 4, 4])
-  expect(["1", "2", "3"].map((n) => lookUp(having({ "confluent:version": n })))).toEqual([1, undefined, 3])
-  expect(call("POST /subjects/a/versions", { schema: avro() })).toMatchObject(having({ "confluent:version": "5" }))
-  expect(register("a", avro())).toBe(5)
+  expect([0, -1, 3, 3].map((version) => register("a", X, { version }))).toEqual([1, 1, 1, 1])
+  expect([call("GET /subjects/a/versions"), register("b", X, { version: -1 })]).toEqual([[1, 2, 3], 1])
+})
+
+it("fills in confluent:version if it is 0, -1 or inherited, and registers no request twice", () => {
+  const numbered = (n: string) => having({ "confluent:version": n })
+  register("a", X)
+  expect(["0", "-1", "7", "7"].map((n) => register("a", X, numbered(n)))).toEqual([2, 2, 3, 3])
+  expect(["1", "2", "3"].map((n) => lookUp(numbered(n)))).toEqual([1, 2, undefined])
+  expect(call("POST /subjects/a/versions", { schema: avro() })).toMatchObject(numbered("4"))
+  expect(register("a", avro())).toBe(4)
 })
 
 it("rejects the parameters for inline tags only if the schema has some", () => {

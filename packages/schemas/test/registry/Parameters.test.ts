@@ -23,10 +23,15 @@ it("shows deleted versions and referrers only on request", () => {
     [2, 3]
   ])
   expect(call("GET /subjects/a/versions?deletedAsNegative=true")).toEqual([1, -2])
-  expect(call("GET /subjects/a/versions/latest?deleted=true").version).toBe(1)
-  expect(reason("DELETE /subjects/a/versions/latest?permanent=true")).toContain("Version 1 was not deleted first")
-  expect(call("GET /schemas/ids/1?fetchMaxId=true").maxId).toBe(3)
-  expect([1, 2].map(() => call("DELETE /subjects/a/versions/latest"))).toEqual([1, 40402])
+  expect(call("GET /subjects/a/versions/latest?deleted=true").version).toBe(2)
+  expect(call("DELETE /subjects/a/versions/latest?permanent=true")).toBe(2)
+  const maxIds = ["true", "1", "0"].map((flag) => call(`GET /schemas/ids/1?fetchMaxId=${flag}`))
+  expect(maxIds.map(({ schema, maxId }) => [schema, maxId])).toEqual([
+    [X, 3],
+    [X, 3],
+    [X, undefined]
+  ])
+  expect([1, 2].map(() => call("DELETE /subjects/a/versions/latest"))).toEqual([1, 40401])
 })
 
 it("calls an invalid schema incompatible only with verbose", () => {
@@ -52,8 +57,9 @@ describe("contexts", () => {
   it("filters lists", () => {
     for (const subject of [":.eu-west:a", ":.eu:a", ":.us:a", "a"]) register(subject, X)
     expect(call("GET /contexts?contextPrefix=.eu")).toEqual([".eu", ".eu-west"])
-    const queries = ["", "subjectPrefix=:*:", "resourceType=topic", "lifecycle=NONE"]
-    expect(queries.map((query) => call(`GET /schemas?${query}`).length)).toEqual([1, 4, 0, 1])
+    const queries = ["", "subjectPrefix=", "resourceType=topic", "lifecycle=NONE"]
+    expect(queries.map((query) => call(`GET /schemas?${query}`).length)).toEqual([4, 1, 0, 4])
+    expect(call("GET /schemas")[0].subject).toBe("a")
   })
 
   it("qualifies references on request", () => {
@@ -129,6 +135,19 @@ describe("settings", () => {
     expect(call("PUT /config/a", { alias: null })).toEqual({ compatibility: "FULL" })
     for (const mode of ["READONLY", null]) call("PUT /mode/a", { mode })
     expect(call("GET /mode/a")).toBe(40409)
+  })
+
+  it("keep a level that is null beside another value", () => {
+    call("PUT /config/a", { compatibility: "FULL", alias: "b" })
+    call("PUT /config/a", { compatibility: null, alias: null, normalize: true })
+    expect(call("GET /config/a")).toEqual({ compatibilityLevel: "FULL", normalize: true })
+    expect(call("PUT /config/a", { compatibility: null })).toEqual({ normalize: true })
+  })
+
+  it("an import takes the id 0 of a known schema as no id", () => {
+    register("a", X)
+    call("PUT /mode?force=true", { mode: "IMPORT" })
+    expect([0, 1].map((version) => register("a", X, { id: 0, version }))).toEqual([1, 1])
   })
 
   it("the mode FORWARD is global, and takes ids as an import does", () => {

@@ -41,7 +41,11 @@ const write = Effect.fnUntraced(function* (target: Call, step: Step, maxIds: Inv
   const put = (url: string, body: object) => target("PUT", url, Schema.Unknown, body)
   const remove = (url: string) => target("DELETE", url, Schema.Unknown).pipe(ifMissing(() => Effect.void))
   const [configUrl, modeUrl] = [pathOf("config", scope), `${pathOf("mode", scope)}?force=true`]
-  if (scope === null) return yield* put(configUrl, config)
+  if (scope === null) {
+    const removed = Object.entries(config).filter(([, value]) => value === null)
+    if (removed.length > 0) yield* put(configUrl, Object.fromEntries(removed))
+    return yield* put(configUrl, config)
+  }
   // After a failure, the subject stays in import mode, so that no client takes the numbers of its missing versions.
   yield* put(modeUrl, { mode: "IMPORT" })
   // An alias would send the versions to another subject.

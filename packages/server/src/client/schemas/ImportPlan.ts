@@ -7,7 +7,7 @@ import { CONFIG_FIELDS } from "@chronik-effect/schemas/registry/Settings.ts"
 import { checkSubject, contextOf } from "@chronik-effect/schemas/registry/Subject.ts"
 import type { Inventory, Settings } from "./Inventory.ts"
 
-/** The writes for one scope. `config` is the body of a request that replaces all fields. */
+/** The writes for one scope. `config` has all fields of a request, with null for those to remove. */
 export interface Step extends Settings {
   readonly scope: Scope
   readonly versions: ReadonlyArray<Version>

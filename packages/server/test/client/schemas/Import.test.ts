@@ -79,6 +79,12 @@ it.each<[string, () => unknown]>([
   expect(target.log).toHaveLength(before)
 })
 
+it("removes a global config that only the target has", async () => {
+  target.call("PUT /config", { normalize: true })
+  expect((await run()).problems).toEqual([])
+  expect(target.call("GET /config")).toEqual({ compatibilityLevel: "BACKWARD" })
+})
+
 it("copies the deleted schemas of a registry that ignores parameters", async () => {
   source.call("DELETE /subjects/b/versions/3")
   const old = callsTo(source, (request) => request.split("?")[0]!.replace(/\/(mode.*|contexts|schemas)$/, "/unknown"))
