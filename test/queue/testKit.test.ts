@@ -154,7 +154,10 @@ it("warns about the waiting jobs that a backup leaves out or can miss", async ()
   const warningsOf = async (...topics: Array<string>) => {
     const progress = new Progress({ isTerminal: false, print: () => true }, true)
     const client = makeKafkaClient({ bootstrap: broker.bootstrap })
-    await Effect.runPromise(Effect.scoped(Effect.flatMap(client, (one) => planBackup(one, topics, true, progress))))
+    const plan = await Effect.runPromise(
+      Effect.scoped(Effect.flatMap(client, (one) => planBackup(one, topics, true, progress)))
+    )
+    expect(plan.topics[0]!.name).toBe(topics[0] ?? waitTopicOf("jobs"))
     return progress.warnings.join()
   }
   const queue = await deploy(({ attempt }) => attempt === 1 && down())

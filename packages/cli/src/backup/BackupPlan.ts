@@ -29,6 +29,8 @@ export const planBackup = Effect.fnUntraced(function* (
   const chosen = all.filter(
     ({ name, isInternal }) => !isInternal && (selection.length === 0 || selection.includes(name!))
   )
+  // Wait topics are copied first, because the queue deletes a job there within seconds of moving it.
+  chosen.sort((a, b) => Number(b.name!.startsWith(WAIT_PREFIX)) - Number(a.name!.startsWith(WAIT_PREFIX)))
   const names = new Set(chosen.map(({ name }) => name!))
   const missing = selection.find((name) => !names.has(name))
   if (missing !== undefined) {
