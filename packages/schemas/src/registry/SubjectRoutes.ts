@@ -117,7 +117,8 @@ const registration = (call: Call): Plan => {
         '"schemaTagsToAdd" and "schemaTagsToRemove" are not supported. Edit the tags in the schema.'
       )
     }
-    if (request.deleted && request.id !== undefined) call.permissions.demand("delete", proposal.subject)
+    if (request.deleted && importedId(state, proposal) !== undefined)
+      call.permissions.demand("delete", proposal.subject)
     const inherited = request.schema === undefined ? state.versions(proposal.subject).at(-1) : undefined
     demandInlined(state, call, inherited ?? { ...request, subject: proposal.subject })
     return proposal

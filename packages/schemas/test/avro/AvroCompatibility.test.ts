@@ -47,6 +47,7 @@ it.each([
     order(field("a", record("A")), field("b", ["null", "A"]))
   ],
   ["a decimal gets more digits", decimal(9, 2), decimal(4, 2)],
+  ["a timestamp becomes local", time("local-timestamp-millis"), time("timestamp-millis")],
   ["a logical type is added", time("timestamp-millis"), "long"],
   ["a bad default is not used", order(badDefault), order(badDefault, id)],
   ["a bad default is in an unchanged union", [order(badDefault), record("B")], [order(badDefault), record("B")]],

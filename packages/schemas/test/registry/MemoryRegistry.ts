@@ -16,12 +16,13 @@ const formats = new Map(await Promise.all(SCHEMA_TYPES.map(async (type) => [type
 export class MemoryRegistry {
   readonly log: Array<EncodedRecord> = []
   readonly state = new RegistryState(md5)
-  /** The subjects on which the client has no permission. */
+  /** The subjects on which the client has no permission. `ACTION SUBJECT` denies one action. */
   readonly denied = new Set<string | null>()
   readonly #permissions: Permissions = {
-    allows: (_, subject) => !this.denied.has(subject),
+    allows: (action, subject) => !this.denied.has(subject) && !this.denied.has(`${action} ${subject}`),
     demand: (action, subject) => {
-      if (this.denied.has(subject)) fail(Code.FORBIDDEN, `may not ${action} ${subject}`)
+      if (this.denied.has(subject) || this.denied.has(`${action} ${subject}`))
+        fail(Code.FORBIDDEN, `may not ${action} ${subject}`)
     }
   }
 

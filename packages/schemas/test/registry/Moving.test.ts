@@ -48,6 +48,18 @@ describe("Confluent's topic", () => {
     expect(registry.compacted().call("GET /subjects/a/versions?deleted=true")).toEqual([2])
   })
 
+  it("only soft-deletes a version that has taken the number of a cleared one", () => {
+    const registry = replayed(version("a", 1, "int"), deletion("a"), other("CLEAR_SUBJECT", null, {}))
+    registry.register("a", '"long"')
+    registry.call("DELETE /subjects/a")
+    expect(registry.call("GET /schemas/ids/2").schema).toBe('"long"')
+  })
+
+  it("looks past a version that has lost a reference", () => {
+    const registry = replayed(version("a", 1, "Lost", { references: [{ name: "Lost", subject: "lost", version: 1 }] }))
+    expect(registry.call("POST /subjects/a", { schema: '"int"' })).toBe(40403)
+  })
+
   it("prefers the live schema of an id that was given twice", () => {
     const registry = replayed(version("a", 0, "int"), deletion("a"), version("b", 0, "long"))
     expect(registry.call("GET /schemas/ids/0").schema).toBe('"long"')
@@ -159,6 +171,21 @@ describe("the import mode", () => {
     ])
     expect(registry.call("GET /subjects/b/versions/1").schema).toBe('["int"]')
     expect(registry.register("c", "message A {}", { id: 8 })).toBe(42201)
+  })
+
+  it("rejects other rules for an id, instead of dropping them", () => {
+    const registry = importing()
+    registry.register("a", '"int"', { id: 7 })
+    const body = { schema: '"int"', id: 7, ruleSet: { domainRules: [{ name: "encrypt" }] } }
+    expect(registry.text("POST /subjects/b/versions", body)).toContain("The id 7 belongs to another schema")
+  })
+
+  it("needs the permission to delete for a deleted version, unlike other modes", () => {
+    const [registry, body] = [importing(), { schema: '"int"', id: 0, deleted: true }]
+    registry.denied.add("delete a")
+    expect(registry.text("POST /subjects/a/versions", body)).toContain("may not delete a")
+    registry.call("DELETE /mode")
+    expect(registry.call("POST /subjects/a/versions", body)).toMatchObject({ id: 1, deleted: false })
   })
 
   it("gives a later subject the imported id and GUID, which no other schema can take", () => {

@@ -104,6 +104,17 @@ describe("an alias", () => {
     expect(call("DELETE /subjects/old")).toEqual([1])
   })
 
+  it("names a subject of its own context", () => {
+    call("PUT /config/:.eu:old", { alias: "a" })
+    expect(call("POST /subjects/:.eu:old/versions", { schema: X }).subject).toBe(":.eu:a")
+  })
+
+  it("is listed only for a client that may describe it", () => {
+    register("a", X)
+    registry.denied.add("old")
+    expect(call("GET /schemas?aliases=true")[0].aliases).toBeUndefined()
+  })
+
   it.each([
     ["GET /subjects/old/versions/1", undefined, "read"],
     ["POST /subjects/old/versions", { schema: X }, "write"],

@@ -79,6 +79,14 @@ it.each<[string, () => unknown]>([
   expect(target.log).toHaveLength(before)
 })
 
+it("reserves an id that the source has given out and deleted since the last import", async () => {
+  await run()
+  source.register("purged", '"long"')
+  purge("purged")
+  await run()
+  expect(target.register("own", '"int"')).toBe(5)
+})
+
 it("removes a global config that only the target has", async () => {
   target.call("PUT /config", { normalize: true })
   expect((await run()).problems).toEqual([])
