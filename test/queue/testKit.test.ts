@@ -1,18 +1,22 @@
 /** The job queue with the test kit's clock, waits, faults and snapshots. */
 
+import { mkdtempDisposableSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
 import { PROTOCOL_TYPE } from "@chronik-effect/client/jobs/Election.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { Data, Effect } from "effect"
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
+import { copyTopics } from "../../packages/cli/src/backup/Backup.ts"
 import { planBackup } from "../../packages/cli/src/backup/BackupPlan.ts"
 import { Progress } from "../../packages/cli/src/backup/Progress.ts"
 import { connectQueue, type Handler, RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { connectTo } from "../testkit/FaultWire.ts"
 import { shareMember } from "../testkit/ShareWire.ts"
-import { range } from "./Fixture.ts"
+import { range, setUp } from "./Fixture.ts"
 
 const broker = await startBroker({ topics: ["jobs"], waitTimeout: 60_000 })
 afterAll(() => broker.close())
@@ -150,7 +154,7 @@ it("rejects bytes that the workers of a typed topic could not read", async () =>
   await expect(jobs.send(Uint8Array.of(1))).rejects.toThrow("the job's JSON is invalid")
 })
 
-it("warns about the waiting jobs that a backup leaves out or can miss", async () => {
+it("warns about the waiting jobs that a backup leaves out", async () => {
   const warningsOf = async (...topics: Array<string>) => {
     const progress = new Progress({ isTerminal: false, print: () => true }, true)
     const client = makeKafkaClient({ bootstrap: broker.bootstrap })
@@ -166,9 +170,26 @@ it("warns about the waiting jobs that a backup leaves out or can miss", async ()
   await queue.send("jobs", 2, { delayMs: 600_000 })
   await group.waitUntilCaughtUp()
   expect(await warningsOf("jobs")).toContain([RETRIES, waitTopicOf("jobs"), waitTopicOf(RETRIES)].join(" --topic "))
-  expect(await warningsOf()).toContain("The job queue is running")
+  expect(await warningsOf()).toBe("")
+})
+
+it("fails a backup that has missed a waiting job, but not one that began after the move", async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), "chronik-queue-"))
+  const progress = new Progress({ isTerminal: false, print: () => true }, true)
+  const { withClient } = await setUp(broker)
+  const plan = () => withClient((client) => planBackup(client, [], true, progress))
+  const queue = await deploy(() => {})
+  await queue.send("jobs", 1, { delayMs: 600_000 })
+  const before = await plan()
+  await clock.advance("1 hour")
+  const after = await plan()
   await queue.close()
-  await expect.poll(() => warningsOf(), { timeout: 30_000 }).toBe("")
+  await expect(withClient((client) => copyTopics(client, directory.path, before, progress))).rejects.toThrow(
+    "would lack waiting jobs"
+  )
+  expect(await withClient((client) => copyTopics(client, directory.path, after, progress))).toMatchObject({
+    complete: true
+  })
 })
 
 describe("a redrive", () => {

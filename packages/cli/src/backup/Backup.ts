@@ -4,9 +4,11 @@
  * The manifest fixes the offset ranges before any record is copied. The files are the only record of progress: a resumed backup keeps
  * the valid batches of each file and fetches from the end of the last one.
  */
+
 import { dirname, join } from "node:path"
 import * as Admin from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { CLOCK_PARTITION, WAIT_PREFIX } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -142,7 +144,13 @@ export const copyTopics = Effect.fnUntraced(function* (
     const copy = (range: SavedPartition, partition: number) =>
       Effect.flatMap(openBatchFile(fileOf(directory, topicIndex, partition), "write"), (file) =>
         copyPartition(
-          { client, source: { topic: topic.name, topicId: topic.topicId, partition }, file, progress },
+          {
+            client,
+            source: { topic: topic.name, topicId: topic.topicId, partition },
+            file,
+            progress,
+            waitingFrom: waitingFrom(plan, topic.name, partition, range)
+          },
           range,
           isCompacted
         )
@@ -155,12 +163,32 @@ export const copyTopics = Effect.fnUntraced(function* (
   return { ...plan, complete: true, topics }
 })
 
+/** Returns the offset of the first job that waited in a queue's wait topic when the backup began. */
+function waitingFrom(
+  { offsets }: Manifest,
+  topic: string,
+  partition: number,
+  range: SavedPartition
+): number | undefined {
+  if (!topic.startsWith(WAIT_PREFIX) || partition === CLOCK_PARTITION) return undefined
+  return offsets.find((one) => one.group === topic && one.partition === partition)?.offset ?? range.startOffset
+}
+
 interface Copy {
+  readonly waitingFrom: number | undefined
   readonly client: KafkaClient
   readonly source: ProduceTarget
   readonly file: BatchFile
   readonly progress: Progress
 }
+
+/** The copies of such jobs are beyond the planned end offsets. */
+const jobsMissed = (topic: string): ClientError =>
+  clientError(
+    "unsupported",
+    `The backup would lack waiting jobs, because the queue has moved them out of ${topic} since the backup began. ` +
+      "Resuming cannot help. While the queue's workers run, start a new backup in another directory."
+  )
 
 const copyPartition = Effect.fnUntraced(function* (
   copy: Copy,
@@ -168,6 +196,7 @@ const copyPartition = Effect.fnUntraced(function* (
   isCompacted: boolean
 ): Effect.fn.Return<SavedPartition, ClientError> {
   const { client, source, file, progress } = copy
+  if (startOffset > (copy.waitingFrom ?? startOffset)) return yield* jobsMissed(source.topic)
   let offset = startOffset
   for (let batch = file.read(); batch !== undefined; batch = file.read()) {
     progress.advance(RecordBatch.endOffset(batch, 0) - offset)
@@ -212,7 +241,7 @@ const copyRange = Effect.fnUntraced(function* (
  * otherwise.
  */
 const skipDeleted = Effect.fnUntraced(function* (
-  { client, source: { topic, partition }, progress }: Copy,
+  { client, source: { topic, partition }, progress, waitingFrom }: Copy,
   offset: number,
   endOffset: number,
   error: ClientError
@@ -220,6 +249,7 @@ const skipDeleted = Effect.fnUntraced(function* (
   if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return yield* error
   const next = Math.min(endOffset, yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST))
   if (next <= offset) return yield* error
+  if (waitingFrom !== undefined) return next <= waitingFrom ? next : yield* jobsMissed(topic)
   progress.warn(
     `The cluster deleted offsets ${offset} to ${next - 1} of ${topic}-${partition} before they were copied.`
   )

@@ -29,7 +29,7 @@ export const planBackup = Effect.fnUntraced(function* (
   const chosen = all.filter(
     ({ name, isInternal }) => !isInternal && (selection.length === 0 || selection.includes(name!))
   )
-  // Wait topics are copied first, because the queue deletes a job there within seconds of moving it.
+  // Wait topics are copied first, because the queue deletes a job there soon after moving it.
   chosen.sort((a, b) => Number(b.name!.startsWith(WAIT_PREFIX)) - Number(a.name!.startsWith(WAIT_PREFIX)))
   const names = new Set(chosen.map(({ name }) => name!))
   const missing = selection.find((name) => !names.has(name))
@@ -61,15 +61,7 @@ const planGroups = Effect.fnUntraced(function* (
   isFull: boolean,
   progress: Progress
 ): Effect.fn.Return<Pick<Manifest, "offsets" | "shareGroups">, ClientError> {
-  const listed = yield* listGroups(client)
-  const movers = listed.filter(({ groupId }) => groupId.startsWith(WAIT_PREFIX) && topics.has(groupId))
-  if (movers.some(({ groupState }) => groupState !== "Empty")) {
-    progress.warn(
-      "The job queue is running, so the backup can miss delayed jobs and retries that move while it is copying. " +
-        "To include them all, stop the queue's workers and senders first."
-    )
-  }
-  const groups = new Map(listed.map(({ groupId, groupType }) => [groupId, groupType === "share"]))
+  const groups = new Map((yield* listGroups(client)).map(({ groupId, groupType }) => [groupId, groupType === "share"]))
   for (const [group, isShare] of groups) {
     if (!isShare || (yield* resolveGroup(client, group, false)).isShare) continue
     progress.warn(`The backup lacks share group ${group}: it was just deleted, or share groups are disabled.`)

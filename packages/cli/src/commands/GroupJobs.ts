@@ -13,7 +13,8 @@ import { withClient } from "./WithClient.ts"
 const VALUE_WIDTH = 40
 const ERROR_WIDTH = 100
 
-const cut = (text: string, width: number): string => (text.length > width ? `${text.slice(0, width - 1)}…` : text)
+const cut = (text: string, width: number): string =>
+  text.length > width ? `${text.slice(0, width - 1).replace(/\p{Cs}$/u, "")}…` : text
 const timeOf = (ms: number): string => new Date(ms).toJSON()?.replace(/\.\d+/, "") ?? `${ms}`
 
 function printJobs<A extends ListedJob>(

@@ -83,7 +83,7 @@ export class RetryTopics {
     Effect.sync(() => {
       const problem =
         `Group ${this.#options.group} cannot store retries, so failed jobs wait in this worker. ` +
-        "A restart ends their waits early, and the group's delivery limit caps their attempts"
+        "A restart ends their waits early, and the group's delivery limit caps their attempts. Delayed jobs need the same permissions"
       if (this.areUsable) this.#options.onError(configError(problem, cause, ADVICE))
       this.#refusedAtMs = performance.now()
       return false

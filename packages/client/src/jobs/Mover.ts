@@ -24,7 +24,8 @@ import { WaitTimes } from "./WaitTimes.ts"
 const POLL_MS = 100
 /** Lets jobs that are due within this time share their requests. */
 const PAUSE_MS_MIN = 20
-const DELETE_INTERVAL_MS = 10_000
+/** A moved job is kept for at least this long, because a backup that has already begun may need it. */
+const DELETE_INTERVAL_MS = 60_000
 const CLOCK_AGE_MS_MAX = 60_000
 /** How long a job waits again if its destination does not take it. */
 const REFUSED_WAIT_MS = 16_000
@@ -110,9 +111,14 @@ class Mover {
       const isCurrent = yield* Effect.raceFirst(this.#reader.fill, ending)
       if (isCurrent === undefined) break
       const pauseMs = yield* this.#moveDue(isCurrent)
-      if (this.#localMs > this.#deletedAtMs + DELETE_INTERVAL_MS) yield* this.#deleteMoved
+      if (this.#localMs > this.#deletedAtMs + DELETE_INTERVAL_MS) {
+        yield* this.#deleteMoved
+        this.#reader.markMoved()
+      }
       if (pauseMs > 0) yield* Effect.timeoutOption(ending, pauseMs)
     }
+    // This may be the last mover before the offsets expire.
+    this.#reader.markMoved()
     yield* Effect.timeoutOption(this.#deleteMoved, LEAVE_MS_MAX)
   })
 

@@ -161,7 +161,7 @@ export const createLike = Effect.fnUntraced(function* (
   return yield* create(partitions[0]?.replicaNodes.length, ofModel.get(MIN_IN_SYNC)).pipe(
     Effect.catchIf(
       ({ code }) => code === ErrorCode.INVALID_REPLICATION_FACTOR,
-      () => create()
+      () => Effect.flatMap(client.metadata([]), ({ brokers }) => create(brokers.length))
     ),
     Effect.catchIf(
       ({ code }) => code === ErrorCode.TOPIC_ALREADY_EXISTS,

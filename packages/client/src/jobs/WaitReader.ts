@@ -22,6 +22,7 @@ export interface WaitPartition {
   readonly records: Array<ReadRecord>
   fetchOffset: number
   committedOffset: number
+  markedOffset: number
   deletedOffset: number
 }
 
@@ -104,13 +105,17 @@ export class WaitReader {
 
   #turn = 0
 
-  /** Deletes the records before the committed offsets. That frees their space, and outlasts the offsets, which expire. */
+  markMoved(): void {
+    for (const partition of this.partitions) partition.markedOffset = partition.committedOffset
+  }
+
+  /** Deletes the records before the marked offsets. That frees their space, and outlasts the offsets, which expire. */
   deleteMoved(among: ReadonlyArray<WaitPartition>): Effect.Effect<void, ClientError> {
     const { name } = this.topic
     return this.#atLeaders(
-      among.filter(({ committedOffset, deletedOffset }) => committedOffset > deletedOffset),
+      among.filter(({ markedOffset, deletedOffset }) => markedOffset > deletedOffset),
       Effect.fnUntraced(function* (connection, led) {
-        const partitions = led.map(({ index, committedOffset }) => ({ partitionIndex: index, offset: committedOffset }))
+        const partitions = led.map(({ index, markedOffset }) => ({ partitionIndex: index, offset: markedOffset }))
         const { topics } = yield* connection.request(DeleteRecordsApi, {
           topics: [{ name, partitions }],
           timeoutMs: DELETE_WAIT_MS
@@ -136,7 +141,7 @@ export const openWaitReader = Effect.fnUntraced(function* (
   const partitions = STAY_MS.map((_, index): WaitPartition => {
     const offset = committed.find((one) => one.topic === name && one.partition === index)?.offset ?? 0
     const start = index === CLOCK_PARTITION ? 0 : offset
-    return { index, records: [], fetchOffset: start, committedOffset: start, deletedOffset: 0 }
+    return { index, records: [], fetchOffset: start, committedOffset: start, markedOffset: start, deletedOffset: 0 }
   })
   return new WaitReader(client, { name, topicId }, partitions)
 })
