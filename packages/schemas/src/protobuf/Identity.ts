@@ -69,11 +69,16 @@ function printAll(schema: ProtobufSchema, normalize: boolean, role: Role): Reado
     return [
       text,
       ...[...new Set([converted, reencoded])].map(forLookups),
-      ...orders.map((order) => identity("descriptor", order))
+      ...orders.map((order) => identity("descriptor", order)),
+      // Another registry has normalized the positions of the map entries away, so its clients may have any.
+      ...(normalize && orders.includes(entriesLast) ? [forLookups(identity("descriptor", entriesLast))] : [])
     ]
   }
-  if (isDescriptor(schema.text))
-    return [false, true].map((isConverted) => identity("descriptor", compilerOrder, isConverted))
+  if (isDescriptor(schema.text)) {
+    const inOrder = (order: MessageOrder): Array<string> =>
+      [false, true].map((isConverted) => identity("descriptor", order, isConverted))
+    return [...inOrder(compilerOrder), ...(normalize && role === "lookup" ? inOrder(entriesLast).map(forLookups) : [])]
+  }
   // A Java client that normalizes does not count the map entries that it declares.
   const text = identity("text", normalize ? withoutMapEntries : textOrder)
   return role === "lookup" ? [text, forLookups(text)] : [text]

@@ -139,6 +139,12 @@ describe("message indexes", () => {
     expect(registered(m3(MAP, N)).register("s", descriptor(m3(MAP, N)), TYPE)).toBe(1)
   })
 
+  it("a descriptor with a map between messages finds the text that another registry normalized", () => {
+    const registry = mirrored(m3(MAP, N, "message O {}"))
+    const sent = descriptor(m3(N, MAP, "message O {}"))
+    expect([lookUp(registry, sent, true), lookUp(registry, sent)]).toEqual([1, NOT_FOUND])
+  })
+
   it("a client still finds its version after the config starts to normalize", () => {
     const registry = registered(m3(ENTRY, N))
     registry.call("PUT /config", { normalize: true })
