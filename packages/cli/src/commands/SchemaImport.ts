@@ -16,6 +16,7 @@ import { timeoutOf } from "./WithClient.ts"
 import { explainWith, findRegistry, type Registry } from "./WithRegistry.ts"
 
 const LINES_MAX = 20
+const FREEING = '"schema delete --permanent" frees an id or a version.'
 
 function sourceTls(parsed: Parsed, urls: ReadonlyArray<URL>): ClientTls | undefined {
   const [authorities, cert] = ["from-tls-ca", "from-tls-cert"].map((flag) => {
@@ -63,7 +64,9 @@ export async function importSchemas(parsed: Parsed): Promise<number> {
       Effect.mapError(program, (cause) => new CliFailure([cause.message, ...advice], undefined, { cause }))
     )
   // A wrong URL fails at once, without retries.
-  for (const call of [from, to]) await run(call("GET", "/subjects?limit=1", Schema.Array(Schema.String)))
+  const probe = (call: Call) => call("GET", "/subjects?limit=1", Schema.Array(Schema.String))
+  await run(probe(from), "--from takes the URL that the source's clients have in schema.registry.url.")
+  await run(probe(to))
   const report = await run(
     importRegistry(withRetries(from), withRetries(to), (line) => isJson || stderr.print(line)),
     "The copy is incomplete. Run the command again to continue it."
@@ -79,7 +82,7 @@ export async function importSchemas(parsed: Parsed): Promise<number> {
     throw new CliFailure([
       `The target is not a true copy of the source.${unchanged}`,
       ...shortened(problems).map((problem) => `  - ${problem}`),
-      'Resolve these problems, and run the command again. "schema delete --permanent" frees an id or a version.'
+      `Resolve these problems, and run the command again.${versions === 0 ? "" : ` ${FREEING}`}`
     ])
   }
   print(`Verified the copy of ${plural(versions, "version")} in ${plural(subjects, "subject")}.${unchanged}`)

@@ -115,6 +115,10 @@ export const planImport = (source: Inventory, target: Inventory): ImportPlan => 
     if (versions.length === 0 && hasSameConfig && (scope === null || mode === present.mode)) return []
     return [{ scope, versions, config: body, mode, hasConfig: Object.keys(present.config).length > 0 }]
   })
+  // The copy would replace the configs of a registry in use with the defaults of a new one.
+  if (source.versions.length === 0 && target.versions.length > 0) {
+    conflicts.push("Only the target has schemas. Check that the two are not swapped, and that you may read the source.")
+  }
   const mode = target.settings.get(null)!.mode
   if (steps.some(({ scope }) => mode === "READONLY_OVERRIDE" || (mode === "READONLY" && scope === null))) {
     conflicts.push(`The target's mode is ${mode}. Set it to READWRITE.`)

@@ -93,6 +93,12 @@ it("removes a global config that only the target has", async () => {
   expect(target.call("GET /config")).toEqual({ compatibilityLevel: "BACKWARD" })
 })
 
+it("keeps the old registry's config if the source and the target are swapped", async () => {
+  source.call("PUT /config", { compatibility: "FULL" })
+  expect((await run(callsTo(target), callsTo(source))).problems).toEqual([expect.stringContaining("swapped")])
+  expect(source.call("GET /config").compatibilityLevel).toBe("FULL")
+})
+
 it("copies the deleted schemas of a registry that ignores parameters", async () => {
   source.call("DELETE /subjects/b/versions/3")
   const old = callsTo(source, (request) => request.split("?")[0]!.replace(/\/(mode.*|contexts|schemas)$/, "/unknown"))
