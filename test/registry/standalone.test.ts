@@ -70,6 +70,24 @@ it("keeps its URL across a crash and a reset of a test broker, and a fork gets i
   expect([await rest.call("GET /subjects"), await rest.register("c", avro("z"))]).toEqual([[], 3])
 })
 
+it("warns once about an unknown parameter or format, and about an id that an import replaces", async () => {
+  const log = vi.spyOn(console, "error").mockImplementation(() => {})
+  onTestFinished(() => log.mockRestore())
+  await using broker = await startBroker({ schemaRegistry: true, logLevel: "warn" })
+  const rest = restAt(broker.schemaRegistryUrl)
+  await rest.register("a", '"int"')
+  await rest.call("DELETE /subjects/a?permanant=true")
+  for (const format of ["None", "resolved", "pretty", "pretty"]) await rest.call(`GET /schemas/ids/1?format=${format}`)
+  await rest.call("PUT /mode", { mode: "IMPORT" })
+  await rest.call("POST /subjects/a/versions", { schema: '"int"', id: 2, version: 1 })
+  expect(await rest.call("GET /subjects")).toEqual(["a"])
+  expect(log.mock.calls.map(String).filter((line) => /unknown|changes the id/.test(line))).toEqual([
+    expect.stringMatching(/permanant.*Did you mean .*permanent/),
+    expect.stringMatching(/unknown format .*pretty/),
+    expect.stringContaining("from 1 to 2")
+  ])
+})
+
 it("gives its settings to an automatically created topic, and protects it from deletion", async () => {
   await using broker = await startBroker({ schemaRegistry: true, partitions: 3 })
   using peer = await Peer.connect(broker.port)

@@ -29,7 +29,7 @@ const checkUnreferenced = (state: RegistryState, versions: ReadonlyArray<Version
   }
 }
 
-export const tombstones = (
+const tombstones = (
   state: RegistryState,
   subject: string,
   versions: ReadonlyArray<Pick<Version, "version">>

@@ -1,4 +1,4 @@
-/** Finds what an operator should know about a record that was mirrored from another registry. */
+/** Finds what an operator should know about a record that was mirrored or imported from another registry. */
 
 import type { RegistryRecord } from "./Records.ts"
 import type { RegistryState } from "./RegistryState.ts"
@@ -16,6 +16,10 @@ export const recordProblem = (state: RegistryState, record: RegistryRecord): str
   }
   if (record.type !== "SCHEMA" || record.value === undefined) return undefined
   const { subject, id } = record.value
+  const replaced = state.version(subject, record.version)?.id ?? id
+  if (replaced !== id) {
+    return `changes the id of version ${record.version} of "${subject}" from ${replaced} to ${id}. Records with the old id are unreadable, unless another version has it`
+  }
   const first = state.withId(id).find((one) => contextOf(one.subject) === contextOf(subject))
   if (first === undefined || first.schema === record.value.schema) return undefined
   return `gives the id ${id} of "${first.subject}" to a different schema of "${subject}". Mirror only into an empty registry`

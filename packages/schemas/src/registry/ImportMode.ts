@@ -5,7 +5,6 @@
  */
 import { checkShape, PARTS } from "./ContractShapes.ts"
 import { isSameContract } from "./Contracts.ts"
-import { tombstones } from "./Deletion.ts"
 import { equivalent } from "./Identity.ts"
 import { copyOf } from "./LazyVersion.ts"
 import type { Content, RegistryRecord, Version } from "./Records.ts"
@@ -95,7 +94,7 @@ export function* importVersion(state: RegistryState, proposal: Proposal, id: num
     if (!isReplaced) {
       fail(Code.ID_DIFFERS, `Version ${version} of "${subject}" already exists with the id ${taken.id}, not ${id}.`)
     }
-    records.push(...tombstones(state, subject, [taken]))
+    records.push({ type: "HIGHEST_ID", context, value: state.highestIds.get(context) ?? 0 })
   }
   if (request.maxId !== undefined && request.maxId > (state.highestIds.get(context) ?? 0)) {
     records.push({ type: "HIGHEST_ID", context, value: request.maxId })

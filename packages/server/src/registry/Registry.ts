@@ -24,6 +24,7 @@ import { SchemaLog } from "./SchemaLog.ts"
 import { makeWriter, type Write } from "./SchemaWriter.ts"
 import { sharingRuns } from "./SharedRuns.ts"
 import { attempt, makeRunners, type RunTask } from "./Tasks.ts"
+import { makeParameterWarnings } from "./UnknownParameters.ts"
 import { makeValidate } from "./Validation.ts"
 import { makeWrites, WRITE_MS_MAX } from "./Writes.ts"
 
@@ -57,7 +58,13 @@ const makeRead = (log: SchemaLog, runTask: RunTask) => {
     )
     return yield* Effect.fail(unavailable)
   })
-  return { now, current }
+  const atOnce = <A>(run: Step<A>) =>
+    Effect.catchIf(
+      now(run),
+      ({ code }) => code !== Code.BAD_REQUEST,
+      () => current(run)
+    )
+  return { atOnce, current }
 }
 
 const probe = Effect.fnUntraced(function* (log: SchemaLog): Effect.fn.Return<RegistryHealth> {
@@ -102,14 +109,14 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   const writeAtLeader = yield* makeWrites(log, write, forwarding?.send)
   const read = makeRead(log, runners.reads)
   const withinWriteLimits = makeWriteLimits()
+  const warnAboutParameters = makeParameterWarnings()
   const execute = Effect.fnUntraced(function* (plan: Plan, request: RegistryRequest, requester: Requester | undefined) {
+    yield* warnAboutParameters(request.url)
     if (plan.kind !== "write") {
-      const atOnce = Effect.catchIf(
-        read.now(plan.run),
-        ({ code }) => code !== Code.BAD_REQUEST,
-        () => read.current(plan.run)
-      )
-      return { status: 200, body: (yield* plan.kind === "immutable" ? atOnce : read.current(plan.run)).body }
+      return {
+        status: 200,
+        body: (yield* plan.kind === "immutable" ? read.atOnce(plan.run) : read.current(plan.run)).body
+      }
     }
     // Every serializer registers its schema when it starts. That needs no writer.
     const repeated = plan.repeated && (yield* read.current(plan.repeated))
