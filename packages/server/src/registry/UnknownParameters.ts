@@ -3,9 +3,9 @@ import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import { Effect } from "effect"
 
 const PARAMETERS = (
-  "aliases associationType contextPrefix defaultToGlobal deleted deletedAsNegative deletedOnly fetchMaxId findTags " +
-  "force format key latestOnly lifecycle limit normalize offset permanent recursive referenceFormat resourceType " +
-  "ruleType subject subjectPrefix value verbose"
+  "aliases associationType client contextPrefix defaultToGlobal deleted deletedAsNegative deletedOnly fetchMaxId " +
+  "findTags force format key latestOnly lifecycle limit normalize offset permanent recursive referenceFormat " +
+  "resourceType ruleType subject subjectPrefix value verbose"
 ).split(" ")
 const CHOICES: ReadonlyMap<string, ReadonlyArray<string>> = new Map([
   ["format", ["default", "resolved", "serialized", "ignore_extensions"]],
