@@ -27,9 +27,12 @@ export interface JarSet {
 export const distribution = (version: KafkaVersion = KAFKA_VERSION): JarSet => ({
   version,
   artifacts: [
-    ...["kafka_2.13", "kafka-tools", "kafka-streams", "connect-runtime", "connect-file"].map(
-      (artifact) => `org.apache.kafka:${artifact}:${version}`
-    ),
+    // Only the queue's tests use 4.4, and they need only its broker.
+    ...[
+      "kafka_2.13",
+      "kafka-tools",
+      ...(version === "4.4.0" ? [] : ["kafka-streams", "connect-runtime", "connect-file"])
+    ].map((artifact) => `org.apache.kafka:${artifact}:${version}`),
     "org.slf4j:slf4j-simple:1.7.36"
   ],
   transitive: true
