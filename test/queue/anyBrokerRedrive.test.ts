@@ -108,7 +108,7 @@ it("lists waiting jobs, names them in the other group commands, and rejects wron
   ])
   await expect(t.queue.redrive(`${t.topic}x`)).rejects.toThrow(/does not exist. Did you mean/)
   await expect(t.queue.redrive(t.topic, { deadLetter: "dlq.no" })).rejects.toThrow("dlq.no does not exist")
-  expect(await cli("jobs", "nobody")).toMatchObject({ code: 1, stderr: expect.stringContaining("does not exist") })
+  expect(await cli("jobs", "unknown")).toMatchObject({ code: 1, stderr: expect.stringContaining("does not exist") })
   expect((await cli("describe", t.topic)).stdout).toContain("does not include 2 delayed or retrying jobs")
   const reset = await cli("reset", t.topic, "--to-earliest")
   expect(rowsOf(reset.stdout).slice(1, -1)).toEqual([[t.topic, "0", expect.any(String), "0"]])

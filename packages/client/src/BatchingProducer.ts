@@ -48,7 +48,7 @@ const METADATA_AGE_MS_MAX = 30_000
 /** About three seconds of retries. Kafka reports a topic as unknown while it creates it. */
 const UNKNOWN_TOPIC_TRIES = 10
 
-const sizeOf = ({ key, value, headers = [] }: RecordInput): number =>
+export const sizeOf = ({ key, value, headers = [] }: RecordInput): number =>
   headers.reduce(
     (sum, header) => sum + header.key.length + (header.value?.length ?? 0),
     RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)

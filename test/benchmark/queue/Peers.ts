@@ -10,7 +10,7 @@ import { PATHS, succeeds } from "../Host.ts"
 
 const PACKAGES = ["bullmq@6.9.0", "ioredis@6.2.0", "pg-boss@12.40.0"]
 const FOLDER = join(PATHS.results, PACKAGES.join("+"))
-const NOBODY = 65_534
+const UNPRIVILEGED_ID = 65_534
 
 export const requirePeer: NodeJS.Require = createRequire(join(FOLDER, "package.json"))
 
@@ -43,8 +43,8 @@ export async function startPostgres(folder: string): Promise<number> {
   if (initdb === undefined) throw new Error("PostgreSQL is not installed (Debian package postgresql).")
   mkdirSync(folder)
   // PostgreSQL does not run as root.
-  const user = process.getuid?.() === 0 ? { uid: NOBODY, gid: NOBODY } : undefined
-  if (user !== undefined) chownSync(folder, NOBODY, NOBODY)
+  const user = process.getuid?.() === 0 ? { uid: UNPRIVILEGED_ID, gid: UNPRIVILEGED_ID } : undefined
+  if (user !== undefined) chownSync(folder, UNPRIVILEGED_ID, UNPRIVILEGED_ID)
   execFileSync(initdb, ["-D", folder, "-U", "bench", "-A", "trust", "-E", "UTF8", "--no-locale"], {
     cwd: folder,
     ...user

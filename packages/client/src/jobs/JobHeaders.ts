@@ -67,7 +67,7 @@ export interface Wait {
 export const withWait = ({ key, value, headers }: Content, { delayMs, sinceMs }: Wait): Content => ({
   key,
   value,
-  headers: [...headers, header(WAIT, `${Math.ceil(delayMs)} ${`${sinceMs}`.padStart(13, "0")}`)]
+  headers: [...headers, header(WAIT, [delayMs, sinceMs].map((ms) => `${Math.ceil(ms)}`.padStart(13, "0")).join(" "))]
 })
 
 /** Reverses `withWait`. A record without the header has no delay. */

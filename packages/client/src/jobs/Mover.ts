@@ -24,7 +24,7 @@ import { WaitTimes } from "./WaitTimes.ts"
 const POLL_MS = 100
 /** Lets jobs that are due within this time share their requests. */
 const PAUSE_MS_MIN = 20
-/** A moved job is kept for at least this long, because a backup that has already begun may need it. */
+/** Until the term ends, a moved job is kept at least this long, because a backup that has already begun may need it. */
 const DELETE_INTERVAL_MS = 60_000
 const CLOCK_AGE_MS_MAX = 60_000
 /** How long a job waits again if its destination does not take it. */

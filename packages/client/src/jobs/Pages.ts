@@ -5,6 +5,7 @@ import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOf
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
 import { EARLIEST, LATEST, listOffset } from "../Admin.ts"
+import { sizeOf } from "../BatchingProducer.ts"
 import { type ClientError, clientError } from "../ClientError.ts"
 import { collectRecords, fetchOnce, visitBatches } from "../Fetch.ts"
 import type { KafkaClient } from "../KafkaClient.ts"
@@ -14,7 +15,6 @@ const FETCH = { maxBytes: 256 * 1024, minBytes: 0, maxWaitMs: 0 }
 /** A page ends after the batch that reaches this size, however well the batches were compressed. */
 const PAGE_BYTES = 1024 * 1024
 const READ_COMMITTED = 1
-const RECORD_OVERHEAD_BYTES = 64
 
 /** The offsets from `from` up to `end` (exclusive). */
 export interface Range {
@@ -30,12 +30,6 @@ export interface Page {
   /** Where the next page begins. */
   readonly end: number
 }
-
-export const sizeOf = ({ key, value, headers }: Pick<ReadRecord, "key" | "value" | "headers">): number =>
-  headers.reduce(
-    (sum, header) => sum + header.key.length + (header.value?.length ?? 0),
-    RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
-  )
 
 /** Returns each partition's offsets. All starts are read before any end, so a job that moves is in at least one range. */
 export const rangesOf = Effect.fnUntraced(function* (

@@ -8,14 +8,14 @@ import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Semaphore from "effect/Semaphore"
-import { BatchingProducer } from "../BatchingProducer.ts"
+import { BatchingProducer, sizeOf } from "../BatchingProducer.ts"
 import { type ClientError, clientError } from "../ClientError.ts"
 import { describeGroup } from "../GroupAdmin.ts"
 import { type KafkaClient, retrying } from "../KafkaClient.ts"
 import { findDeadLetterTopic, findJobGroup, type JobGroup, notFound } from "./GroupTopics.ts"
 import { withHistory } from "./JobHeaders.ts"
 import { type Letter, letterOf, Originals } from "./Letters.ts"
-import { type Range, rangesOf, readPage, sizeOf } from "./Pages.ts"
+import { type Range, rangesOf, readPage } from "./Pages.ts"
 import { loadRedriveLog, type RedriveLog, redriveLogOf } from "./RedriveLog.ts"
 import { createLike, ensureRetryTopic, requireAccess, topicExists } from "./TopicSetup.ts"
 
@@ -115,13 +115,7 @@ class Redrive {
   }
 
   #send(topic: string, record: RecordInput): Effect.Effect<unknown, ClientError> {
-    return Effect.clockWith((clock) =>
-      this.#producer.send(
-        topic,
-        { ...record, timestamp: clock.currentTimeMillisUnsafe() },
-        { create: false, compress: true }
-      )
-    )
+    return this.#producer.send(topic, record, { create: false, compress: true })
   }
 
   /** Returns the reason if the job is not stored. */

@@ -32,7 +32,8 @@ export const makeParameterWarnings = (): ((url: string) => Effect.Effect<void>) 
       const problem = problemOf(name, value)
       if (problem === undefined || logged.has(problem)) continue
       logged.add(problem)
-      return Effect.logWarning(`The schema registry ignores a request's unknown ${problem}`)
+      const last = logged.size === WARNINGS_MAX ? " Further unknown parameters are not logged until a restart." : ""
+      return Effect.logWarning(`The schema registry ignores a request's unknown ${problem}${last}`)
     }
     return Effect.void
   }
