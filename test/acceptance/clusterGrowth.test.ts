@@ -86,10 +86,10 @@ const settled = async (replicas: Readonly<Record<number, number>>): Promise<void
   }
 }
 
-/** Returns whether the manual's systemd unit would start the node. */
+/** Returns whether the systemd unit would start the node. */
 const unitStarts = (id: number): boolean => {
-  const manual = readFileSync(new URL("../../docs/operations.md", import.meta.url), "utf8")
-  const condition = /^ExecCondition=(.*)$/m.exec(manual)![1]!.replace("/var/lib/chronik", directories[id - 1]!)
+  const unit = readFileSync(new URL("../../deploy/chronik.service", import.meta.url), "utf8")
+  const condition = /^ExecCondition=(.*)$/m.exec(unit)![1]!.replace("/var/lib/chronik", directories[id - 1]!)
   return spawnSync(condition, { shell: true }).status === 0
 }
 
