@@ -7,13 +7,16 @@ import { usage } from "../CliFailure.ts"
 import { LOOPBACK } from "./PeerChecks.ts"
 import type { Draft } from "./Setting.ts"
 
-type AdminDraft = Pick<Draft, "adminHost" | "adminPort" | "adminKeyFile">
+type AdminDraft = Pick<Draft, "adminHost" | "adminPort" | "adminKeyFile" | "metricsKeyFile">
 
 /** Returns undefined if no admin setting is given, so that the node uses its default. */
-export function adminOf(draft: AdminDraft, readKey: (path: string) => string): AdminSetting | "off" | undefined {
-  const { adminHost: host = DEFAULT_ADMIN.host, adminPort, adminKeyFile } = draft
+export function adminOf(
+  draft: AdminDraft,
+  readKey: (path: string, what: string) => string
+): AdminSetting | "off" | undefined {
+  const { adminHost: host = DEFAULT_ADMIN.host, adminPort, adminKeyFile, metricsKeyFile } = draft
   if (adminPort === "off") return adminPort
-  if (draft.adminHost === undefined && adminPort === undefined && adminKeyFile === undefined) return undefined
+  if ((draft.adminHost ?? adminPort ?? adminKeyFile ?? metricsKeyFile) === undefined) return undefined
   if (!LOOPBACK.test(host) && adminKeyFile === undefined) {
     throw usage(
       `The admin port can change the broker, and other hosts can reach ${host}. Protect the port with ` +
@@ -21,8 +24,15 @@ export function adminOf(draft: AdminDraft, readKey: (path: string) => string): A
     )
   }
   const port = adminPort ?? DEFAULT_ADMIN.port
-  const key = adminKeyFile === undefined ? {} : { key: keyOf(readKey(adminKeyFile), adminKeyFile) }
-  return { host, port, exactly: adminPort !== undefined, ...key }
+  const keyIn = (path: string | undefined, what: string): Uint8Array | undefined =>
+    path === undefined ? undefined : keyOf(readKey(path, what), path, what)
+  const [key, metricsKey] = [keyIn(adminKeyFile, "admin key"), keyIn(metricsKeyFile, "metrics key")]
+  if (key !== undefined && metricsKey !== undefined && Buffer.compare(key, metricsKey) === 0) {
+    throw usage(
+      `The metrics key in ${metricsKeyFile} is the admin key, so it could change the broker. Use another key.`
+    )
+  }
+  return { host, port, exactly: adminPort !== undefined, ...(key && { key }), ...(metricsKey && { metricsKey }) }
 }
 
 /**
@@ -37,11 +47,11 @@ export function avoidListenerPorts(values: NodeConfigValues): Pick<NodeConfigVal
   return isTaken ? { admin: { ...admin, port: 0 } } : {}
 }
 
-/** Validates the admin key, which must be usable in an HTTP header. */
-export function keyOf(text: string, path: string): Uint8Array {
+/** Validates a key, which must be usable in an HTTP header. */
+export function keyOf(text: string, path: string, what = "admin key"): Uint8Array {
   const key = text.trim()
   if (!/^[\x21-\x7e]+$/.test(key)) {
-    throw usage(`The admin key in ${path} must be one line of printable ASCII characters without spaces.`)
+    throw usage(`The ${what} in ${path} must be one line of printable ASCII characters without spaces.`)
   }
   return new TextEncoder().encode(key)
 }

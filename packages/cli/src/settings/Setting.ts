@@ -36,6 +36,7 @@ export type Draft = {
   adminHost?: string
   adminPort?: number | "off"
   adminKeyFile?: string
+  metricsKeyFile?: string
 }
 
 export interface Setting extends Flag {
@@ -330,6 +331,15 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     show: ({ admin }) => (typeof admin === "object" && admin.key !== undefined ? "(hidden)" : ""),
     read: (text, where, draft) => {
       draft.adminKeyFile = readText(text, where, "a file")
+    }
+  },
+  {
+    name: "metrics-key-file",
+    value: "FILE",
+    doc: "File with a bearer token that opens only /metrics, for Prometheus. The admin key also works there",
+    show: ({ admin }) => (typeof admin === "object" && admin.metricsKey !== undefined ? "(hidden)" : ""),
+    read: (text, where, draft) => {
+      draft.metricsKeyFile = readText(text, where, "a file")
     }
   },
   {

@@ -56,11 +56,18 @@ export function resolveSettings(input: SourceInput): ResolvedSettings {
   const resolution = newResolution(input.env, (file) => readFile(file, input))
   applySources(input, resolution)
   resolveNonSecretValues(resolution)
-  const { clusterSecretFile, previousClusterSecretFile, adminHost, adminPort, adminKeyFile, ...resolved } =
-    resolution.draft
+  const {
+    clusterSecretFile,
+    previousClusterSecretFile,
+    adminHost,
+    adminPort,
+    adminKeyFile,
+    metricsKeyFile,
+    ...resolved
+  } = resolution.draft
   if (resolved.dataDir !== undefined) resolved.dataDir = expandHome(resolved.dataDir, input.env)
   const secret = secretsOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "cluster secret"))
-  const admin = adminOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "admin key"))
+  const admin = adminOf(resolution.draft, (file, what) => readFile(expandHome(file, input.env), input, what))
   const values = { ...defaultNodeConfig, ...resolved, ...secret, ...(admin === undefined ? {} : { admin }) }
   Object.assign(values, peerHostOf(values, resolution.draft), avoidListenerPorts(values))
   attempt(resolution, () => void resolution.warnings.push(...checkPeers(values)))

@@ -50,9 +50,9 @@ export type Exposure = "public" | "metrics" | "private"
 
 export type Guard = (headers: Headers, exposure: Exposure) => Fault | undefined
 
-export type AdminKeys = Pick<AdminSetting, "key" | "generated">
+export type AdminKeys = Pick<AdminSetting, "key" | "metricsKey" | "generated">
 
-export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
+export const makeGuard = ({ key, metricsKey, generated }: AdminKeys): Guard => {
   const salt = nonce()
   const hashOf = (text: Uint8Array) => keyedHash(salt, text)
   const expected = (key === undefined ? generated?.accepted : [key])?.map(hashOf)
@@ -78,6 +78,11 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
         `The request's Host header is "${headers.host ?? ""}", but without --admin-key-file the admin port ` +
           "accepts only localhost."
       )
+    }
+    if (exposure === "metrics" && metricsKey !== undefined) {
+      const given = hashOf(new TextEncoder().encode(/^Bearer +(\S+) *$/i.exec(headers.authorization ?? "")?.[1]))
+      const isAccepted = [hashOf(metricsKey), ...(expected ?? [])].some((one) => sameHash(given, one))
+      return isAccepted ? undefined : fault(401, "Unauthorized", "/metrics requires the metrics key or the admin key.")
     }
     const needsKey = exposure === "private" || (exposure === "metrics" && key !== undefined)
     return needsKey ? rejectWrongKey(headers) : undefined

@@ -54,6 +54,8 @@ export interface AdminSetting {
   readonly exactly: boolean
   /** The admin key that requests must present. Required unless the port listens on loopback. */
   readonly key?: Uint8Array | undefined
+  /** A key that opens only `/metrics`. */
+  readonly metricsKey?: Uint8Array | undefined
   /** Generated keys, used on loopback instead of `key`. */
   readonly generated?: GeneratedKeys | undefined
 }
