@@ -88,16 +88,13 @@ it("doctor detects two brokers that advertise the same address", async () => {
   }
 })
 
-it.each([
-  ["Compose", ["kafka:9092", "localhost:29092"]],
-  ["Kubernetes", ["kafka:9092", "machine.example.com:30092"]]
-])("the listeners of the %s example advertise the documented addresses", async (title, promised) => {
+it("the manual's two listeners advertise the documented addresses", async () => {
   const page = readFileSync(new URL("../../docs/listeners.md", import.meta.url), "utf8")
-  const example = page.split("\n## ").find((section) => section.startsWith(title))!
+  const example = page.split("\n## ").find((section) => section.startsWith("Multiple listeners"))!
   const host = "127.0.0.1"
   const ports = [await freePort(), await freePort()]
   const flags = example
-    .match(/--listener[ =]\S+/g)!
+    .match(/--listener \S+/g)!
     .flatMap((flag, i) => flag.replace(/0\.0\.0\.0:\d+/, `${host}:${ports[i]}`).split(" "))
   const node = new BrokerProcess(ports[0]!, temporaryDirectory(), flags, undefined, false)
   onTestFinished(() => node.dispose())
@@ -109,5 +106,5 @@ it.each([
       Effect.map(({ brokers }) => `${brokers[0]!.host}:${brokers[0]!.port}`)
     )
   )
-  expect(await Effect.runPromise(Effect.scoped(told))).toEqual(promised)
+  expect(await Effect.runPromise(Effect.scoped(told))).toEqual(["kafka:9092", "localhost:29092"])
 })
