@@ -1,4 +1,4 @@
-/** The limits on schemas and on decoded records. `docs/limits.md` lists them. */
+/** The limits on schemas and on decoded records. `docs/reference/limits.md` lists them. */
 
 /** The size of one schema's text, in bytes. */
 export const SCHEMA_BYTES_MAX = 1024 * 1024

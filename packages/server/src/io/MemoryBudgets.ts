@@ -3,7 +3,7 @@
  *
  * With `PLENTY_BYTES` or more, the budgets have their full size. With less, they shrink. The budgets are limits and not
  * reservations: no load fills all of them at once. The runtime, the metadata and the schemas have no budget, and one
- * request or batch may always exceed its budget. `docs/limits.md` has the resulting figures.
+ * request or batch may always exceed its budget. `docs/reference/limits.md` has the figures.
  */
 import { memoryBytes } from "./Host.ts"
 
