@@ -1,4 +1,6 @@
 /** The generated pages, by path. */
+import { parse } from "yaml"
+import { read } from "../tidy/Documents.ts"
 import { adminApiPage } from "./adminApi.ts"
 import { commandsPage } from "./commands.ts"
 import { kafkaApisPage } from "./kafkaApis.ts"
@@ -6,11 +8,16 @@ import { metricsPage } from "./metrics.ts"
 import { settingsPage } from "./settings.ts"
 import { testingApiPage } from "./testingApi.ts"
 
+/** Helm reads no file outside the chart, and npm packs no symbolic link, so the chart gets a copy. */
+const copyOf = (path: string) => (): string => `${JSON.stringify(parse(read(path)))}\n`
+
 export const REFERENCE_PAGES: ReadonlyArray<readonly [path: string, render: () => string]> = [
   ["docs/reference/commands.md", commandsPage],
   ["docs/reference/settings.md", settingsPage],
   ["docs/reference/admin-api.md", adminApiPage],
   ["docs/reference/testing-api.md", testingApiPage],
   ["docs/reference/metrics.md", metricsPage],
-  ["docs/reference/kafka-apis.md", kafkaApisPage]
+  ["docs/reference/kafka-apis.md", kafkaApisPage],
+  ["deploy/chart/generated/alerts.json", copyOf("monitoring/alerts.yml")],
+  ["deploy/chart/generated/grafana.json", copyOf("monitoring/grafana.json")]
 ]

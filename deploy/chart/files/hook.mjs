@@ -1,0 +1,194 @@
+/**
+ * Runs before and after each install, upgrade and rollback. It compares the release with the running cluster, and not
+ * with Helm's history, so it can be interrupted and repeated, and also works where templates cannot use `lookup`.
+ */
+import { spawnSync } from "node:child_process"
+import { randomBytes } from "node:crypto"
+import { readFileSync } from "node:fs"
+import { setTimeout as pause } from "node:timers/promises"
+
+const { phase, name, namespace, labels, replicas, fixed, retention, generatedSecret } = JSON.parse(process.env.RELEASE)
+const CORE = `/api/v1/namespaces/${namespace}`
+const STATE = `${CORE}/configmaps/${name}-state`
+const STATEFUL_SET = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${name}`
+/** Annotations of the state, which record the finished steps of a resize. */
+const REPLICATED = "chronik-effect/replicated"
+const SPREAD_OVER = "chronik-effect/spread-over"
+const OBSTACLE_MS = 30_000
+const NODES = Array.from({ length: replicas }, (_, node) => node)
+
+function fail(message) {
+  console.error(message)
+  process.exit(1)
+}
+
+/** Calls the Kubernetes API. Returns undefined if the response has the status `tolerated`. */
+async function kubernetes(method, path, { body, tolerated } = {}) {
+  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env
+  const response = await fetch(`https://${host.includes(":") ? `[${host}]` : host}:${port}${path}`, {
+    method,
+    body: JSON.stringify(body),
+    headers: {
+      authorization: `Bearer ${readFileSync("/var/run/secrets/kubernetes.io/serviceaccount/token", "utf8")}`,
+      "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json",
+      connection: "close"
+    }
+  })
+  if (response.ok) return response.json()
+  if (response.status !== tolerated) throw new Error(`${method} ${path} failed: ${await response.text()}`)
+}
+
+const annotate = (annotations) => kubernetes("PATCH", STATE, { body: { metadata: { annotations } } })
+
+/** Returns a command's output. The exit code is also 1 for a change that is not done yet. */
+function outputOf(command) {
+  const options = { encoding: "utf8", maxBuffer: 2 ** 28 }
+  const { stdout, stderr, error } = spawnSync("chronik-effect", command.split(" "), options)
+  if (!stdout) throw error ?? new Error(stderr.trim().split("\n").at(-1))
+  return stdout
+}
+
+function chronik(command) {
+  const report = JSON.parse(outputOf(`${command} --json`))
+  if (report.refused?.length > 0) throw new Error(`"${command}" failed: ${report.refused[0].reason}`)
+  return report
+}
+
+function status() {
+  const found = chronik("cluster status --timeout 10")
+  if (found.controller < 0) throw new Error("The cluster has no controller.")
+  return found
+}
+
+/** Repeats `step` as long as it returns something to wait for. Fails if it keeps throwing. */
+async function repeat(step) {
+  let logged
+  for (let failingSinceMs; ; await pause(2_000)) {
+    try {
+      const awaited = await step()
+      if (awaited === undefined) return
+      if (awaited !== logged) console.log(`Waiting for ${awaited}.`)
+      logged = awaited
+      failingSinceMs = undefined
+    } catch (error) {
+      failingSinceMs ??= performance.now()
+      if (performance.now() - failingSinceMs > OBSTACLE_MS) fail(error.message)
+    }
+  }
+}
+
+function rejectUnsafeChange(state) {
+  const forgotten = "If you left out a value by mistake, pass all of your values again."
+  for (const [key, value] of Object.entries(JSON.parse(state.fixed))) {
+    if (fixed[key] === value) continue
+    fail(
+      `${key} cannot change from ${JSON.stringify(value)} to ${JSON.stringify(fixed[key])} one node at a time. ` +
+        `${forgotten} To change it, uninstall the release, delete the ConfigMap ${name}-state, and install again ` +
+        `with replicas=${state.replicas}. The volumes keep the records.`
+    )
+  }
+  const withoutUnit = (key) => key.replace(/\.(ms|minutes|hours)$/, "")
+  const dropped = JSON.parse(state.retention).find((key) => !retention.map(withoutUnit).includes(withoutUnit(key)))
+  if (dropped !== undefined) {
+    fail(`config no longer sets ${dropped}, and its default may delete data. ${forgotten} Otherwise set a new value.`)
+  }
+}
+
+function generateSecret() {
+  const keys = ["cluster-secret", "admin-key", "metrics-key", "admin-password"]
+  const stringData = Object.fromEntries(keys.map((key) => [key, randomBytes(24).toString("hex")]))
+  const body = { metadata: { name: generatedSecret, labels }, stringData }
+  return kubernetes("POST", `${CORE}/secrets`, { body, tolerated: 409 })
+}
+
+/** Also cancels the removals of an interrupted upgrade. */
+function addNodes() {
+  for (const node of NODES) chronik(`cluster add-node ${node} --timeout 3`)
+}
+
+async function removeNextNode() {
+  const { nodes, moves } = status()
+  const { node } = nodes.at(-1)
+  if (node < replicas) return undefined
+  if (replicas === 1) {
+    fail(
+      `A cluster of ${nodes.length} nodes cannot shrink to one, because its topics would lose two of their three ` +
+        'replicas. Keep at least 3 nodes, or move the records to a new release with "backup" and "restore".'
+    )
+  }
+  // The cluster gives up the replicas of a node that is removed while it is down.
+  const down = nodes.find((one) => !one.alive && one.replicas > 0)
+  if (down !== undefined) {
+    throw new Error(
+      `The cluster cannot shrink while node ${down.node} is down. Start the pod ${name}-${down.node} first: ` +
+        `if it does not exist, upgrade with replicas=${node + 1}.`
+    )
+  }
+  if (moves.length > 0) return `${moves.length} reassignments`
+  const topics = outputOf("topic list --internal").matchAll(/^(\S+) +\d+ +(\d+)$/gm)
+  const wide = topics.find(([, , factor]) => Number(factor) > replicas)?.[1]
+  if (wide !== undefined) {
+    throw new Error(
+      `The topic ${wide} has more than ${replicas} replicas. Keep the nodes, or first run ` +
+        `"chronik-effect cluster reassign ${wide} --replication-factor ${replicas}".`
+    )
+  }
+  await annotate({ [SPREAD_OVER]: null })
+  chronik(`cluster remove-node ${node}`)
+  return `node ${node} to leave`
+}
+
+async function before() {
+  const state = (await kubernetes("GET", STATE, { tolerated: 404 }))?.data
+  if (state !== undefined) rejectUnsafeChange(state)
+  if (generatedSecret !== "") await generateSecret()
+  if (state === undefined) return
+  try {
+    if (!(await kubernetes("GET", STATEFUL_SET, { tolerated: 404 }))) throw new Error("The release was uninstalled.")
+    status()
+  } catch (error) {
+    // This upgrade may be the one that repairs the cluster.
+    if (Number(state.replicas) === replicas) return console.log(`The members were not checked. ${error.message}`)
+    fail(`Only a running cluster can be resized. Start it with replicas=${state.replicas} first. ${error.message}`)
+  }
+  await repeat(addNodes)
+  await repeat(removeNextNode)
+}
+
+async function awaitPods() {
+  const { metadata, status: pods } = await kubernetes("GET", STATEFUL_SET)
+  const counts = [pods.replicas, pods.updatedReplicas, pods.readyReplicas]
+  if (pods.observedGeneration === metadata.generation && counts.every((count) => count === replicas)) return undefined
+  return `${replicas} pods (${pods.updatedReplicas ?? 0} updated, ${pods.readyReplicas ?? 0} ready)`
+}
+
+function checkMembers() {
+  const members = status().nodes.map(({ node, alive }) => (alive ? node : `${node} (down)`))
+  if (members.join() === NODES.join()) return
+  throw new Error(
+    `The release has ${replicas} pods, but the cluster has the nodes ${members.join(", ")}. ` +
+      "Upgrade with enough replicas for all of them."
+  )
+}
+
+function awaitMoves() {
+  checkMembers()
+  const { moves } = status()
+  return moves.length > 0 ? `${moves.length} reassignments` : undefined
+}
+
+/** Changes no membership, because after a timeout it may still be running when the next upgrade begins. */
+async function after() {
+  await repeat(awaitPods)
+  await repeat(checkMembers)
+  const { annotations = {} } = (await kubernetes("GET", STATE)).metadata
+  if (replicas === 1 || annotations[SPREAD_OVER] === String(replicas)) return
+  await repeat(awaitMoves)
+  console.log(`Spreading the replicas over ${replicas} nodes.`)
+  await repeat(() => void chronik(`cluster rebalance ${annotations[REPLICATED] ? "--spread" : "-r 3"}`))
+  await repeat(awaitMoves)
+  await repeat(() => void chronik("cluster rebalance"))
+  await annotate({ [REPLICATED]: "true", [SPREAD_OVER]: String(replicas) })
+}
+
+await (phase === "pre" ? before() : after())

@@ -1,0 +1,28 @@
+#!/bin/sh
+# Starts a pod's node. The arguments are flags for "serve".
+set -eu
+node=${POD_NAME##*-}
+if [ "$node" -ge "$REPLICAS" ]; then
+  echo "The release has $REPLICAS nodes, so $POD_NAME does not start. Scale with helm upgrade, not with kubectl scale." >&2
+  exit 1
+fi
+
+# A removal ends only when the node has no replica left. The node can return only with an empty directory.
+if grep -qs '"removed": *true' "$CHRONIK_DATA_DIR/cluster.json"; then
+  mv "$CHRONIK_DATA_DIR" "$CHRONIK_DATA_DIR.removed"
+fi
+rm -rf "$CHRONIK_DATA_DIR.removed"
+
+# Once per volume, because setting a password closes the user's connections.
+if [ -n "${CHRONIK_USER:-}" ] && [ ! -e "$CHRONIK_DATA_DIR.has-user" ]; then
+  chronik-effect user add "$CHRONIK_USER" --data-dir "$CHRONIK_DATA_DIR" --new-password-file "$CHRONIK_PASSWORD_FILE"
+  sync -f "$CHRONIK_DATA_DIR"
+  touch "$CHRONIK_DATA_DIR.has-user"
+fi
+
+if [ -n "${EXTERNAL_LISTENER:-}" ]; then
+  set -- "$@" "--listener=$(echo "$EXTERNAL_LISTENER" | sed "s/{node}/$node/g"):$((EXTERNAL_FIRST_PORT + node))"
+fi
+# These variables are for the commands that "kubectl exec" runs.
+unset CHRONIK_USER CHRONIK_PASSWORD_FILE CHRONIK_TLS_CA
+exec chronik-effect serve --node-id="$node" "$@"

@@ -1,0 +1,28 @@
+{{- /* Rejects values that the schema allows, but that would not work. */}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,49}$" (include "chronik.name" .)) }}
+{{- fail "The release name becomes a host name. Start it with a letter, and use at most 50 letters, digits and hyphens." }}
+{{- end }}
+{{- if eq (int .Values.replicas) 2 }}
+{{- fail "Two nodes reject writes while either one is down. Set replicas to 1, or to at least 3." }}
+{{- end }}
+
+{{- with .Values.external }}
+{{- if and .enabled (not .host) }}
+{{- fail "Set external.host to the host that outside clients connect to." }}
+{{- end }}
+{{- if and .enabled (not $.Values.auth.enabled) (not .allowAnonymous) }}
+{{- fail "Anyone who reaches the external listener could read and delete all records. Set auth.enabled, or external.allowAnonymous." }}
+{{- end }}
+{{- if and .enabled (eq .type "LoadBalancer") (gt (int $.Values.replicas) 1) (not (contains "{node}" .host)) }}
+{{- fail "Each node has its own load balancer, so external.host must contain {node}, as in kafka-{node}.example.com." }}
+{{- end }}
+{{- end }}
+
+{{- range $key, $value := include "chronik.config" . | fromYaml }}
+{{- if regexMatch "^((advertised\\.)?listeners|log\\.dirs?|(node|broker)\\.id|controller\\.quorum\\.voters|authorizer\\.class\\.name|security\\.inter\\.broker\\.protocol|ssl\\.(key|trust)store\\.location|schema\\.registry\\.(enable|port))$" $key }}
+{{- fail (printf "The chart sets %s itself. Remove it from config, and use the chart's values." $key) }}
+{{- end }}
+{{- if and (has $key (list "default.replication.factor" "min.insync.replicas")) (gt (int $value) (int $.Values.replicas)) }}
+{{- fail (printf "config sets %s to %s, which needs as many nodes. Lower it, or raise replicas." $key $value) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,78 @@
+# The number of nodes: 1, or at least 3. Change it with "helm upgrade", which also moves the records.
+replicas: 3
+
+image:
+  repository: chronik-effect
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# Each node's volume. Kubernetes rejects a later change: to enlarge the volumes, edit their claims.
+storage:
+  size: 10Gi
+  className: ""
+
+# A node derives its memory budgets from the limit. It has no CPU limit, because a throttled node misses heartbeats.
+resources:
+  requests: { cpu: 500m, memory: 1Gi }
+  limits: { memory: 1Gi }
+
+# Kafka's broker configs, such as "log.retention.hours: 72".
+config: {}
+# More variables for the nodes, in the format of a container's "env".
+env: []
+
+# A Secret with the keys cluster-secret, admin-key, metrics-key and, with auth.enabled, admin-password.
+# By default, the first installation generates the Secret RELEASE-keys.
+existingSecret: ""
+
+auth:
+  # Requires SASL on all listeners, enables ACLs, and creates the super user "admin".
+  enabled: false
+
+tls:
+  # A Secret with the keys tls.crt, tls.key and ca.crt. It enables TLS for clients and between nodes. The certificate
+  # must allow server and client authentication, and name RELEASE.NAMESPACE.svc, *.RELEASE-nodes.NAMESPACE.svc and
+  # external.host.
+  existingSecret: ""
+
+# A listener for clients outside Kubernetes, with one Service per node.
+external:
+  enabled: false
+  # NodePort or LoadBalancer.
+  type: NodePort
+  # The host that clients connect to. {node} stands for the node's ID, here and in the annotations.
+  host: ""
+  # The port of node 0. Node 1 has the next port, and so on.
+  firstPort: 30092
+  annotations: {}
+  # Allows this listener without auth.enabled.
+  allowAnonymous: false
+
+schemaRegistry:
+  enabled: false
+
+monitoring:
+  # A PodMonitor for the Prometheus Operator. It uses the metrics key.
+  podMonitor: false
+  # A PrometheusRule. The rules cover all clusters that Prometheus scrapes, so enable them in one release only.
+  alerts: false
+  # A ConfigMap for Grafana's dashboard sidecar.
+  dashboard: false
+  # The labels by which Prometheus and Grafana select these objects.
+  labels: {}
+
+podAnnotations: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+nodeSelector: {}
+tolerations: []
+# By default, the nodes prefer separate hosts and zones, but do not require them.
+affinity: {}

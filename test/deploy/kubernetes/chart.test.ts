@@ -1,0 +1,97 @@
+/** The Helm chart, without a cluster. `npm run test:chart` runs it. */
+import { execFileSync, spawnSync } from "node:child_process"
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join, resolve } from "node:path"
+import { expect, it, onTestFinished } from "vitest"
+import { parse, parseAllDocuments } from "yaml"
+import { parse as parseCommand } from "../../../packages/cli/src/args/Command.ts"
+import { ROOT } from "../../../packages/cli/src/Commands.ts"
+import { resolveSettings } from "../../../packages/cli/src/settings/Sources.ts"
+import type { ApiObject } from "./ControlPlane.ts"
+
+const CHART = resolve(import.meta.dirname, "../../../deploy/chart")
+const EVERYTHING =
+  "auth.enabled=true,tls.existingSecret=tls,schemaRegistry.enabled=true,external.enabled=true," +
+  "external.host=kafka-{node}.example.com,config.super.users=User:ops,config.log.retention.ms=604800000," +
+  "monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true,monitoring.labels.release=prometheus"
+const withHelm = it.skipIf(spawnSync("helm", ["version"]).error !== undefined)
+
+const read = (path: string): ApiObject => parse(readFileSync(join(CHART, path), "utf8"))
+const helm = (command: string): string =>
+  execFileSync("helm", [...command.split(" "), CHART], { encoding: "utf8", stdio: "pipe" })
+
+function render(values: string): (kind: string, name?: string) => ApiObject {
+  const objects = parseAllDocuments(helm(`template kafka -n shop --set ${values}`)).map((one) => one.toJS())
+  return (kind, name = "kafka") => objects.find((one) => one?.kind === kind && one.metadata.name === name)
+}
+
+/** Runs the pod's start script with a program that prints its flags, and resolves them as `serve` does. */
+function settingsOf(find: ReturnType<typeof render>, pod: string) {
+  const folder = mkdtempSync(join(tmpdir(), "chronik-chart-"))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  writeFileSync(join(folder, "chronik-effect"), '#!/bin/sh\necho "$@"', { mode: 0o755 })
+  const [container] = find("StatefulSet").spec.template.spec.containers
+  const { data } = find("ConfigMap", "kafka-state")
+  const env: Record<string, string> = { PATH: `${folder}:${process.env.PATH}` }
+  for (const { name, value, valueFrom } of container.env)
+    env[name] = value ?? data[valueFrom.configMapKeyRef?.key] ?? pod
+  env.CHRONIK_DATA_DIR = join(folder, "node")
+  delete env.CHRONIK_USER
+  delete env.CHRONIK_TLS_CA
+  const [program, ...args] = [...container.command, ...container.args].map((one) => one.replace("$(POD_NAME)", pod))
+  const words = execFileSync(program, args, { env, encoding: "utf8", stdio: "pipe" }).trim().split(" ")
+  return resolveSettings({ flags: parseCommand(ROOT, words).flags, env, readFile: (path) => path })
+}
+
+it("has the package's version", () => {
+  const { version } = read("../../package.json")
+  expect(read("Chart.yaml")).toMatchObject({ version, appVersion: version })
+})
+
+withHelm("passes helm lint", () => expect(helm(`lint --strict --set ${EVERYTHING}`)).toContain("0 chart(s) failed"))
+
+withHelm("scales without changing the pods, and starts no node that the release lacks", () => {
+  const [one, five] = [render("replicas=1"), render("replicas=5")]
+  expect(one("StatefulSet").spec.template).toEqual(five("StatefulSet").spec.template)
+  expect(one("StatefulSet").spec.template.spec.containers[0].readinessProbe.httpGet.path).toBe("/caught-up")
+  expect(settingsOf(one, "kafka-0")).toMatchObject({ warnings: [], values: { peers: { length: 1 } } })
+  expect(settingsOf(five, "kafka-0").values.peers?.map(({ node }) => node)).toEqual([0, 1, 2, 3, 4])
+  expect(() => settingsOf(five, "kafka-5")).toThrow("The release has 5 nodes, so kafka-5 does not start")
+})
+
+withHelm("renders secured settings that the broker accepts, and the files of monitoring/", () => {
+  const find = render(EVERYTHING)
+  const { values, warnings } = settingsOf(find, "kafka-2")
+  expect([values.nodeId, warnings]).toEqual([2, []])
+  expect(values.listeners).toMatchObject([
+    { protocol: "SASL_SSL", advertised: { host: "kafka-2.kafka-nodes.shop.svc", port: 9092 } },
+    { protocol: "SASL_SSL", advertised: { host: "kafka-2.example.com", port: 30_094 } }
+  ])
+  expect(find("Service", "kafka-external-2").spec.ports[0].nodePort).toBe(30_094)
+  expect(Object.fromEntries(values.broker)).toMatchObject({
+    "authorizer.class.name": "standard",
+    "security.inter.broker.protocol": "SSL",
+    "super.users": "User:admin;User:ops",
+    "log.retention.ms": "604800000"
+  })
+  expect(find("PodMonitor")).toMatchObject({
+    metadata: { labels: { release: "prometheus" } },
+    spec: { podMetricsEndpoints: [{ authorization: { credentials: { name: "kafka-keys", key: "metrics-key" } } }] }
+  })
+  expect(find("PrometheusRule").spec).toEqual(read("../../monitoring/alerts.yml"))
+  const dashboard = find("ConfigMap", "kafka-dashboard")
+  expect(dashboard.metadata.labels.grafana_dashboard).toBe("1")
+  expect(JSON.parse(dashboard.data["chronik-effect.json"])).toEqual(read("../../monitoring/grafana.json"))
+})
+
+withHelm.each([
+  ["replicaCount=5", /replicaCount.* not allowed/],
+  ["auth.enable=true", /enable.* not allowed/],
+  ["replicas=2", "Two nodes reject writes"],
+  ["external.enabled=true", "Set external.host"],
+  ["external.enabled=true,external.host=a", "Set auth.enabled, or external.allowAnonymous"],
+  ["external.enabled=true,external.host=a,external.type=LoadBalancer,auth.enabled=true", "must contain {node}"],
+  ["config.listeners=x", "The chart sets listeners itself"],
+  ["replicas=1,config.min.insync.replicas=2", "needs as many nodes"]
+])("rejects %s", (values, reason) => expect(() => render(values)).toThrow(reason))

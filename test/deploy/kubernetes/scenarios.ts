@@ -1,0 +1,169 @@
+/** What an operator does with the chart, including the usual mistakes. */
+import assert from "node:assert/strict"
+import { readFileSync, writeFileSync } from "node:fs"
+import { setDefaultCACertificates } from "node:tls"
+import kafkajs from "kafkajs"
+import { api, HOST, makeCertificate } from "./ControlPlane.ts"
+import { podNamed } from "./Kubelet.ts"
+import { retry, run } from "./Programs.ts"
+import { CHART, Release } from "./Release.ts"
+
+async function scale(): Promise<void> {
+  await using release = new Release("kafka", "")
+  await release.upgrade("--wait")
+  await release.check("install", 3)
+  const [keys, old] = [await release.keys(), podNamed("kafka-0")]
+  await release.upgrade("--set image.tag=next")
+  const upgraded = podNamed("kafka-0")
+  assert.notEqual(upgraded, old)
+  await release.check("rolling upgrade", 3)
+  for (const replicas of [5, 3, 5]) {
+    await release.upgrade(`--wait --set image.tag=next,replicas=${replicas}`)
+    await release.check(`scale to ${replicas}`, replicas)
+  }
+  await run("helm rollback kafka")
+  await release.check("roll back to 3", 3)
+  assert.equal(podNamed("kafka-0"), upgraded, "Scaling restarts no pod.")
+  const budget = await api("/apis/policy/v1/namespaces/default/poddisruptionbudgets/kafka")
+  assert.deepEqual([budget.status.expectedPods, budget.status.desiredHealthy], [3, 2])
+  await release.loseVolume(1)
+  await release.check("lost volume", 3)
+  assert.deepEqual(await release.keys(), keys)
+}
+
+async function grow(): Promise<void> {
+  await using release = new Release("chronik", "")
+  const retention = "--set config.log.retention.ms=-1"
+  await release.upgrade(`${retention},replicas=1`)
+  await release.check("install one node", 1)
+  const keys = await release.keys()
+  await assert.rejects(release.upgrade("--set replicas=3"), /no longer sets log.retention.ms/)
+  await release.upgrade(`${retention},replicas=3`)
+  await release.command("topic create later")
+  await release.check("grow to 3", 3)
+  await assert.rejects(run("helm rollback chronik 1"), /cannot shrink to one/)
+  await release.loseVolume(0)
+  await release.check("lost volume of the first node", 3)
+  await release.uninstall()
+  await assert.rejects(release.upgrade(`${retention},replicas=1`), /Start it with replicas=3 first/)
+  await release.upgrade(retention)
+  await release.check("uninstall and install", 3)
+  assert.deepEqual(await release.keys(), keys)
+}
+
+async function mistakes(): Promise<void> {
+  await using release = new Release("mistakes", "")
+  await release.upgrade("--set replicas=5")
+  await release.command("topic create wide --replication-factor 4")
+  await assert.rejects(release.upgrade(), /The topic wide has more than 3 replicas/)
+  await release.command("topic delete wide")
+  await release.check("a forgotten replicas=5 with a topic of four replicas", 5)
+  await run("kubectl scale statefulset mistakes --replicas=3")
+  await run("kubectl wait --for=delete pod/mistakes-3 pod/mistakes-4")
+  await assert.rejects(release.upgrade(), /cannot shrink while node 3 is down/)
+  await run("kubectl scale statefulset mistakes --replicas=6")
+  await retry(async () => assert.match(await run("kubectl logs mistakes-5"), /not with kubectl scale/))
+  await release.upgrade("--set replicas=5 --force-conflicts")
+  await release.check("kubectl scale", 5)
+}
+
+async function interrupt(): Promise<void> {
+  await using release = new Release("interrupt", "")
+  const throttle = "leader.replication.throttled.rate"
+  const timeOut = async (replicas: number) => {
+    await release.command(`config alter broker --set ${throttle}=1`)
+    await assert.rejects(release.upgrade(`--set replicas=${replicas} --timeout 30s`), /deadline exceeded|timed out/)
+    await retry(async () =>
+      assert.match(await release.command("cluster status").catch(({ stdout }) => stdout), /adding node/)
+    )
+  }
+  await release.upgrade()
+  await release.check("install", 3)
+  await timeOut(4)
+  await release.command(`config alter broker --unset ${throttle}`)
+  await release.upgrade("--set replicas=4")
+  await release.check("a timeout while growing, and the same upgrade again", 4)
+  await timeOut(3)
+  await release.command(`config alter broker --unset ${throttle}`)
+  await retry(async () => assert.match(await run("kubectl logs interrupt-3"), /Node 3 was removed/))
+  await run("helm rollback interrupt")
+  await release.check("a timeout while shrinking, and a rollback after the node has left", 4)
+  await timeOut(3)
+  const rollback = run("helm rollback interrupt")
+  await retry(() => run("kubectl get job interrupt-post-hook"))
+  await release.command(`config alter broker --unset ${throttle}`)
+  await rollback
+  await release.check("a rollback in the middle of a move", 4)
+}
+
+async function secured(): Promise<void> {
+  await makeCertificate("tls", `DNS:secured.default.svc,DNS:*.secured-nodes.default.svc,IP:${HOST}`)
+  setDefaultCACertificates([readFileSync("api.crt"), readFileSync("tls.crt")])
+  await run("kubectl create secret generic tls --from-file=tls.crt,tls.key,ca.crt=tls.crt")
+  const keys = ["cluster-secret", "admin-key", "metrics-key", "admin-password"]
+  await run("kubectl create secret generic own", ...keys.map((key) => `--from-literal=${key}=the-test-${key}`))
+  const sasl = { mechanism: "scram-sha-512", username: "admin", password: "the-test-admin-password" } as const
+  const client = { brokers: [0, 1, 2].map((node) => `${HOST}:${22_100 + node}`), ssl: true, sasl }
+  await using release = new Release(
+    "secured",
+    "--set auth.enabled=true,tls.existingSecret=tls,existingSecret=own,schemaRegistry.enabled=true " +
+      `--set monitoring.dashboard=true,external.enabled=true,external.host=${HOST},external.firstPort=22100`,
+    client
+  )
+  await release.upgrade()
+  await release.check("install with TLS, SASL and an outside client", 3)
+  await release.command("user add alice --new-password-file /etc/chronik/keys/admin-password")
+  await assert.rejects(release.command("consume orders --user alice"), /authoriz/i)
+  const admin = new kafkajs.Kafka({ ...client, connectionTimeout: 30_000 }).admin()
+  await admin.connect()
+  assert.deepEqual(
+    (await admin.describeCluster()).brokers.map(({ host, port }) => `${host}:${port}`).sort(),
+    client.brokers
+  )
+  await admin.disconnect()
+  const credentials = ["", "Bearer the-test-metrics-key", `Basic ${btoa(`admin:${sasl.password}`)}`]
+  for (const [path, allowed] of [
+    ["8081/subjects", [false, false, true]],
+    ["9644/", [true]],
+    ["9644/metrics", [false, true]],
+    ["9644/api/Topics", [false, false, true]]
+  ] as const) {
+    for (const [index, ok] of allowed.entries()) {
+      const response = await fetch(`https://secured.default.svc:${path}`, {
+        headers: { authorization: credentials[index]! }
+      })
+      assert.equal(response.ok, ok, `${path}: ${await response.text()}`)
+    }
+  }
+  await release.command("schema list")
+  await release.command("fibers")
+  await assert.rejects(run("helm upgrade secured --set replicas=3", CHART), /cannot change from true to false/)
+  for (const replicas of [4, 3]) {
+    await release.upgrade(`--set image.tag=next,replicas=${replicas}`)
+    await release.check(`a new image and ${replicas} nodes`, replicas)
+  }
+  await release.loseVolume(0)
+  await release.check("lost volume", 3)
+}
+
+async function rendered(): Promise<void> {
+  await using release = new Release("rendered", "")
+  const apply = async () => {
+    writeFileSync("rendered.yaml", await run("helm template rendered --set config.num.partitions=6", CHART))
+    await run("kubectl apply -f rendered.yaml")
+    await run("kubectl wait --for=condition=Complete --timeout=3m job/rendered-pre-hook job/rendered-post-hook")
+    await run("kubectl delete job rendered-pre-hook rendered-post-hook")
+    await release.check("helm template and kubectl apply", 3)
+    return release.keys()
+  }
+  assert.deepEqual(await apply(), await apply())
+}
+
+export const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
+  scale,
+  grow,
+  mistakes,
+  interrupt,
+  secured,
+  rendered
+}
