@@ -2,9 +2,9 @@
 
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { StartAt } from "@chronik-effect/client/TopicReader.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { readTime } from "../args/Time.ts"
 import { usage } from "../CliFailure.ts"
-import { toConfigUnit } from "../settings/Quantity.ts"
 
 /** The smallest number with 13 digits, which is September 2001 in epoch milliseconds. */
 const EPOCH_MS_MIN = 10 ** 12

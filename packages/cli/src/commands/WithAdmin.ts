@@ -2,6 +2,7 @@
  * Runs a command with an admin client, and turns the client's errors into messages for the terminal.
  */
 
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import type { AdminApi, AdminError } from "../admin/AdminApi.ts"
 import { localAdminAddress } from "../admin/LocalCluster.ts"
 import { DEFAULT_ADDRESS, isAdminError, openClients } from "../admin/NodeClient.ts"
@@ -10,7 +11,6 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { linesOf } from "../render/escaped.ts"
 import { reportLostOutput, stdout, type Text } from "../render/Output.ts"
-import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { readText } from "./InputFiles.ts"
 

@@ -9,10 +9,10 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { invalidReason } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { hasPlaceholder } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { isAboutSecurity, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { usage } from "../CliFailure.ts"
-import { toConfigUnit } from "./Quantity.ts"
 
 /** Kafka configs that are set with a dedicated flag instead. */
 const REPLACED_BY_FLAG: ReadonlyMap<string, string> = new Map([

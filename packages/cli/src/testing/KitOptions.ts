@@ -10,11 +10,11 @@ import {
   required,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { duration, durationMs } from "@chronik-effect/core/testing/Duration.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { createTopics } from "@chronik-effect/server/testing/Topics.ts"
 import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
-import { toConfigUnit } from "../settings/Quantity.ts"
 import type { KitOptions, TopicOptions } from "./Options.ts"
 
 const TOPIC: Checks<TopicOptions> = {

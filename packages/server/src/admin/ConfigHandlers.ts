@@ -3,6 +3,7 @@
 import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { CONFIG_TYPES, type ConfigsAsked, type ConfigValue } from "@chronik-effect/core/admin/ConfigRpcs.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { Effect } from "effect"
 import type { InternalClient } from "./InternalClient.ts"
 
@@ -18,7 +19,7 @@ const SOURCES: Readonly<Record<number, Source>> = {
 }
 
 export const textsOf = (configs: typeof ConfigsAsked.Type): ReadonlyArray<readonly [string, string]> =>
-  Object.entries(configs).map(([name, value]) => [name, String(value)])
+  Object.entries(configs).map(([name, value]) => [name, toConfigUnit(name, String(value))])
 
 export const configHandlers = (kafka: InternalClient) => ({
   Configs: (resource: ConfigAdmin.ConfigResource) =>
