@@ -131,9 +131,39 @@ groups:
         annotations:
           summary: "{{ $value }} records of {{ $labels.group }} on {{ $labels.topic }} are waiting for the dead-letter topic"
           description: Check that the group's dead-letter topic exists, accepts writes, and has errors.deadletterqueue.group.enable=true.
+      # increase() misses the first value of a series, so the next two rules also compare the total with what any node
+      # exported an hour ago. The node's own counter covers a group that has no series.
+      - alert: ChronikJobsDiscarded
+        expr: >-
+          increase(chronik_share_group_discarded_records_total[1h]) > 0
+          or (chronik_share_group_discarded_records_total > 0
+            unless chronik_share_group_discarded_records_total <= on (job, group, topic) group_left ()
+              max by (job, group, topic) (last_over_time(chronik_share_group_discarded_records_total[1d] offset 1h)))
+          or on (job) increase(chronik_share_records_total{event="discarded"}[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'Failed jobs of {{ or $labels.group "a share group" }} on {{ or $labels.topic $labels.instance }} were discarded'
+          description: They were rejected or reached the delivery limit. To keep such jobs, set the group's errors.deadletterqueue.topic.name to a topic that it does not read.
       - alert: ChronikUnfinishedRecordsDeleted
-        expr: increase(chronik_share_group_deleted_records_total[1h]) > 0
+        expr: >-
+          increase(chronik_share_group_deleted_records_total[1h]) > 0
+          or (chronik_share_group_deleted_records_total > 0
+            unless chronik_share_group_deleted_records_total <= on (job, group, topic) group_left ()
+              max by (job, group, topic) (last_over_time(chronik_share_group_deleted_records_total[1d] offset 1h)))
         labels: { severity: warning }
         annotations:
           summary: "Records of {{ $labels.topic }} were deleted before {{ $labels.group }} finished them"
           description: Raise the topic's retention or add consumers, or delete the group if it is unused.
+      # Lower both thresholds if your certificates are renewed later than this.
+      - alert: ChronikCertificateExpiresSoon
+        expr: min without (listener, use) (chronik_certificate_expiry_timestamp_seconds) - time() < 14 * 86400 >= 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate {{ $labels.subject }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Replace its file, or remove a CA that is no longer needed. If you already have, the node's log says why it rejected the file.
+      - alert: ChronikCertificateExpires
+        expr: min without (listener, use) (chronik_certificate_expiry_timestamp_seconds) - time() < 86400
+        labels: { severity: critical }
+        annotations:
+          summary: "The certificate {{ $labels.subject }} on {{ $labels.instance }} expires within a day, or has expired"
+          description: New TLS connections that depend on it fail once it has expired. Replace its file, or remove a CA that is no longer needed.

@@ -68,6 +68,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await page.keyboard.press("4")
     await page.getByLabel("API").selectOption("Produce")
     const trace = page.locator(".traces li", { has: page.locator(".api", { hasText: "Produce" }) }).first()
+    expect(await trace.locator(".who").innerText()).toBe("orders · chronik-effect-admin")
     await trace.getByRole("button").click()
     // Each stage has its own bar.
     await trace.locator(".waterfall .stage").nth(2).waitFor()
@@ -87,6 +88,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await dialog.getByText(/partitions? reset\.$/).waitFor()
     await dialog.getByRole("button", { name: "Close" }).click()
     await page.getByRole("heading", { name: "Lag: 1 record" }).waitFor()
+    await page.getByText(/^The oldest unread record is at least \d/).waitFor()
 
     expect(errors).toEqual([])
     expect(requestedUrls.filter((url) => !url.startsWith(urlOf(node)))).toEqual([])

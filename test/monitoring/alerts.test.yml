@@ -44,3 +44,41 @@ tests:
         exp_samples:
           - { labels: '{alertname="ChronikNodeDown"}', value: 1 }
           - { labels: '{alertname="ChronikNoMetrics"}', value: 1 }
+
+  - name: jobs are lost in new series and in old ones, while a group with earlier losses moves to another node
+    interval: 10m
+    input_series:
+      - { series: 'chronik_share_group_discarded_records_total{job="a",instance="1",group="new",topic="t"}', values: _x12 1+0x12 }
+      - { series: 'chronik_share_group_discarded_records_total{job="a",instance="1",group="old",topic="t"}', values: 5+0x11 6+0x12 }
+      - { series: 'chronik_share_group_discarded_records_total{job="a",instance="1",group="reset",topic="t"}', values: 5+0x11 1+0x12 }
+      - { series: 'chronik_share_group_discarded_records_total{job="a",instance="1",group="well",topic="t"}', values: _x12 0+0x12 }
+      - { series: 'chronik_share_group_discarded_records_total{job="a",instance="1",group="moved",topic="t"}', values: 5+0x11 stale }
+      - { series: 'chronik_share_group_discarded_records_total{job="a",instance="2",group="moved",topic="t"}', values: _x12 5+0x12 }
+      - { series: 'chronik_share_group_deleted_records_total{job="a",instance="1",group="new",topic="t"}', values: _x12 1+0x12 }
+      - { series: 'chronik_share_records_total{job="a",instance="1",event="discarded"}', values: 0+0x11 3+0x12 }
+      - { series: 'chronik_share_records_total{job="unnamed",instance="3",event="discarded"}', values: 0+0x11 1+0x12 }
+    promql_expr_test:
+      - expr: count by (alertname, job, group) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="ChronikJobsDiscarded",job="a",group="new"}', value: 1 }
+          - { labels: '{alertname="ChronikJobsDiscarded",job="a",group="old"}', value: 1 }
+          - { labels: '{alertname="ChronikJobsDiscarded",job="a",group="reset"}', value: 1 }
+          - { labels: '{alertname="ChronikJobsDiscarded",job="unnamed"}', value: 1 }
+          - { labels: '{alertname="ChronikUnfinishedRecordsDeleted",job="a",group="new"}', value: 1 }
+      - { expr: 'ALERTS{job!=""}', eval_time: 190m, exp_samples: [] }
+
+  - name: certificates have 30 days, 10 days and no time left, and one is renewed
+    interval: 1m
+    input_series:
+      - { series: 'chronik_certificate_expiry_timestamp_seconds{listener="SSL",subject="good"}', values: 2592000+0x5 }
+      - { series: 'chronik_certificate_expiry_timestamp_seconds{listener="SSL",subject="soon"}', values: 864000+0x5 }
+      - { series: 'chronik_certificate_expiry_timestamp_seconds{listener="peer",subject="soon"}', values: 864000+0x5 }
+      - { series: 'chronik_certificate_expiry_timestamp_seconds{listener="SSL",subject="expired"}', values: 1+0x5 }
+      - { series: 'chronik_certificate_expiry_timestamp_seconds{listener="SSL",subject="renewed"}', values: 1 1 stale }
+    promql_expr_test:
+      - expr: count by (severity, subject) (ALERTS{alertstate="firing",subject!=""})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{severity="warning",subject="soon"}', value: 1 }
+          - { labels: '{severity="critical",subject="expired"}', value: 1 }

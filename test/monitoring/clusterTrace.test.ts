@@ -54,18 +54,39 @@ it("a CreateTopics request and its commit on the controller are one trace", asyn
   expect(log.named("raft election").length).toBeGreaterThan(0)
 })
 
+it("the lag as time covers partitions that only another node has", async () => {
+  const admin = connectAdmin({ address: `127.0.0.1:${nodes[0]!.report.admin!.port}` })
+  await admin.createTopic({ topic: "spread", partitions: 3, replicationFactor: 1 })
+  for (const partition of [0, 1, 2]) await admin.produce({ topic: "spread", records: [{ value: "v", partition }] })
+  // Consecutive names have different coordinators.
+  for (const group of "abcdef") await admin.resetGroup({ group, topics: [{ topic: "spread" }], to: "earliest" })
+  const isPositive = expect.toSatisfy((value) => value > 0)
+  await expect
+    .poll(() => admin.group({ group: "a" }))
+    .toMatchObject({ positions: Array(3).fill({ lagMs: isPositive }) })
+  const first = async (search: string) => (await admin.metrics({ search })).metrics[0]!.samples[0]?.value
+  await expect.poll(async () => [await first("group_lag_seconds"), await first("unmeasured")]).toEqual([isPositive, 0])
+})
+
 it("one node lists and follows the traces of another, and names a node that does not respond", async () => {
   const admin = connectAdmin({ address: `127.0.0.1:${nodes[0]!.report.admin!.port}` })
   await nodes.pop()!.close()
   const missing = [{ node: 3, problem: expect.stringContaining("Node 3") }]
-  const followed = admin.followClusterTraces({ api: "CreateTopics" })[Symbol.asyncIterator]()
+  const followed = admin.followClusterTraces({ api: "CreateTopics", clientId: "followed" })[Symbol.asyncIterator]()
   expect((await followed.next()).value).toEqual({ traces: [], missing })
   for (const [i, node] of [2, 1, 2].entries()) {
     using peer = await Peer.connect(nodes[node - 1]!.port)
+    await createTopic(peer, `ignored-${i}`)
+    peer.clientId = "followed"
     await createTopic(peer, `followed-${i}`)
-    expect((await followed.next()).value).toMatchObject({ traces: [{ node }], missing })
+    expect((await followed.next()).value).toMatchObject({ traces: [{ node, clientId: "followed" }], missing })
   }
   await followed.return!()
+  expect((await admin.cluster()).nodes.map(({ disk }) => disk && disk.usedBytes > 65_536)).toEqual([
+    true,
+    true,
+    undefined
+  ])
   expect(await admin.clusterTraces({ api: "CreateTopics", order: "last", limit: 3 })).toMatchObject({
     traces: expect.arrayContaining([1, 2].map((node) => expect.objectContaining({ node }))),
     missing

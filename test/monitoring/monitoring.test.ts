@@ -44,7 +44,7 @@ it("uses only metrics that a node exports", async () => {
 
 const withPromtool = it.skipIf(spawnSync("promtool", ["--version"]).error !== undefined)
 
-withPromtool("the alerts fire when nodes are down, and only then", () => {
+withPromtool("the alerts fire when nodes are down, jobs are lost or certificates expire, and only then", () => {
   const cases = fileURLToPath(new URL("./alerts.test.yml", import.meta.url))
   const { stdout, stderr, status } = spawnSync("promtool", ["test", "rules", cases], { encoding: "utf8" })
   expect([stderr.trim(), status], stdout).toEqual(["", 0])

@@ -1,5 +1,6 @@
 /** TLS with unmodified clients: trust, principals from certificates, and certificate renewal while the broker runs. */
 import { execFile, spawnSync } from "node:child_process"
+import { X509Certificate } from "node:crypto"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { get as httpGet } from "node:http"
 import { get as httpsGet } from "node:https"
@@ -10,6 +11,7 @@ import { promisify } from "node:util"
 import { Admin } from "@platformatic/kafka"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
+import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
@@ -215,6 +217,32 @@ describe("a renewed certificate", () => {
     await admin.disconnect()
     await expect(kafkajs(renewing.bootstrap, { ca: pem["other-ca"]! })).resolves.toBe(true)
   })
+})
+
+it("the metrics have the expiry of each certificate in use, and follow a renewal without any client", async () => {
+  writeFileSync(path("watched"), pem["old-broker"]! + pem["old-ca"])
+  writeFileSync(path("trusted"), pem.ca! + pem.ca + pem.nameless)
+  await using node = await startEmbedded({
+    adminPort: 0,
+    config: {
+      listeners: "SSL://127.0.0.1:0",
+      "ssl.keystore.location": path("watched"),
+      "ssl.truststore.location": path("trusted")
+    }
+  })
+  const exported = async (listener: string, use: string) =>
+    (await connectAdmin({ address: node.admin }).metrics({ search: "certificate" })).metrics[0]!.samples.filter(
+      ({ labels }) => labels.listener === listener && labels.use === use
+    ).map(({ labels, value }) => [labels.serial, value])
+  const expiries = (...names: ReadonlyArray<string>) =>
+    names
+      .map((name) => new X509Certificate(pem[name]!))
+      .map((one) => [one.serialNumber, one.validToDate.getTime() / 1_000])
+  expect(await exported("SSL", "served")).toEqual(expiries("old-broker", "old-ca"))
+  expect(await exported("SSL", "trusted")).toEqual(expiries("ca", "nameless"))
+  writeFileSync(path("watched"), pem.broker! + pem.ca)
+  for (const listener of ["SSL", "admin"])
+    await expect.poll(() => exported(listener, "served"), { interval: 250 }).toEqual(expiries("broker", "ca"))
 })
 
 it("the admin port serves TLS as well as plain HTTP", async () => {

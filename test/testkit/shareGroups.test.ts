@@ -258,8 +258,8 @@ describe("the command line", () => {
     expect(rowsOf((await cli("group list")).stdout)[1]).toEqual(["workers", "share", "Stable", "share"])
     expect(rowsOf((await cli("group describe workers")).stdout)).toEqual([
       ["Group workers", "share", "Stable", "1 member", "assignor simple"],
-      ["TOPIC", "PARTITION", "START", "END", "LAG", "MEMBERS"],
-      ["jobs", "0", "1", "6", "4", "1"],
+      ["TOPIC", "PARTITION", "START", "END", "LAG", "MEMBERS", "LAG-TIME"],
+      ["jobs", "0", "1", "6", "4", "1", expect.stringMatching(/^\d+m?s$/)],
       [""],
       ["MEMBER", "CLIENT", "PARTITIONS"],
       ["m1", "m1 /127.0.0.1", "1"]
@@ -268,7 +268,16 @@ describe("the command line", () => {
     await group.evict()
     await cli("group reset workers --shift-by 1 --execute")
     expect(JSON.parse((await cli("group describe workers --json")).stdout).positions).toEqual([
-      { topic: "jobs", partition: 0, committed: 2, end: 6, lag: 4, member: null, members: [] }
+      {
+        topic: "jobs",
+        partition: 0,
+        committed: 2,
+        end: 6,
+        lag: 4,
+        member: null,
+        members: [],
+        lagMs: expect.any(Number)
+      }
     ])
     await cli("group delete workers")
     expect((await cli("group list")).stdout).toBe("There are no groups.\n")

@@ -9,6 +9,7 @@ import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 import { cluster } from "./ClusterCommands.ts"
 import { group, transaction } from "./GroupCommands.ts"
 import { insight } from "./InsightCommands.ts"
+import { quota } from "./QuotaCommands.ts"
 import { schema } from "./SchemaCommands.ts"
 import { SETTINGS } from "./settings/Setting.ts"
 import { TESTING_FLAGS, testing } from "./TestingCommands.ts"
@@ -246,6 +247,7 @@ export const ROOT: Command = {
     cert,
     config,
     acl,
+    quota,
     ...insight,
     testing,
     doctor,

@@ -29,6 +29,9 @@ export const group: Command = {
     {
       name: "describe",
       doc: "Show a group's members, offsets and lag",
+      notes: [
+        "LAG counts offsets. LAG-TIME is the age of the first unread record, by its timestamp, and needs the Read permission on the topic."
+      ],
       arguments: [GROUP],
       flags: [JSON_OUTPUT, ...CLUSTER],
       examples: [["Show a group's consumer lag", "chronik-effect group describe billing"]],

@@ -53,6 +53,7 @@ export const insight: ReadonlyArray<Command> = [
       { name: "in-flight", doc: "Show the requests that are waiting right now, and what each waits for" },
       { name: "api", value: "NAME", doc: "Show only this Kafka API, such as Produce, Fetch or JoinGroup" },
       { name: "topic", value: "TOPIC", doc: "Show only requests for this topic" },
+      { name: "client", synonym: "client-id", value: "ID", doc: "Show only requests with exactly this client ID" },
       { name: "since", value: "DURATION", doc: "Show only requests newer than this, such as 30s, 5m or 1h" },
       { name: "slower-than", value: "DURATION", doc: "Show only requests that took at least this long" },
       {

@@ -174,7 +174,9 @@ export const openListeners = (
         describeConfigs(client, { kind: "broker", name: String(node) }).pipe(
           Effect.map((configs) => {
             const of = (name: string) => configs.find((config) => config.name === name)?.value ?? ""
-            return openIn(of).map((listener) => ({ node, listener }))
+            return listenersIn(of)
+              .filter((one) => isOpen(one, one.clientAuth))
+              .map(({ listener }) => ({ node, listener }))
           }),
           Effect.timeoutOrElse({ duration: LISTENERS_MS_MAX, orElse: () => Effect.succeed([]) }),
           Effect.orElseSucceed(() => [])
@@ -184,7 +186,10 @@ export const openListeners = (
     (found) => found.flat()
   )
 
-const openIn = (of: (name: string) => string): ReadonlyArray<string> => {
+/** Returns the listeners in a broker's configs. */
+export const listenersIn = (
+  of: (name: string) => string
+): ReadonlyArray<Readonly<Record<"listener" | "host" | "protocol" | "clientAuth", string>>> => {
   const protocols = new Map(
     of("listener.security.protocol.map")
       .split(",")
@@ -192,10 +197,10 @@ const openIn = (of: (name: string) => string): ReadonlyArray<string> => {
   )
   return of("listeners")
     .split(",")
-    .filter((listener) => {
+    .map((listener) => {
       const [, name = "", host = ""] = /^(.*?):\/\/\[?(.*?)\]?:\d+$/.exec(listener) ?? []
       const protocol = protocols.get(name) ?? name
-      return isOpen({ host, protocol }, clientAuthOf({ text: of }, { name, protocol }))
+      return { listener, host, protocol, clientAuth: clientAuthOf({ text: of }, { name, protocol }) }
     })
 }
 

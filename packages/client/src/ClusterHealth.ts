@@ -5,12 +5,14 @@
  * A broker without such a report, such as Apache Kafka, is assessed from the metadata alone.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { type DiskUse, HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, clientError } from "./ClientError.ts"
 import { type ClusterStatus, clusterStatus, type NodeStatus, type PartitionStatus } from "./ClusterAdmin.ts"
 import { RESOURCE_TYPES } from "./ConfigAdmin.ts"
+import type { Connection } from "./Connection.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 export interface NodeProblem {
@@ -29,6 +31,8 @@ export interface PartitionTrouble extends PartitionStatus {
 }
 
 export interface ClusterHealth extends ClusterStatus {
+  /** A node that returned no report has no `disk`. */
+  readonly nodes: ReadonlyArray<NodeStatus & { readonly disk?: DiskUse }>
   /** Whether there is a controller, no node has a problem, and every replica has caught up. */
   readonly healthy: boolean
   readonly problems: ReadonlyArray<NodeProblem>
@@ -44,8 +48,24 @@ const LIVE_NODE_TIMEOUT_MS = 5_000
  */
 const FENCED_NODE_TIMEOUT_MS = 1_500
 const NODES_AT_ONCE = 16
+const LOG_DIRS_TIMEOUT_MS = 1_000
 
-const readReport = Effect.fnUntraced(function* (client: KafkaClient, { node, host, port }: NodeStatus) {
+/** For Apache Kafka and older releases, whose report has no disk use. It counts only the partitions' records. */
+const readLogDirs = (connection: Connection): Effect.Effect<ReadonlyArray<HealthItem>> =>
+  connection.request(DescribeLogDirsApi, { topics: null }).pipe(
+    Effect.map(({ results }): ReadonlyArray<HealthItem> => {
+      if (results.length === 0 || results.some(({ errorCode }) => errorCode !== ErrorCode.NONE)) return []
+      const replicas = results.flatMap(({ topics }) => topics.flatMap(({ partitions }) => partitions))
+      const usedBytes = replicas.reduce((sum, { partitionSize }) => sum + partitionSize, 0)
+      // Several directories may or may not share a file system.
+      const space = results.length === 1 && results[0]!.totalBytes > 0 ? results[0] : undefined
+      return [{ item: "disk", usedBytes, freeBytes: space?.usableBytes ?? null, totalBytes: space?.totalBytes ?? null }]
+    }),
+    Effect.timeout(LOG_DIRS_TIMEOUT_MS),
+    Effect.catch((error) => Effect.as(Effect.logDebug("Cannot read a node's disk use.", error), []))
+  )
+
+const readReport = Effect.fnUntraced(function* (client: KafkaClient, { node, host, port, alive }: NodeStatus) {
   const connection = yield* client.dedicated(client.reach({ nodeId: node, host, port }))
   const resource = { resourceType: RESOURCE_TYPES.broker, resourceName: `${node}`, configurationKeys: [HEALTH_KEY] }
   const [result] = (yield* connection.request(DescribeConfigsApi, { resources: [resource] })).results
@@ -54,7 +74,8 @@ const readReport = Effect.fnUntraced(function* (client: KafkaClient, { node, hos
     return yield* brokerError(code, "Reading its health report", result?.errorMessage)
   }
   const entries = result.configs.filter(({ name }) => name === HEALTH_KEY)
-  return entries.map(({ value }) => JSON.parse(value ?? "{}") as HealthItem)
+  const items = entries.map(({ value }) => JSON.parse(value ?? "{}") as HealthItem)
+  return !alive || items.some(({ item }) => item === "disk") ? items : [...items, ...(yield* readLogDirs(connection))]
 }, Effect.scoped)
 
 const requestReport = (client: KafkaClient, node: NodeStatus) => {
@@ -99,6 +120,13 @@ export const clusterHealth: (client: KafkaClient) => Effect.Effect<ClusterHealth
     // Count `reported` too: if a partition's leader has changed since the metadata was read, its report is missing from
     // `trouble`, but the cluster is still unhealthy.
     const healthy = status.controller >= 0 && problems.length + trouble.length + reported.size === 0
-    return { ...status, healthy, problems, trouble, unchecked }
+    const nodes = status.nodes.map((node, i) => {
+      const report = reports[i]!
+      const found = report._tag === "Success" ? report.success.find((one) => one.item === "disk") : undefined
+      if (found === undefined) return node
+      const { item: _, ...disk } = found
+      return { ...node, disk }
+    })
+    return { ...status, nodes, healthy, problems, trouble, unchecked }
   }
 )

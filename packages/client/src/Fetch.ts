@@ -46,6 +46,7 @@ export interface FetchedRecords {
 export interface Fetched extends FetchedRecords {
   readonly records: Uint8Array
   readonly highWatermark: number
+  readonly lastStableOffset: number
   readonly logStartOffset: number
 }
 
@@ -76,13 +77,19 @@ export const fetchOnce = (connection: Connection, from: FetchFrom): Effect.Effec
     if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Fetch")
     const partition = response.responses[0]?.partitions[0]
     if (partition === undefined) {
-      return { records: EMPTY_BYTES, abortedTransactions: null, highWatermark: -1, logStartOffset: -1 }
+      return {
+        records: EMPTY_BYTES,
+        abortedTransactions: null,
+        highWatermark: -1,
+        lastStableOffset: -1,
+        logStartOffset: -1
+      }
     }
     if (partition.errorCode !== ErrorCode.NONE) {
       return yield* brokerError(partition.errorCode, `Fetching ${from.topic}-${from.partition} at ${from.offset}`)
     }
-    const { records, abortedTransactions, highWatermark, logStartOffset } = partition
-    return { records: records ?? EMPTY_BYTES, abortedTransactions, highWatermark, logStartOffset }
+    const { records, abortedTransactions, highWatermark, lastStableOffset, logStartOffset } = partition
+    return { records: records ?? EMPTY_BYTES, abortedTransactions, highWatermark, lastStableOffset, logStartOffset }
   })
 
 /**

@@ -28,6 +28,10 @@ export function formatDuration(ms: number): string {
   return plural(Math.floor(ms / 86_400_000), "day")
 }
 
+/** Formats a lag as time, which may be unknown. */
+export const lagTime = (ms: number | null | undefined): string =>
+  typeof ms !== "number" ? "–" : ms === 0 ? "0 s" : formatDuration(ms)
+
 const twoDigits = (value: number): string => String(value).padStart(2, "0")
 
 export const isToday = (atMs: number): boolean => new Date(atMs).toDateString() === new Date().toDateString()

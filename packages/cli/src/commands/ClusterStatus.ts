@@ -17,6 +17,7 @@ import { fewReplicasRemedy, hasFewReplicas } from "../render/fewReplicas.ts"
 import { print } from "../render/Output.ts"
 import { nodeList } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
+import { sizeText } from "../render/units.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -66,17 +67,20 @@ export async function status(parsed: Parsed): Promise<number> {
 }
 
 function renderNodes({ clusterId, controller, nodes, problems }: ClusterHealth): ReadonlyArray<string> {
-  const rows = nodes.map(({ node, host, port, alive, leads, replicas }) => {
+  const rows = nodes.map(({ node, host, port, alive, leads, replicas, disk }) => {
     const kinds = new Set(problems.filter((one) => one.node === node && one.kind !== "down").map(({ kind }) => kind))
     const presence = alive ? "up" : kinds.size > 0 ? "fenced" : "down"
     const state = [presence, ...(node === controller ? ["controller"] : []), ...kinds].join(", ")
-    return [`${node}`, `${host}:${port}`, state, `${leads}`, `${replicas}`]
+    const sizes = [disk?.usedBytes, disk?.freeBytes, disk?.totalBytes].map((bytes) =>
+      typeof bytes === "number" ? sizeText(bytes) : "-"
+    )
+    return [`${node}`, `${host}:${port}`, state, `${leads}`, `${replicas}`, ...sizes]
   })
   const columns = [{ title: "NODE" }, { title: "ADDRESS" }, { title: "STATE" }] as const
-  const counts = [
-    { title: "LEADS", align: "right" },
-    { title: "REPLICAS", align: "right" }
-  ] as const
+  const counts = ["LEADS", "REPLICAS", "DISK-USED", "FREE", "TOTAL"].map((title) => ({
+    title,
+    align: "right" as const
+  }))
   return [`Cluster ${clusterId}`, ...renderTable([...columns, ...counts], rows)]
 }
 

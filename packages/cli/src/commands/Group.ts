@@ -3,6 +3,7 @@
  */
 
 import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
+import { withLagTimes } from "@chronik-effect/client/GroupLagTimes.ts"
 import {
   groupPositions,
   type Position,
@@ -15,6 +16,7 @@ import { countWaiting, jobGroupOf } from "@chronik-effect/client/jobs/GroupTopic
 import { retryTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { ifAllowed } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { LagTimes } from "@chronik-effect/client/LagTimes.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import * as Effect from "effect/Effect"
@@ -23,11 +25,18 @@ import { CliFailure, usage } from "../CliFailure.ts"
 import { print, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
+import { ageText } from "../render/units.ts"
 import { isSet } from "./Flags.ts"
 import { resetTargetOf } from "./ResetTarget.ts"
 import { withClient } from "./WithClient.ts"
 
 const COUNT_MS_MAX = 5_000
+const LAG_LIMITS = { readsPerLeader: 10_000, timeoutMs: 5_000 }
+const UNKNOWN_LAG_TIME =
+  "LAG-TIME is unknown without the Read permission on the topic, if the record's timestamp is missing or in the " +
+  "future, or if reading takes too long."
+
+type TimedPosition = Position & { readonly lagMs: number | null }
 
 export async function list(parsed: Parsed): Promise<number> {
   const { groups, isComplete } = await withClient(parsed, GroupAdmin.listReadableGroups)
@@ -69,11 +78,16 @@ const waitingJobs = (client: KafkaClient, groupId: string): Effect.Effect<string
     Effect.catch(({ message }) => Effect.sync(() => void warn(`Cannot check for waiting jobs. ${message}`)))
   )
 
+const timedPositions = Effect.fnUntraced(function* (client: KafkaClient, groupId: string) {
+  const { group, positions } = yield* groupPositions(client, groupId)
+  return { group, positions: yield* withLagTimes(client, groupId, positions, new LagTimes(), LAG_LIMITS) }
+})
+
 export async function describe(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
   const [{ group, positions }, waiting] = await withClient(parsed, (client) =>
     Effect.all([
-      groupPositions(client, groupId),
+      timedPositions(client, groupId),
       isSet(parsed, "json") ? Effect.undefined : waitingJobs(client, groupId)
     ])
   )
@@ -86,7 +100,8 @@ export async function describe(parsed: Parsed): Promise<number> {
       lag: position.lag ?? null,
       ...(position.deleted ? { deleted: position.deleted } : {}),
       member: position.member?.memberId ?? null,
-      ...(group.type === "share" ? { members: position.members.map(({ memberId }) => memberId) } : {})
+      ...(group.type === "share" ? { members: position.members.map(({ memberId }) => memberId) } : {}),
+      lagMs: position.lagMs
     }))
     const { subscribed: _, ...described } = group
     print(JSON.stringify({ ...described, positions: shown }))
@@ -106,6 +121,7 @@ export async function describe(parsed: Parsed): Promise<number> {
         `Retention or DeleteRecords removed ${plural(count, "record")} of ${topic} that the group had not finished.`
       ])
   }
+  if (positions.some(({ lag, lagMs }) => lag !== undefined && lagMs === null)) warn(UNKNOWN_LAG_TIME)
   if (waiting) print(["", `The lag does not include ${waiting}. See "group jobs".`])
   return 0
 }
@@ -115,27 +131,35 @@ const numberColumns = (...titles: ReadonlyArray<string>) => titles.map((title) =
 const offsetCells = ({ topic, partition, committed, end, lag }: Position): ReadonlyArray<string> =>
   [topic, partition, committed, end, lag].map((cell) => String(cell ?? "-"))
 
+const lagTimeCell = ({ lagMs }: TimedPosition): string => (lagMs === null ? "-" : ageText(lagMs))
+
 const clientOf = ({ clientId, clientHost }: GroupAdmin.GroupMember): string => `${clientId} ${clientHost}`
 
-const offsetsTable = (positions: ReadonlyArray<Position>): ReadonlyArray<string> =>
+const offsetsTable = (positions: ReadonlyArray<TimedPosition>): ReadonlyArray<string> =>
   renderTable(
     [
       { title: "TOPIC" },
       ...numberColumns("PARTITION", "COMMITTED", "END", "LAG"),
       { title: "MEMBER" },
-      { title: "CLIENT" }
+      { title: "CLIENT" },
+      ...numberColumns("LAG-TIME")
     ],
-    positions.map((one) => [...offsetCells(one), one.member?.memberId ?? "-", one.member ? clientOf(one.member) : "-"])
+    positions.map((one) => [
+      ...offsetCells(one),
+      one.member?.memberId ?? "-",
+      one.member ? clientOf(one.member) : "-",
+      lagTimeCell(one)
+    ])
   )
 
 /** Lists the members separately, because many can share a partition. */
 function shareTables(
   { members }: GroupAdmin.DescribedGroup,
-  positions: ReadonlyArray<Position>
+  positions: ReadonlyArray<TimedPosition>
 ): ReadonlyArray<string> {
   const offsets = renderTable(
-    [{ title: "TOPIC" }, ...numberColumns("PARTITION", "START", "END", "LAG", "MEMBERS")],
-    positions.map((one) => [...offsetCells(one), String(one.members.length)])
+    [{ title: "TOPIC" }, ...numberColumns("PARTITION", "START", "END", "LAG", "MEMBERS", "LAG-TIME")],
+    positions.map((one) => [...offsetCells(one), String(one.members.length), lagTimeCell(one)])
   )
   if (members.length === 0) return offsets
   const rows = members.map((member) => [member.memberId, clientOf(member), String(member.assignment.length)])

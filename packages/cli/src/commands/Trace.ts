@@ -1,5 +1,6 @@
 /** `trace`: prints request traces as waterfalls, or the requests in flight, from all nodes of the cluster. */
 
+import { cannotFilter, IN_FLIGHT_MAX, isClient, ofClient, TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
 import { foldSameWaits, latencyMs, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
 import type { AdminApi, AdminResults, Trace, TracesAsked } from "../admin/AdminApi.ts"
 import { isAdminError } from "../admin/NodeClient.ts"
@@ -13,6 +14,7 @@ import { countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 
 const ORDERS = ["slowest", "last", "failed"] as const
 const MODES = [...ORDERS, "follow", "in-flight"]
+const IN_FLIGHT_SHOWN = 20
 const NODE_TIMEOUT_MS = 1_000
 /** The time that the queried node gets in addition to the time that it waits for the other nodes. */
 const OWN_TIMEOUT_MS = 3_000
@@ -20,8 +22,8 @@ type Order = NonNullable<TracesAsked["order"]>
 
 type Found = AdminResults["clusterTraces"]
 
-const warnOfMissing = ({ node, problem }: Found["missing"][number]): void =>
-  warn(`The requests of node ${node} are not shown. ${problem}`)
+const warnOfMissing = ({ node, problem, partial }: Found["missing"][number]): void =>
+  warn(partial ? problem : `The requests of node ${node} are not shown. ${problem}`)
 
 const recentOfCluster = (admin: AdminApi, request: TracesAsked): Promise<ReadonlyArray<Trace>> =>
   admin.clusterTraces(request).then(
@@ -51,7 +53,18 @@ async function* followCluster(admin: AdminApi, request: Filter): AsyncIterable<T
   }
 }
 
-type Filter = Pick<TracesAsked, "api" | "topic">
+type Filter = Pick<TracesAsked, "api" | "topic" | "clientId">
+
+type Waiting = AdminResults["inFlight"]
+
+/** Applies the filter and the limit to the longest list that a node returns, because an older node ignores the filter. */
+const waitingOfClient = (all: Waiting, { clientId }: Filter, limit = IN_FLIGHT_SHOWN): Waiting => {
+  const matching = ofClient(clientId, all.requests)
+  const isFiltered = matching.length === all.requests.length
+  if (!isFiltered && all.omitted > 0) warn(cannotFilter("This node", all.requests.length))
+  const requests = matching.slice(0, limit)
+  return { ...all, requests, omitted: (isFiltered ? all.omitted : 0) + matching.length - requests.length }
+}
 
 /** Asks one node, which asks the others over the peer port. A frozen node can therefore be named by any other node. */
 const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Promise<number> => {
@@ -59,8 +72,9 @@ const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Pr
   return withAdmin(parsed, async ({ admin, address }) => {
     // The node rejects a timeout that is too long for a timer.
     const signal = AbortSignal.timeout(Math.min(2 ** 31 - 1, timeoutMs + OWN_TIMEOUT_MS))
-    const request = { ...filter, limit, timeoutMs, everywhere: !isSet(parsed, "one-node"), signal }
-    const found = await admin.inFlight(request).catch((error: unknown) => {
+    const wanted = filter.clientId === undefined ? limit : Math.max(limit ?? 0, IN_FLIGHT_MAX)
+    const request = { ...filter, limit: wanted, timeoutMs, everywhere: !isSet(parsed, "one-node"), signal }
+    const all = await admin.inFlight(request).catch((error: unknown) => {
       if (error !== signal.reason) throw error
       throw new CliFailure(
         `The node at ${address} did not respond within ${(timeoutMs + OWN_TIMEOUT_MS) / 1_000} s. Its process is ` +
@@ -68,6 +82,7 @@ const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Pr
         EXIT_FAILED
       )
     })
+    const found = waitingOfClient(all, filter, limit)
     print(isSet(parsed, "json") ? JSON.stringify(found) : renderInFlight(found, stdout.paint))
   })
 }
@@ -85,7 +100,12 @@ const checkFlags = (parsed: Parsed): void => {
 export async function trace(parsed: Parsed): Promise<number> {
   checkFlags(parsed)
   const count = countOf(parsed.arguments[0], "The count")
-  const filter = { api: parsed.flags.get("api")?.[0], topic: parsed.flags.get("topic")?.[0] }
+  const clientId = parsed.flags.get("client")?.[0]
+  const filter = {
+    api: parsed.flags.get("api")?.[0],
+    topic: parsed.flags.get("topic")?.[0],
+    ...(clientId !== undefined && { clientId })
+  }
   if (isSet(parsed, "in-flight")) return inFlight(parsed, filter, count)
   const order: Order = ORDERS.find((one) => isSet(parsed, one)) ?? "slowest"
   const limit = count ?? (order === "last" ? 1 : 10)
@@ -99,14 +119,16 @@ export async function trace(parsed: Parsed): Promise<number> {
       if (parsed.flags.has("since")) warn("--since has no effect with --follow, which shows only new requests.")
       const request = { ...filter, slowerThanMs }
       for await (const one of isOneNode ? admin.followTraces(request) : followCluster(admin, request))
-        show(normalized(one))
+        if (isClient(clientId, one.clientId)) show(normalized(one))
       return
     }
     const folds = order === "slowest" && !isJson
-    const wanted = folds || slowerThanMs !== undefined ? Number.POSITIVE_INFINITY : limit
+    const wanted = folds || clientId !== undefined || slowerThanMs !== undefined ? Number.POSITIVE_INFINITY : limit
     const request = { ...filter, order, limit: wanted, sinceMs: timeOf(parsed, "since") }
     const all = await (isOneNode ? admin.traces(request) : recentOfCluster(admin, request))
-    const found = all.map(normalized).filter((one) => slowerThanMs === undefined || latencyMs(one) >= slowerThanMs)
+    const matching = ofClient(clientId, all)
+    if (matching.length < all.length && all.length >= TRACES_MAX) warn(cannotFilter("This node", all.length))
+    const found = matching.map(normalized).filter((one) => slowerThanMs === undefined || latencyMs(one) >= slowerThanMs)
     found.sort(order === "slowest" ? (a, b) => latencyMs(b) - latencyMs(a) : (a, b) => b.atMs - a.atMs)
     const shown = folds ? foldSameWaits(found) : found.map((one) => ({ trace: one, others: 0 }))
     for (const { trace: one, others } of shown.slice(0, limit)) show(one, others)

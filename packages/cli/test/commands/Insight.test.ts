@@ -1,6 +1,9 @@
 /** The commands that inspect a node, run as a user types them. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import type { CallNode } from "@chronik-effect/server/admin/traces/OtherNodes.ts"
+import { tracesOfNode } from "@chronik-effect/server/admin/traces/RemoteTraces.ts"
+import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, fetchRequest, produce } from "../../../../test/badinput/Requests.ts"
@@ -51,6 +54,36 @@ describe("trace", () => {
       .toMatch(/Fetch orders-0 .* order .*correlation id 1\n.*Fetch orders-0 .* wait \(intended\) .*\n$/)
   })
 
+  it("filters by client on the node, before the limit", async () => {
+    const admin = connectAdmin({ address: broker.admin })
+    using peer = await Peer.connect(broker.port)
+    const topic = { name: "orders", topicId: ZERO_UUID }
+    for (const clientId of ["quiet", ...Array<string>(210).fill("noisy")]) {
+      peer.clientId = clientId
+      await peer.call(FetchApi, 12, fetchRequest([topic]))
+    }
+    for (const order of ["--last", "--slowest"]) {
+      const { stdout } = await commandLine("trace", order, "--client", "quiet", "--json", ...at)
+      expect(JSON.parse(stdout).clientId).toBe("quiet")
+    }
+    for (peer.clientId of ["noisy", "quiet"])
+      peer.sendRequest(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 600_000, minBytes: 1 << 20 }))
+    await expect
+      .poll(() => admin.inFlight({ clientId: "quiet", limit: 1 }))
+      .toMatchObject({ requests: [{ clientId: "quiet" }], omitted: 0 })
+    const { stdout } = await commandLine("trace", "--in-flight", "--client", "noisy", "--json", ...at)
+    expect(JSON.parse(stdout).requests).toMatchObject([{ clientId: "noisy" }])
+  })
+
+  it("filters the traces of a node that ignores the client, and says if some were not searched", async () => {
+    const all = await connectAdmin({ address: broker.admin }).traces({ order: "last", limit: 200 })
+    const older = (() => Effect.succeed(all.with(150, { ...all[150]!, clientId: "rare" }))) as CallNode
+    expect(Effect.runSync(tracesOfNode(older, 1, { clientId: "rare", limit: 2 }))).toMatchObject({
+      traces: [{ clientId: "rare" }],
+      missing: [{ partial: true, problem: expect.stringContaining("older release") }]
+    })
+  })
+
   it.each([
     [["--in-flight", "--last"], 2, "Use only one of"],
     [["--in-flight", "--since", "1m"], 2, "--since cannot be used with --in-flight"],
@@ -78,4 +111,10 @@ it("top, fibers, metrics and events print a node's state", async () => {
   expect((await commandLine("fibers", "--search", "batch", ...at)).stdout).toMatch(/batch proposer +idle/)
   expect((await commandLine("metrics", "--search", "chronik_fibers", ...at)).stdout).toContain("chronik_fibers{part=")
   expect((await commandLine("events", "--no-follow", ...at)).stdout).toMatch(/node-started +Node 1/)
+})
+
+it("the admin API takes the same units in configs as the commands", async () => {
+  const [admin, topic] = [connectAdmin({ address: broker.admin }), { kind: "topic", name: "orders" } as const]
+  await admin.alterConfigs({ ...topic, set: { "retention.ms": "2d" } })
+  expect((await admin.configs(topic)).find(({ name }) => name === "retention.ms")?.value).toBe("172800000")
 })

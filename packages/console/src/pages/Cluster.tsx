@@ -1,7 +1,7 @@
 /** The cluster overview page: health, nodes, throughput and recent events. */
 import type { Success } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
-import { count, formatTime, plural } from "../Format.ts"
+import { bytes, count, formatTime, plural } from "../Format.ts"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { NodeActions } from "../parts/NodeActions.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
@@ -61,6 +61,8 @@ export function ClusterPage() {
                 <th class="number">Leaders</th>
                 <th class="number">Replicas</th>
                 <th>Rack</th>
+                <th class="number">Disk used</th>
+                <th class="number">Free</th>
                 <th />
               </tr>
             </thead>
@@ -73,6 +75,7 @@ export function ClusterPage() {
                   <td class="number">{count(node.leads)}</td>
                   <td class="number">{count(node.replicas)}</td>
                   <td>{node.rack ?? "–"}</td>
+                  <DiskCells disk={node.disk} />
                   <td class="actions">
                     <NodeActions
                       node={node.node}
@@ -93,6 +96,13 @@ export function ClusterPage() {
     </>
   )
 }
+
+const DiskCells = ({ disk }: Pick<ClusterView["nodes"][number], "disk">) => (
+  <>
+    <td class="number">{disk === undefined ? "–" : bytes(disk.usedBytes)}</td>
+    <td class="number">{disk?.totalBytes ? `${bytes(disk.freeBytes ?? 0)} of ${bytes(disk.totalBytes)}` : "–"}</td>
+  </>
+)
 
 const PROBLEMS_SHOWN_MAX = 50
 

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
-import { count, plural } from "../Format.ts"
+import { count, lagTime, plural } from "../Format.ts"
 import { Chart, useHistory } from "../parts/Chart.tsx"
 import { Confirm } from "../parts/Dialog.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
@@ -24,6 +24,7 @@ export function GroupPage({ group }: { readonly group: string }) {
   const lag = value?.positions.reduce((sum, position) => sum + (position.lag ?? 0), 0)
   const points = useHistory(`lag ${group}`, lag, useFirstSeenMs(value))
   if (value === undefined || lag === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
+  const oldestMs = value.positions.reduce((oldest, { lagMs }) => Math.max(oldest, lagMs ?? 0), 0)
   const isShare = value.type === "share"
   return (
     <>
@@ -52,6 +53,7 @@ export function GroupPage({ group }: { readonly group: string }) {
       {value.deliveries !== undefined && <DeliveryTotals deliveries={value.deliveries} />}
       <section>
         <h2>{lag === 0 ? "No lag" : `Lag: ${plural(lag, "record")}`}</h2>
+        {oldestMs > 0 && <p class="soft">The oldest unread record is at least {lagTime(oldestMs)} old.</p>}
         <Chart points={points} label="Lag over time" text={count} />
       </section>
       {isShare && <Jobs key={group} group={group} />}
@@ -94,10 +96,11 @@ function Positions({ view: { positions } }: { readonly view: GroupView }) {
               <th class="number">End</th>
               <th class="number">Lag</th>
               <th>Member</th>
+              <th class="number">Lag time</th>
             </tr>
           </thead>
           <tbody>
-            {positions.map(({ topic, partition, committed, end, lag, member }) => (
+            {positions.map(({ topic, partition, committed, end, lag, lagMs, member }) => (
               <tr key={`${topic} ${partition}`}>
                 <td>
                   <a data-row class="code" href={hrefOf("topics", topic)}>{`${topic}-${partition}`}</a>
@@ -106,6 +109,7 @@ function Positions({ view: { positions } }: { readonly view: GroupView }) {
                 <td class="number">{count(end)}</td>
                 <td class={lag === 0 ? "number soft" : "number"}>{lag === null ? "–" : count(lag)}</td>
                 <td class="code">{member ?? "none"}</td>
+                <td class={lagMs === 0 ? "number soft" : "number"}>{lagTime(lagMs)}</td>
               </tr>
             ))}
           </tbody>

@@ -104,6 +104,11 @@ function Traces({ traces, order }: { readonly traces: ReadonlyArray<Trace>; read
               <span class="took">{formatDuration(latencyMs(trace))}</span>
               <span class="api">{others === 0 ? trace.api : `${trace.api} ×${others + 1}`}</span>
               <span class="soft">node {trace.node}</span>
+              <span class="who">
+                {trace.topic}
+                {trace.topic !== null && " · "}
+                <span class="soft">{trace.clientId || "(unnamed)"}</span>
+              </span>
               <Strip trace={trace} whole={whole} />
               <span class={trace.error === null ? "cause" : "cause bad"}>{trace.error ?? trace.cause}</span>
             </button>

@@ -1,6 +1,6 @@
 /** The sections that only a share group's page has: its delivery counts, in total and by partition. */
 import type { Success } from "../api/Calls.ts"
-import { count, plural } from "../Format.ts"
+import { count, lagTime, plural } from "../Format.ts"
 import { Empty, Facts } from "../parts/Notes.tsx"
 import { Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
@@ -15,7 +15,7 @@ const COUNTS = [
   ["Discarded", "discarded"]
 ] as const
 
-const NUMBERS = ["Start", "End", "Lag", ...COUNTS.map(([title]) => title), "Members"]
+const NUMBERS = ["Start", "End", "Lag", ...COUNTS.map(([title]) => title), "Members", "Lag time"]
 
 export const DeliveryTotals = ({ deliveries }: { readonly deliveries: NonNullable<GroupView["deliveries"]> }) => (
   <section>
@@ -45,7 +45,7 @@ export function SharePartitions({ view: { positions } }: { readonly view: GroupV
     <section>
       <h2>Partitions</h2>
       <Table columns={["Partition", ...NUMBERS]} numbers={NUMBERS}>
-        {positions.map(({ topic, partition, committed, end, lag, members, deliveries }) => (
+        {positions.map(({ topic, partition, committed, end, lag, lagMs, members, deliveries }) => (
           <tr key={`${topic} ${partition}`}>
             <td>
               <a data-row class="code" href={hrefOf("topics", topic)}>{`${topic}-${partition}`}</a>
@@ -57,6 +57,7 @@ export function SharePartitions({ view: { positions } }: { readonly view: GroupV
               <Cell key={name} value={deliveries?.[name]} />
             ))}
             <Cell value={members?.length} />
+            <td class={lagMs === 0 ? "number soft" : "number"}>{lagTime(lagMs)}</td>
           </tr>
         ))}
       </Table>

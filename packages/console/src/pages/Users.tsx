@@ -8,6 +8,7 @@ import { Bar, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
+import { Quotas } from "./Quotas.tsx"
 
 const POLL_MS = 5_000
 
@@ -49,6 +50,7 @@ export function UsersPage() {
         </Table>
       )}
       <More leftOut={(found?.length ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
+      <Quotas search={search} />
       {open?.dialog === "new" && <Password taken={value?.map(({ user }) => user) ?? []} onClose={close} />}
       {open?.dialog === "password" && <Password user={open.user} taken={[]} onClose={close} />}
       {open?.dialog === "delete" && (

@@ -26,7 +26,17 @@ export const ClusterNode = Schema.Struct({
   alive: Schema.Boolean,
   /** The number of partitions that the node leads. */
   leads: Schema.Int,
-  replicas: Schema.Int
+  replicas: Schema.Int,
+  /** Absent if the node did not report it. Older releases omit it. */
+  disk: Schema.optional(
+    Schema.Struct({
+      /** The size of the node's segment files and write-ahead log. */
+      usedBytes: Schema.Number,
+      /** The free space and the size of the file system. Null for a node that keeps its data in memory. */
+      freeBytes: Schema.NullOr(Schema.Number),
+      totalBytes: Schema.NullOr(Schema.Number)
+    })
+  )
 })
 
 export const NodeProblem = Schema.Struct({

@@ -72,6 +72,11 @@ export const GroupPosition = Schema.Struct({
   committed: Schema.NullOr(Schema.Number),
   end: Schema.Number,
   lag: Schema.NullOr(Schema.Number),
+  /**
+   * The age of the first unread record, by its timestamp, or 0 if there is none. Null if it is unknown, for example
+   * without the Read permission on the topic. Older nodes omit it.
+   */
+  lagMs: Schema.optional(Schema.NullOr(Schema.Number)),
   /** The member that the partition is assigned to. In a share group, it is one of `members`. */
   member: Schema.NullOr(Schema.String),
   /** For a share group: all members that the partition is assigned to. */

@@ -69,18 +69,23 @@ export const Trace = Schema.Struct({
 })
 export type Trace = typeof Trace.Type
 
+const filter = {
+  api: Schema.optional(ApiNameAsked),
+  topic: Schema.optional(Schema.String),
+  /** The exact client id. Null or "" selects clients without one. Calls to an older node ignore it. */
+  clientId: Schema.optional(Schema.NullOr(Schema.String))
+}
+
 const recent = {
   /** `slowest` (the default) and `failed` cover the last hour. `last` covers the newest 2,048 requests. */
   order: Schema.optional(Schema.Literals(["slowest", "last", "failed"])),
-  api: Schema.optional(ApiNameAsked),
-  topic: Schema.optional(Schema.String),
+  ...filter,
   /** The maximum age of a request, in milliseconds. */
   sinceMs: Schema.optional(Schema.Number)
 }
 
 const followed = {
-  api: Schema.optional(ApiNameAsked),
-  topic: Schema.optional(Schema.String),
+  ...filter,
   /** The minimum duration of a request. */
   slowerThanMs: Schema.optional(Schema.Number)
 }
@@ -108,8 +113,10 @@ export const FollowTraces = Rpc.make("FollowTraces", {
 
 export const TracesOfNodes = Schema.Struct({
   traces: Schema.Array(Trace),
-  /** The nodes that did not respond. Each `problem` is a sentence that names its node. */
-  missing: Schema.Array(Schema.Struct({ node: Schema.Int, problem: Schema.String }))
+  /** The nodes that did not respond, or whose traces are `partial`. Each `problem` is a sentence that names its node. */
+  missing: Schema.Array(
+    Schema.Struct({ node: Schema.Int, problem: Schema.String, partial: Schema.optional(Schema.Boolean) })
+  )
 })
 export type TracesOfNodes = typeof TracesOfNodes.Type
 
@@ -176,8 +183,7 @@ export type InFlightNode = typeof InFlightNode.Type
 /** Lists the requests that are waiting right now, and what each one waits for. */
 export const InFlight = Rpc.make("InFlight", {
   payload: {
-    api: Schema.optional(ApiNameAsked),
-    topic: Schema.optional(Schema.String),
+    ...filter,
     /** Default: 20, at most 1,000. */
     limit: Schema.optional(Schema.Int),
     /** Whether to include the requests of all other nodes. */

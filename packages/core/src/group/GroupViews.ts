@@ -110,6 +110,7 @@ export interface TopicLag {
 export interface GroupSummary extends GroupListing {
   readonly members: number
   readonly topics: ReadonlyArray<TopicLag>
+  readonly offsets: ReadonlyArray<{ readonly topic: string; readonly partition: number; readonly offset: number }>
 }
 
 /**
@@ -122,15 +123,21 @@ export const summarizeGroups = (
 ): ReadonlyArray<GroupSummary> =>
   listGroups(machine, [], []).map((listing) => {
     if (listing.groupType === "share") {
-      return { ...listing, members: machine.shares.groups.get(listing.groupId)!.members.size, topics: [] }
+      return { ...listing, members: machine.shares.groups.get(listing.groupId)!.members.size, topics: [], offsets: [] }
     }
     const { group, offsets } = machine.groups.get(listing.groupId)!
     const topics = new Map<string, number>()
-    for (const [topic, partition, { offset }] of offsets.entries()) {
+    const committed = Array.from(offsets.entries(), ([topic, partition, { offset }]) => ({ topic, partition, offset }))
+    for (const { topic, partition, offset } of committed) {
       const end = endOf(topic, partition)
       if (end !== undefined) topics.set(topic, (topics.get(topic) ?? 0) + Math.max(0, end - offset))
     }
-    return { ...listing, members: group.members.size, topics: Array.from(topics, ([topic, lag]) => ({ topic, lag })) }
+    return {
+      ...listing,
+      members: group.members.size,
+      topics: Array.from(topics, ([topic, lag]) => ({ topic, lag })),
+      offsets: committed
+    }
   })
 
 export interface OffsetsOfTopic {

@@ -85,7 +85,11 @@ const pair = (user: string | null, clientId: string | null): QuotaEntity => [
  * (default user, client id), (default user, default client id), default user, client id, default client id.
  * `connection_creation_rate` is resolved by address: ip, then default ip.
  */
-export const quotaOf = (image: MetadataImage, client: QuotaClient, key: QuotaKey): EffectiveQuota | undefined => {
+export const quotaOf = (
+  image: Pick<MetadataImage, "clientQuotas">,
+  client: QuotaClient,
+  key: QuotaKey
+): EffectiveQuota | undefined => {
   const quotas = image.clientQuotas
   if (HashMap.isEmpty(quotas)) return undefined
   for (const entityOf of key === "connection_creation_rate" ? IP_ORDER : ORDER) {

@@ -1,5 +1,6 @@
 /**
- * A node's health report: its problems, and the partitions that it leads that reject writes or are under-replicated.
+ * A node's health report: its problems, its disk use, and the partitions that it leads that reject writes or are
+ * under-replicated.
  *
  * Kafka's protocol has no request for this. A node returns the report from DescribeConfigs when a client asks for the
  * key `HEALTH_KEY` by name, with one entry per item, each a JSON object. Other Kafka brokers return no entry for that
@@ -24,7 +25,16 @@ export interface PartitionHealth {
   readonly behind: ReadonlyArray<number>
 }
 
+export interface DiskUse {
+  /** The node's segment files and write-ahead log. */
+  readonly usedBytes: number
+  /** These two describe the file system, and are null if the node has none. */
+  readonly freeBytes: number | null
+  readonly totalBytes: number | null
+}
+
 export type HealthItem =
+  | ({ readonly item: "disk" } & DiskUse)
   | ({ readonly item: "problem" } & Problem)
   | ({ readonly item: "partition"; readonly topic: string; readonly partition: number } & PartitionHealth)
 

@@ -1,6 +1,7 @@
 /** Admin handlers for consumer groups and share groups. */
 
 import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
+import { withLagTimes } from "@chronik-effect/client/GroupLagTimes.ts"
 import {
   groupPositions,
   planReset,
@@ -10,6 +11,7 @@ import {
   storeOffsets
 } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { LagTimes } from "@chronik-effect/client/LagTimes.ts"
 import { deleteShareOffsets } from "@chronik-effect/client/ShareGroupAdmin.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
@@ -26,6 +28,7 @@ import { consumersOf } from "./TopicUsage.ts"
 const CONCURRENCY = 4
 /** The offset that Kafka's protocol uses for an unknown offset. */
 const UNKNOWN_OFFSET = -1
+const LAG_LIMITS = { readsPerLeader: 500, timeoutMs: 2_000 }
 
 const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
   if (to === "earliest") return { _tag: "Earliest" }
@@ -93,8 +96,10 @@ const sharePositions = (client: KafkaClient, shares: Shares, group: GroupAdmin.D
     return { positions, deliveries: sumDeliveries(partitions) }
   })
 
-const details = Effect.fnUntraced(function* (client: KafkaClient, shares: Shares, groupId: string) {
+const details = Effect.fnUntraced(function* (client: KafkaClient, shares: Shares, times: LagTimes, groupId: string) {
   const group = yield* GroupAdmin.describeGroup(client, groupId)
+  const progress =
+    group.type === "share" ? yield* sharePositions(client, shares, group) : yield* consumerPositions(client, group)
   return {
     group: groupId,
     type: group.type,
@@ -106,7 +111,8 @@ const details = Effect.fnUntraced(function* (client: KafkaClient, shares: Shares
       host: clientHost.replace(/^\//, ""),
       partitions: assignment.length
     })),
-    ...(group.type === "share" ? yield* sharePositions(client, shares, group) : yield* consumerPositions(client, group))
+    ...progress,
+    positions: yield* withLagTimes(client, groupId, progress.positions, times, LAG_LIMITS)
   }
 })
 
@@ -124,6 +130,7 @@ const deleteOffsets = Effect.fnUntraced(function* (
 })
 
 export const groupHandlers = (kafka: InternalClient, shares: Shares) => {
+  const times = new LagTimes()
   return {
     Groups: (request: Input<"Groups">) =>
       Effect.gen(function* () {
@@ -145,7 +152,7 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares) => {
         )
         return { groups, leftOut }
       }),
-    Group: ({ group }: { readonly group: string }) => kafka((client) => details(client, shares, group)),
+    Group: ({ group }: { readonly group: string }) => kafka((client) => details(client, shares, times, group)),
     ResetGroup: ({ group, to, topics, dryRun = false, share = false }: Input<"ResetGroup">) =>
       Effect.gen(function* () {
         if (topics?.length === 0 || topics?.some(({ partitions }) => partitions?.length === 0)) {

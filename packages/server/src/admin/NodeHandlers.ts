@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Fibers } from "../observe/Fibers.ts"
 import type { Sample } from "../observe/MetricPage.ts"
-import { type MetricServices, metricsPage } from "./metrics/Metrics.ts"
+import { type MetricServices, metricsMatching } from "./metrics/Metrics.ts"
 
 const FIBERS_SHOWN = 100
 
@@ -30,7 +30,7 @@ export const nodeHandlers = Effect.gen(function* () {
       readonly limit?: number | undefined
     }) => Effect.sync(() => fibers.list({ search, limit: Math.max(0, limit) })),
     Metrics: ({ search = "" }: { readonly search?: string | undefined }) =>
-      Effect.map(Effect.provideContext(metricsPage, context), (page) => ({
+      Effect.map(Effect.provideContext(metricsMatching(search), context), (page) => ({
         atMs: clock.currentTimeMillisUnsafe(),
         metrics: page.families
           .filter(({ name }) => name.includes(search))

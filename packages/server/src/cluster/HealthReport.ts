@@ -4,7 +4,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type HealthItem, type PartitionHealth, partitionHealth } from "@chronik-effect/core/node/HealthReport.ts"
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
 import { desiredRole, nextVoterChange } from "@chronik-effect/core/node/VoterPlan.ts"
-import { Effect } from "effect"
+import { Effect, Option } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
@@ -12,6 +12,8 @@ import type { SharedLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { PartitionStores } from "../storage/log/PartitionStores.ts"
+import { Wal } from "../storage/wal/Wal.ts"
 
 const VOTERS_CHANGING: Problem = {
   kind: "voters-changing",
@@ -68,3 +70,18 @@ export const makeHealthReport: Effect.Effect<
     return items
   }
 })
+
+/** The report is empty without the storage services. */
+export const makeDiskReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, Partitions> = Effect.gen(
+  function* () {
+    const partitions = yield* Partitions
+    const storage = Option.all([yield* Effect.serviceOption(Wal), yield* Effect.serviceOption(PartitionStores)])
+    return () =>
+      Option.toArray(storage).map(([wal, { context }]) => {
+        let usedBytes = wal.stats().fileBytes
+        for (const { store } of partitions.all()) usedBytes += store.segments.bytes
+        const space = context.disk.space(context.dataDirectory)
+        return { item: "disk", usedBytes, freeBytes: space?.usableBytes ?? null, totalBytes: space?.totalBytes ?? null }
+      })
+  }
+)

@@ -11,4 +11,6 @@ export class LiveStores {
   values: StoreValues = new Map()
   /** One check per TLS port. Each returns the reason why its port could not use these values, if any. */
   readonly checks = new Set<(values: StoreValues) => string | undefined>()
+  /** By port, a function that returns the certificates that it presents and trusts now, as PEM. */
+  readonly inUse = new Map<string, () => { readonly cert?: string | undefined; readonly ca?: string | undefined }>()
 }

@@ -30,6 +30,7 @@ import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
+import { NODE } from "@chronik-effect/core/security/Principal.ts"
 import { Cause, Context, Effect, type Scope, Semaphore } from "effect"
 import { logAssertion } from "../actor/Assertions.ts"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
@@ -37,7 +38,7 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { type EndOfTickTask, EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Connection, Request } from "../network/RequestHandler.ts"
-import { type MeasureSet, Measures } from "../observe/Measures.ts"
+import { METRICS_CLIENT_ID, type MeasureSet, Measures } from "../observe/Measures.ts"
 import { FlightRecorder, type Recorder } from "../observe/Recorder.ts"
 import { type Handling, METADATA_CATCH_UP, type PartitionName, type PastWait, type Wait } from "../observe/Waits.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
@@ -388,14 +389,16 @@ class PendingFetch implements EndOfTickTask, Handling {
       request.apiVersion >= LEADERS_FROM && reads.some(isLedElsewhere)
         ? new CurrentLeaders(this.#services.image(), request.connection.listener)
         : undefined
+    const isConsumer = request.clientId !== METRICS_CLIENT_ID || request.connection.principal.type !== NODE
     const { responses, leases, spans, bytes, errorCode } = buildFetchResult(
       reads,
       this.#context,
       this.#readOptions.committedOnly,
-      leaders
+      leaders,
+      isConsumer
     )
     this.#services.budget.charge(bytes)
-    this.#measure(bytes, errorCode, reads[0]?.partition)
+    this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition)
     const { sessionId } = this.#context
     const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {
       sessionId,

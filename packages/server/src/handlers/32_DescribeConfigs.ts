@@ -26,7 +26,7 @@ import {
   type DescribeConfigsResponse
 } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { Effect, HashMap, Option } from "effect"
-import { makeHealthReport } from "../cluster/HealthReport.ts"
+import { makeDiskReport, makeHealthReport } from "../cluster/HealthReport.ts"
 import { LogLevels } from "../config/LogLevels.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { tooManyResources } from "../metadata/ConfigChanges.ts"
@@ -56,6 +56,7 @@ export const make = Effect.gen(function* () {
   const levels = yield* LogLevels
   const { nodeId } = yield* NodeConfig
   const healthReport = yield* makeHealthReport
+  const diskReport = yield* makeDiskReport
 
   const describe = ({ resourceType, resourceName: name, configurationKeys: keys }: Resource): Described => {
     switch (resourceType) {
@@ -65,7 +66,10 @@ export const make = Effect.gen(function* () {
         if (name === "") return { entries: clusterDefaultEntries(store.brokerConfig()) }
         return (
           checkNodeId(name, nodeId, `expected ${nodeId} or empty string,`) ?? {
-            entries: keys?.join() === HEALTH_KEY ? healthReport().map(healthEntry) : brokerEntries(store.brokerConfig())
+            entries:
+              keys?.join() === HEALTH_KEY
+                ? [...healthReport(), ...diskReport()].map(healthEntry)
+                : brokerEntries(store.brokerConfig())
           }
         )
       case BROKER_LOGGER:

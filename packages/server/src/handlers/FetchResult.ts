@@ -55,7 +55,8 @@ export const buildFetchResult = (
   reads: ReadonlyArray<PartitionRead>,
   context: FetchContext,
   committedOnly: boolean,
-  leaders?: CurrentLeaders
+  leaders?: CurrentLeaders,
+  isConsumer = true
 ): FetchResult => {
   const leases: Array<Lease> = []
   let spans: FetchSpans | undefined
@@ -68,7 +69,7 @@ export const buildFetchResult = (
     if (errorCode === ErrorCode.NONE) errorCode = partitionRead.errorCode
     if (read !== undefined && read.bytes > 0) {
       bytes += read.bytes
-      if (partitionRead.partition !== undefined) partitionRead.partition.readBytes += read.bytes
+      if (isConsumer && partitionRead.partition !== undefined) partitionRead.partition.readBytes += read.bytes
       context.served(target)
     }
     if (context.incremental && !hasUpdate(partitionRead)) {

@@ -92,3 +92,19 @@ export const namesOf = (cert: string): { readonly subject: string; readonly alte
   const { subject, subjectAltName } = new X509Certificate(cert)
   return { subject, alternatives: subjectAltName?.split(", ") ?? [] }
 }
+
+export interface Expiry {
+  readonly subject: string
+  readonly serial: string
+  readonly expiresAtMs: number
+}
+
+export const expiriesOf = (certificates: string): ReadonlyArray<Expiry> =>
+  blocksOf(certificates).map(({ text }) => {
+    const { subject = "", serialNumber, validToDate } = new X509Certificate(text)
+    return {
+      subject: subject.split("\n").reverse().join(","),
+      serial: serialNumber,
+      expiresAtMs: validToDate.getTime()
+    }
+  })

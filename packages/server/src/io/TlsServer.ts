@@ -191,3 +191,9 @@ const messageOf = (error: Error): string => {
       return `the TLS handshake failed: ${reasonOf(error)}`
   }
 }
+
+/** Returns the CAs of NODE_EXTRA_CA_CERTS, which the node trusts when it calls a collector or an identity provider. */
+export const extraAuthorities = (): string | undefined =>
+  process.env.NODE_EXTRA_CA_CERTS
+    ? process.getBuiltinModule("node:tls").getCACertificates?.("extra").join("\n")
+    : undefined

@@ -12,7 +12,7 @@ import { type HttpPort, type LoadServer, listenHttp } from "../io/HttpPort.ts"
 import type { ListenError } from "../io/Net.ts"
 import type { CertificateRejected, TlsServer } from "../io/TlsServer.ts"
 import type { AdminAddress } from "../observe/StartReport.ts"
-import { hasCertificate, makeCertificates } from "./Certificates.ts"
+import { hasCertificate, makeCertificates, monitored } from "./Certificates.ts"
 
 /**
  * The listener's name in the metadata. It is listed after the client listeners, because clients use the first endpoint
@@ -40,7 +40,9 @@ export class AdminPort extends Context.Service<
         if (admin === undefined || admin === "off")
           return AdminPort.of({ bound: undefined, endpoints: [], startedAtMs })
         // Clients authenticate with the admin key, not with a certificate.
-        const tls = hasCertificate(config) ? (yield* makeCertificates(config, "none")).server : undefined
+        const tls = hasCertificate(config)
+          ? (yield* makeCertificates(config, "none").pipe(monitored(config, "admin"))).server
+          : undefined
         const { address: boundAddress, ...bound } = yield* bindPort(admin, load, tls)
         admin.generated?.onBound(boundAddress, bound.port)
         const advertised = config.advertised === undefined ? undefined : { host: config.advertised.host }

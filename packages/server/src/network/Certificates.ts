@@ -72,7 +72,15 @@ export const makeCertificates = (
   config: NodeConfigShape,
   clients: ClientCertificates = "none"
 ): Effect.Effect<Certificates, CertificateRejected> =>
-  clients === "required" ? peerCertificates(config) : certificatesOf(config, firstWithTls(config) ?? "", clients)
+  clients === "required"
+    ? peerCertificates(config).pipe(monitored(config, "peer"))
+    : certificatesOf(config, firstWithTls(config) ?? "", clients)
+
+/** Adds a port's certificates to the metrics. */
+export const monitored =
+  ({ liveStores }: NodeConfigShape, port: string) =>
+  <E>(made: Effect.Effect<Certificates, E>): Effect.Effect<Certificates, E> =>
+    Effect.tap(made, ({ server }) => Effect.sync(() => liveStores.inUse.set(port, server.settings)))
 
 const peerCertificates = Effect.fnUntraced(function* (config: NodeConfigShape) {
   const preferred = listenerOfPeers(config) ?? ""
@@ -96,9 +104,10 @@ const peerCertificates = Effect.fnUntraced(function* (config: NodeConfigShape) {
 
 export const makeListenerCertificates = (
   config: NodeConfigShape,
-  listener: Listener
+  listener: Listener,
+  port: string = listener.name
 ): Effect.Effect<Certificates, CertificateRejected> =>
-  certificatesOf(config, listener.name, clientAuthOf(config.broker, listener))
+  certificatesOf(config, listener.name, clientAuthOf(config.broker, listener)).pipe(monitored(config, port))
 
 /**
  * Creates the TLS setup from a listener's stores. Host names are verified if any listener in `checkedAs` requires it.

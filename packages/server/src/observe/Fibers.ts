@@ -136,6 +136,19 @@ export const asIdle = <A, E, R>(wait: Effect.Effect<A, E, R>): Effect.Effect<A, 
     )
   })
 
+/** Names what the supervised fiber that runs `work` waits for during that time. */
+export const waitingFor = <A, E, R>(what: string, work: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
+  Effect.withFiber((fiber) => {
+    const entry = entryOfFiber.get(fiber)
+    if (entry === undefined) return work
+    entry.awaited = what
+    return Effect.onExit(work, () =>
+      Effect.sync(() => {
+        entry.awaited = undefined
+      })
+    )
+  })
+
 export class FiberEntry implements Supervisor.Supervisor {
   readonly id: number
   readonly options: FiberOptions
@@ -145,6 +158,8 @@ export class FiberEntry implements Supervisor.Supervisor {
   restarts = 0
   /** Whether the fiber is inside `asIdle`. Undefined if it never was. */
   isPausing: boolean | undefined
+  /** Set inside `waitingFor`. */
+  awaited: string | undefined
   #status: FiberStatus = "waiting"
   #fiber: Fiber.Fiber<unknown, unknown> | undefined
   #blockedOn: object | undefined
@@ -235,7 +250,7 @@ export class FiberEntry implements Supervisor.Supervisor {
     const kind = actor?.isIdle === true ? "queue" : kindOf(this.#blockedOn)
     // The `time` description of a fiber that pauses is for the pause, and not for the I/O of its work.
     const own = kind === "time" && this.isPausing === false ? undefined : waits?.[kind]
-    return actor?.waitsFor() ?? waitsFor?.() ?? own ?? DEFAULT_DESCRIPTIONS[kind]
+    return this.awaited ?? actor?.waitsFor() ?? waitsFor?.() ?? own ?? DEFAULT_DESCRIPTIONS[kind]
   }
 
   view(nowMicros: number): FiberView {

@@ -117,3 +117,6 @@ export class MeasureSet {
 export const Measures: Context.Reference<MeasureSet> = Context.Reference("chronik/Measures", {
   defaultValue: () => new MeasureSet()
 })
+
+/** The client id with which a node reads records to measure lag. Those bytes do not count as sent to consumers. */
+export const METRICS_CLIENT_ID = "chronik-effect-metrics"

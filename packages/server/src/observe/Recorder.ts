@@ -52,6 +52,8 @@ export interface Timed {
   readonly pauses: ReadonlyArray<Pause>
 }
 
+export type RowFilter = (row: Float64Array, clientId: string | null) => boolean
+
 /** A request as readers see it. */
 export interface Recorded extends Timed {
   readonly clientId: string | null
@@ -204,6 +206,7 @@ export class Recorder {
     row[At.sequence] = sequence
     row[At.released] = nowMicros
     this.#requests.rows.set(row, (sequence % REQUESTS) * COLUMNS)
+    this.#clients[sequence % REQUESTS] = request.clientId
     this.#recorded[sequence % REQUESTS] = {
       ...request,
       row,
@@ -302,12 +305,12 @@ export class Recorder {
    * Returns the requests among the newest `n` that pass `isWanted`, newest first. The filter sees the raw row, without
    * the times of its group commit.
    */
-  last(n: number, isWanted: (row: Float64Array) => boolean = () => true): ReadonlyArray<Recorded> {
+  last(n: number, isWanted: RowFilter = () => true): ReadonlyArray<Recorded> {
     const { rows, count, oldest } = this.#requests
     const out: Array<Recorded> = []
     for (let i = count - 1; i >= Math.max(oldest, count - n); i--) {
       const at = (i % REQUESTS) * COLUMNS
-      if (isWanted(rows.subarray(at, at + COLUMNS))) out.push(this.#read(i))
+      if (isWanted(rows.subarray(at, at + COLUMNS), this.#clients[i % REQUESTS] ?? null)) out.push(this.#read(i))
     }
     return out
   }

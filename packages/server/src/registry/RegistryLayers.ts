@@ -38,7 +38,9 @@ export const layerPort = (connectionsMax: number) =>
       const config = yield* NodeConfig
       const wanted = config.broker.text("schema.registry.listener.name")?.toUpperCase()
       const listener = config.listeners.find(({ name }) => name === wanted) ?? config.listeners[0]!
-      const certificates = usesTls(listener.protocol) ? yield* makeListenerCertificates(config, listener) : undefined
+      const certificates = usesTls(listener.protocol)
+        ? yield* makeListenerCertificates(config, listener, "registry")
+        : undefined
       const running: Running = { registry: undefined, highestIds: new Map() }
       let hostNames: ReadonlyArray<string> | undefined
       const options = {

@@ -23,21 +23,23 @@ import { Scrub } from "../../storage/cleaning/Scrub.ts"
 import { Flusher } from "../../storage/flush/Flusher.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
 import { Wal } from "../../storage/wal/Wal.ts"
+import { certificateMetrics } from "./CertificateMetrics.ts"
 import { clusterMetrics, healthMetrics, replicaMetrics } from "./ClusterMetrics.ts"
 import { endOffsets, groupMetrics } from "./GroupMetrics.ts"
+import { lagTimeMetrics } from "./LagTimeMetrics.ts"
 import { fiberMetrics, loopMetrics, processMetrics } from "./NodeMetrics.ts"
 import { networkMetrics, requestMetrics } from "./RequestMetrics.ts"
 import { shareMetrics } from "./ShareMetrics.ts"
 import { diskMetrics, filesMetrics, scrubMetrics, walMetrics } from "./StorageMetrics.ts"
 import { topicMetrics } from "./TopicMetrics.ts"
 
-/** Collects the current values of all metrics. */
-export const metricsPage = Effect.gen(function* () {
+/** Collects at least the metrics whose name contains `search`. */
+export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   // A scrape also keeps the event-loop monitor running.
   loopWatch.touch()
   const page = new MetricPage()
   const measures = yield* Measures
-  const { nodeId } = yield* NodeConfig
+  const { nodeId, liveStores } = yield* NodeConfig
   const metadata = yield* MetadataStore
   const partitions = yield* Partitions
   const image = metadata.image()
@@ -63,12 +65,18 @@ export const metricsPage = Effect.gen(function* () {
   healthMetrics(page, nodeId, (yield* makeHealthReport)())
   replicaMetrics(page, partitions.replication)
   const groups = yield* (yield* GroupCoordinator).summarize(endOffsets(partitions))
-  groupMetrics(page, yield* shareMetrics(page, yield* ShareGroups, groups))
+  const withShares = yield* shareMetrics(page, yield* ShareGroups, groups)
+  groupMetrics(page, withShares)
+  yield* lagTimeMetrics(page, withShares, search)
+  yield* certificateMetrics(page, liveStores)
   fiberMetrics(page, yield* Fibers)
   loopMetrics(page)
   processMetrics(page)
   return page
 })
+
+/** Collects the current values of all metrics. */
+export const metricsPage = metricsMatching("")
 
 /** The metrics as text, to be served as `CONTENT_TYPE`. */
 export const metricsText = Effect.map(metricsPage, (page) => page.text())

@@ -2,8 +2,9 @@
  * Metrics for share groups: the work of the partitions that this node leads, and the counts of the groups that it
  * coordinates.
  *
- * **Bounds** Only `PAIRS_MAX` group and topic pairs are exported. Those with pending dead letters come first, so that
- * the alert sees them. The counts come from the partitions' leaders, and a scrape waits for them only briefly.
+ * **Bounds** Only `PAIRS_MAX` group and topic pairs are exported. Those with pending dead letters or lost records
+ * come first, so that the alerts see them. The counts come from the partitions' leaders, and a scrape
+ * waits for them only briefly.
  */
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { GroupSummary, TopicLag } from "@chronik-effect/core/group/GroupViews.ts"
@@ -20,6 +21,8 @@ const TIMEOUT_MS = 3_000
 interface Row extends TopicLag, Deliveries {
   readonly group: string
 }
+
+const hasLosses = ({ discarded, deleted = 0 }: Row): boolean => discarded + deleted > 0
 
 const nodeMetrics = (page: MetricPage, shares: ShareGroups["Service"]): void => {
   const statistics = shares.statistics()
@@ -79,7 +82,7 @@ const deliveryMetrics = (page: MetricPage, rows: ReadonlyArray<Row>): void => {
   )
 }
 
-/** Adds the metrics to the page. Returns `groups` with the lag of the share groups filled in. */
+/** Adds the metrics to the page. Returns `groups` with the lag and the offsets of the share groups filled in. */
 export const shareMetrics = Effect.fnUntraced(function* (
   page: MetricPage,
   shares: ShareGroups["Service"],
@@ -88,21 +91,34 @@ export const shareMetrics = Effect.fnUntraced(function* (
   nodeMetrics(page, shares)
   const ids = groups.filter(({ groupType }) => groupType === "share").map(({ groupId }) => groupId)
   const known = new Map<string, ReadonlyArray<Row>>()
+  const offsets = new Map<string, GroupSummary["offsets"]>()
   const read = (group: string) =>
     Effect.map(shares.progress(group), ({ errorCode, partitions }) => {
       const byTopic = Map.groupBy(partitions, ({ topic }) => topic)
       const rows = Array.from(byTopic, ([topic, own]) => ({ group, topic, lag: knownLag(own), ...sumDeliveries(own) }))
-      if (errorCode === ErrorCode.NONE) known.set(group, rows)
+      if (errorCode !== ErrorCode.NONE) return
+      known.set(group, rows)
+      offsets.set(
+        group,
+        partitions.map(({ topic, partition, startOffset }) => ({ topic, partition, offset: startOffset }))
+      )
     })
   yield* Effect.timeoutOption(Effect.forEach(ids, read, { concurrency: CONCURRENCY, discard: true }), TIMEOUT_MS)
   const rows = ids
     .flatMap((group) => known.get(group) ?? [])
-    .sort((a, b) => b.deadLettersPending - a.deadLettersPending || b.lag - a.lag)
+    .sort(
+      (a, b) =>
+        b.deadLettersPending - a.deadLettersPending || Number(hasLosses(b)) - Number(hasLosses(a)) || b.lag - a.lag
+    )
   deliveryMetrics(page, rows.slice(0, PAIRS_MAX))
   page.gauge(
     "chronik_share_groups_unnamed",
     "Share groups with a topic omitted from the metrics by share group, because of the limit or a late response.",
     ids.length - known.size + new Set(rows.slice(PAIRS_MAX).map(({ group }) => group)).size
   )
-  return groups.map((group) => ({ ...group, topics: known.get(group.groupId) ?? group.topics }))
+  return groups.map((group) => ({
+    ...group,
+    topics: known.get(group.groupId) ?? group.topics,
+    offsets: offsets.get(group.groupId) ?? group.offsets
+  }))
 })

@@ -10,6 +10,7 @@ import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Clock, Duration, Effect, Result, Stream } from "effect"
 import { Headers, type HttpBody, HttpClient, HttpClientRequest, type HttpClientResponse } from "effect/http"
 import type { OtlpTarget } from "../../config/OtlpSettings.ts"
+import { waitingFor } from "../../observe/Fibers.ts"
 import { rejectionOf } from "./PartialSuccess.ts"
 import { makeWarner } from "./Warner.ts"
 
@@ -107,7 +108,7 @@ export const makeCollector = Effect.fnUntraced(function* (target: OtlpTarget, it
     return false
   })
   const collector: Collector = {
-    send,
+    send: (body, count) => waitingFor(`the collector at ${new URL(target.url).origin}`, send(body, count)),
     drop: (count) => {
       dropped += count
     }

@@ -6,7 +6,7 @@
  * `traceparent`, a random sample, and the slowest, failed and newest requests. Any other request takes part in that
  * selection only if its live span was not sampled, so no request is exported twice.
  */
-import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import type { Trace, TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { parseTraceparent } from "@chronik-effect/core/base/Traceparent.ts"
 import { Clock, Context, Effect, Exit, Layer, Option, type Scope, Semaphore, Tracer } from "effect"
@@ -30,6 +30,8 @@ const PRESELECTED = Context.make(Preselected, true)
 
 /** Converts to nanoseconds. A number can hold microseconds since the epoch exactly, but not nanoseconds. */
 const nanosOf = (ms: number): bigint => BigInt(Math.round(ms * 1_000)) * 1_000n
+
+const lengthMs = ({ fromMs, toMs }: TraceSpan): number => toMs - fromMs
 
 const sequenceOf = ({ row }: Recorded): number => row[At.sequence]!
 
@@ -59,12 +61,21 @@ const endSpan = (span: Tracer.Span, endTime: bigint, attributes: Readonly<Record
 /** Adds the stages and the attributes of a trace to its request's span, and ends the span. */
 const completeRequest = (tracer: Tracer.Tracer, request: Tracer.Span, trace: Trace): void => {
   const { startTime } = request.status
-  for (const { name, node, by, kind, text, fromMs, toMs } of request.sampled ? trace.spans : []) {
+  // On a busy host, a request overlaps hundreds of stalls. The longest of each kind stands for the others.
+  const rows = Map.groupBy(request.sampled ? trace.spans : [], (span) =>
+    span.kind === "pause" ? `${span.node} ${span.name}` : span
+  )
+  for (const row of rows.values()) {
+    const { name, node, by, kind, text, fromMs, toMs } = row.reduce((a, b) => (lengthMs(b) > lengthMs(a) ? b : a))
     endSpan(startSpan(tracer, name, "internal", request, startTime + nanosOf(fromMs)), startTime + nanosOf(toMs), {
       "chronik.node": node,
       "chronik.by": by,
       "chronik.kind": kind,
-      "chronik.text": text
+      "chronik.text": text,
+      ...(kind === "pause" && {
+        "chronik.count": row.length,
+        "chronik.total_ms": row.reduce((sum, span) => sum + lengthMs(span), 0)
+      })
     })
   }
   endSpan(request, startTime + nanosOf(trace.durationMs), {
@@ -86,7 +97,7 @@ const parentOf = ({ traceparent }: Trace): Tracer.AnySpan | undefined => {
 }
 
 /** Hands a finished request to the tracer. */
-const replayRequest = (tracer: Tracer.Tracer, trace: Trace): void => {
+export const replayRequest = (tracer: Tracer.Tracer, trace: Trace): void => {
   const name = trace.topic === null ? trace.api : `${trace.api} ${trace.topic}`
   completeRequest(tracer, startSpan(tracer, name, "server", parentOf(trace), nanosOf(trace.atMs)), trace)
 }

@@ -5,6 +5,7 @@
 
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { cannotFilter, IN_FLIGHT_MAX, isClient, ofClient } from "@chronik-effect/core/admin/ClientFilter.ts"
 import type { InFlightNode, InFlightRequest } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
@@ -22,7 +23,6 @@ import { makeCallNode, type OwnInFlight } from "./OtherNodes.ts"
 import { indexByLogId } from "./PartitionIndex.ts"
 
 const LIMIT = 20
-const LIMIT_MAX = 1_000
 const TIMEOUT_MS = 1_000
 const TIMEOUT_MS_MAX = 20_000
 
@@ -46,9 +46,9 @@ const makeOwnInFlight = Effect.gen(function* () {
   const listener = yield* KafkaListener
   const byLogId = indexByLogId(yield* Partitions)
   const wal = yield* Wal
-  return Effect.fnUntraced(function* ({ api, topic, limit = LIMIT }: Input<"InFlight">) {
+  return Effect.fnUntraced(function* ({ api, topic, clientId, limit = LIMIT }: Input<"InFlight">) {
     const key = yield* keyOf(api)
-    yield* checkRange("limit", limit, 0, LIMIT_MAX)
+    yield* checkRange("limit", limit, 0, IN_FLIGHT_MAX)
     const now = monotonicMicros()
     const partitionOf = (request: WaitingRequest) => {
       const found = request.partition()
@@ -56,6 +56,7 @@ const makeOwnInFlight = Effect.gen(function* () {
     }
     const matching = listener
       .waiting()
+      .filter((one) => isClient(clientId, one.clientId))
       .filter(
         (one) => (key === undefined || one.apiKey === key) && (topic === undefined || partitionOf(one)?.topic === topic)
       )
@@ -94,13 +95,28 @@ export const inFlightHandlers = Effect.gen(function* () {
   const ownInFlight = yield* makeOwnInFlight
 
   const ask = (node: number, payload: Input<"InFlight">, timeoutMs: number) =>
-    Effect.match(callNode(node, { _tag: "OwnInFlight", payload }, timeoutMs), {
-      onSuccess: (found) => ({ found, status: responding(node, found) }),
-      onFailure: ({ state, message }) => ({
-        found: undefined,
-        status: { node, state, fsyncMs: null, problem: message }
-      })
-    })
+    Effect.match(
+      callNode(
+        node,
+        {
+          _tag: "OwnInFlight",
+          payload: payload.clientId === undefined ? payload : { ...payload, limit: IN_FLIGHT_MAX }
+        },
+        timeoutMs
+      ),
+      {
+        onSuccess: (found) => {
+          const [requests, status] = [ofClient(payload.clientId, found.requests), responding(node, found)]
+          if (requests.length === found.requests.length) return { found, status }
+          const problem = status.problem ?? (found.omitted > 0 ? cannotFilter(`Node ${node}`, IN_FLIGHT_MAX) : null)
+          return { found: { ...found, requests, omitted: 0 }, status: { ...status, problem } }
+        },
+        onFailure: ({ state, message }) => ({
+          found: undefined,
+          status: { node, state, fsyncMs: null, problem: message }
+        })
+      }
+    )
 
   const InFlight = Effect.fnUntraced(function* ({
     everywhere = false,

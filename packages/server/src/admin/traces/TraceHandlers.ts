@@ -4,12 +4,13 @@
  */
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { isClient, TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { latencyMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { Effect, Stream } from "effect"
 import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import type { Recorded, Recorder } from "../../observe/Recorder.ts"
+import type { Recorded, Recorder, RowFilter } from "../../observe/Recorder.ts"
 import { At, endOf, latencyMicros, startOf } from "../../observe/Rows.ts"
 import { followLog } from "../Following.ts"
 import { keyOf } from "./ApiFilter.ts"
@@ -19,7 +20,6 @@ import { followNodes, tracesOfNode } from "./RemoteTraces.ts"
 import { replicaWrite, traceMaker } from "./TraceMaker.ts"
 
 const LIMIT = 10
-const LIMIT_MAX = 200
 
 type TracesRequest = Input<"Traces">
 
@@ -27,15 +27,15 @@ type TracesRequest = Input<"Traces">
  * Returns the slowest requests in the recorder's ring of recent requests. The recorder keeps only a few slow requests
  * per minute beyond that ring, so in a minute with many slow requests the ring may have more.
  */
-const slowestInRing = (recorder: Recorder, isWanted: (row: Float64Array) => boolean): ReadonlyArray<Recorded> => {
+const slowestInRing = (recorder: Recorder, isWanted: RowFilter): ReadonlyArray<Recorded> => {
   const micros: Array<number> = []
-  const measure = (row: Float64Array) => {
-    if (isWanted(row)) micros.push(latencyMicros(row))
+  const measure: RowFilter = (row, client) => {
+    if (isWanted(row, client)) micros.push(latencyMicros(row))
     return false
   }
   recorder.last(recorder.count, measure)
-  const enough = micros.sort((a, b) => b - a)[LIMIT_MAX - 1] ?? Number.NEGATIVE_INFINITY
-  return recorder.last(recorder.count, (row) => isWanted(row) && latencyMicros(row) >= enough)
+  const enough = micros.sort((a, b) => b - a)[TRACES_MAX - 1] ?? Number.NEGATIVE_INFINITY
+  return recorder.last(recorder.count, (row, client) => isWanted(row, client) && latencyMicros(row) >= enough)
 }
 
 /** Returns the recorded requests that match, in the given order. */
@@ -43,12 +43,15 @@ export const requestsOf = (
   recorder: Recorder,
   order: TracesRequest["order"],
   key: number | undefined,
-  sinceMicros: number
+  sinceMicros: number,
+  matches: RowFilter = () => true
 ): ReadonlyArray<Recorded> => {
-  const isWanted = (row: Float64Array) =>
-    row[At.received]! >= sinceMicros && (key === undefined || row[At.apiKey] === key)
+  const isWanted: RowFilter = (row, client) =>
+    row[At.received]! >= sinceMicros && (key === undefined || row[At.apiKey] === key) && matches(row, client)
   if (order === "last") return recorder.last(recorder.count, isWanted)
-  const kept = recorder.kept(order === "failed" ? "failed" : "slow", key).filter(({ row }) => isWanted(row))
+  const kept = recorder
+    .kept(order === "failed" ? "failed" : "slow", key)
+    .filter(({ row, clientId }) => isWanted(row, clientId))
   return order === "failed"
     ? kept.sort((a, b) => startOf(b.row) - startOf(a.row))
     : [...new Set([...slowestInRing(recorder, isWanted), ...kept])].sort(
@@ -67,18 +70,26 @@ const sortTraces = (order: TracesRequest["order"], traces: ReadonlyArray<Trace>)
 /** This node's own traces. */
 const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
   const { recorder } = sources
-  const log = {
+  const logOf = (isWanted: RowFilter) => ({
     listen: (listener: () => void) => recorder.listen(listener),
     next: () => recorder.count,
-    from: (position: number) => recorder.last(Math.min(LIMIT_MAX, recorder.count - position)).toReversed()
-  }
+    from: (position: number) =>
+      recorder
+        .last(recorder.count - position, isWanted)
+        .slice(0, TRACES_MAX)
+        .toReversed()
+  })
   const isOf = (topic: string | undefined, row: Float64Array) =>
     topic === undefined || (row[At.logId]! >= 0 && sources.partitionOf(row[At.logId]!)?.topic === topic)
-  const filterOf = ({ slowerThanMs = 0, api, topic }: Input<"FollowTraces">) =>
+  const filterOf = ({ slowerThanMs = 0, api, topic, clientId }: Input<"FollowTraces">) =>
     Effect.map(
       keyOf(api),
-      (key) => (row: Float64Array) =>
-        (key === undefined || row[At.apiKey] === key) && latencyMicros(row) >= slowerThanMs * 1_000 && isOf(topic, row)
+      (key): RowFilter =>
+        (row, client) =>
+          (key === undefined || row[At.apiKey] === key) &&
+          latencyMicros(row) >= slowerThanMs * 1_000 &&
+          isOf(topic, row) &&
+          isClient(clientId, client)
     )
   return {
     sources,
@@ -86,19 +97,18 @@ const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
       order,
       api,
       topic,
+      clientId,
       sinceMs = Number.POSITIVE_INFINITY,
       limit = LIMIT
     }: TracesRequest) {
-      const rows = requestsOf(recorder, order, yield* keyOf(api), monotonicMicros() - sinceMs * 1_000)
-      return yield* tracesOf(
-        rows.filter(({ row }) => isOf(topic, row)).slice(0, Math.min(LIMIT_MAX, Math.max(0, limit)))
-      )
+      const matches: RowFilter = (row, client) => isOf(topic, row) && isClient(clientId, client)
+      const rows = requestsOf(recorder, order, yield* keyOf(api), monotonicMicros() - sinceMs * 1_000, matches)
+      return yield* tracesOf(rows.slice(0, Math.min(TRACES_MAX, Math.max(0, limit))))
     }),
     follow: (filter: Input<"FollowTraces">) =>
       Stream.unwrap(
         Effect.map(filterOf(filter), (isWanted) =>
-          followLog(log, recorder.count).pipe(
-            Stream.filter(({ row }) => isWanted(row)),
+          followLog(logOf(isWanted), recorder.count).pipe(
             Stream.mapArrayEffect((rows) => Effect.map(tracesOf(rows), asNonEmpty))
           )
         )
@@ -108,15 +118,15 @@ const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
       const { count } = recorder
       // The count starts again when the node restarts.
       const first = position > count ? 0 : position
-      const isNew = (row: Float64Array) =>
-        row[At.sequence]! >= first && endOf(row) >= receivedMicros - followedMs * 1_000 && isWanted(row)
+      const isNew: RowFilter = (row, client) =>
+        row[At.sequence]! >= first && endOf(row) >= receivedMicros - followedMs * 1_000 && isWanted(row, client)
       // On a busy node, a slow request may have left the ring since the last call.
       const rows = new Set([
-        ...recorder.kept("slow").filter(({ row }) => isNew(row)),
+        ...recorder.kept("slow").filter(({ row, clientId }) => isNew(row, clientId)),
         ...recorder.last(count - first, isNew)
       ])
       const ordered = [...rows].sort((a, b) => a.row[At.sequence]! - b.row[At.sequence]!)
-      return { traces: yield* tracesOf(ordered.slice(-LIMIT_MAX)), position: count }
+      return { traces: yield* tracesOf(ordered.slice(-TRACES_MAX)), position: count }
     })
   }
 })
@@ -145,7 +155,7 @@ export const traceHandlers = Effect.gen(function* () {
     Traces: ({ everywhere = false, ...request }: TracesRequest) => {
       if (!everywhere) return recent(request)
       const live = others().filter((node) => image().brokers.get(node)?.fenced === false)
-      return Effect.map(withNodes(live, request), ({ traces }) => traces.slice(0, LIMIT_MAX))
+      return Effect.map(withNodes(live, request), ({ traces }) => traces.slice(0, TRACES_MAX))
     },
     FollowTraces: follow,
     ClusterTraces: (request: Input<"ClusterTraces">) => withNodes(others(), request),

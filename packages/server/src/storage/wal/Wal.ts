@@ -173,6 +173,8 @@ export interface WalStats {
   readonly flights: number
   readonly segments: number
   readonly freeSegments: number
+  /** The size of all live, spare and free segment files. */
+  readonly fileBytes: number
   /** The ring chunks that slow readers still hold after the ring has replaced them. */
   readonly detachedChunks: number
   /** The time from write to durable for the last block, in microseconds. */

@@ -228,6 +228,7 @@ function serviceOf(parts: Parts): Wal["Service"] {
       pendingBytes: appender.pendingBytes,
       segments: segments.live.length,
       freeSegments: segments.free.length,
+      fileBytes: [...segments.live, ...segments.spares, ...segments.free].reduce((sum, { filled }) => sum + filled, 0),
       detachedChunks: ring.detachedChunks,
       full: appender.full
     })

@@ -3,6 +3,7 @@ import { HttpBody, HttpClient, HttpClientResponse } from "effect/http"
 import { TestClock } from "effect/testing"
 import { expect, it } from "vitest"
 import { makeCollector } from "../../../src/admin/otlp/Collector.ts"
+import { FiberRegistry } from "../../../src/observe/Fibers.ts"
 
 const TARGET = {
   url: "http://collector/v1/traces",
@@ -54,4 +55,22 @@ it.each([
 ])("logs a partial success in %s", async (type, body) => {
   const { sent, log } = await exchange(1, [new Response(body, { headers: { "content-type": type } })])
   expect([sent, log]).toEqual([[true], ['The collector at http://collector/v1/traces rejected 300 spans: "old".']])
+})
+
+it("a fiber that waits for the collector names it", async () => {
+  const entry = new FiberRegistry().start({ name: "otlp" }, undefined)
+  const sending = Effect.withFiber((fiber) => {
+    entry.onStart(fiber)
+    entry.onBlock(fiber, undefined)
+    return Effect.flatMap(makeCollector(TARGET, "spans"), ({ send }) => send(HttpBody.text("{}"), 1))
+  }).pipe(
+    Effect.provideService(
+      HttpClient.HttpClient,
+      HttpClient.make(() => Effect.never)
+    ),
+    Effect.runFork
+  )
+  await expect.poll(() => entry.view(0).waitsFor).toBe("the collector at http://collector")
+  await Effect.runPromise(Fiber.interrupt(sending))
+  expect(entry.view(0).waitsFor).toBe("a timer or I/O")
 })

@@ -1,0 +1,54 @@
+import { afterAll, expect, test } from "vitest"
+import { quotaWarnings } from "../../src/commands/QuotaWarnings.ts"
+import { startEmbedded } from "../../src/embedded.ts"
+import { commandLine, rowsOf } from "./CommandLine.ts"
+
+const broker = await startEmbedded()
+afterAll(() => broker.close())
+const quota = (line: string) => commandLine("quota", ...line.split(" "), "-b", broker.bootstrap)
+
+test("quota set, list and delete agree with each other", async () => {
+  expect(await quota("set --client-id app producer_byte_rate=1.5MB/s")).toMatchObject({ code: 0, stderr: "" })
+  expect(rowsOf((await quota("set --client-id app request_percentage=25%")).stdout).slice(1)).toEqual([
+    ["-", "app", "-", "producer_byte_rate", "1.5MiB/s"],
+    ["-", "app", "-", "request_percentage", "25%"]
+  ])
+  await quota("set --ip ::FFFF:10.0.0.1 connection_creation_rate=5")
+  await quota("set --default-user --client-id app consumer_byte_rate=1KB")
+  await quota("delete --client-id app request_percentage")
+  expect(JSON.parse((await quota("list --client-id app --json")).stdout)).toEqual([
+    { entity: { user: null, clientId: "app" }, values: { consumer_byte_rate: 1024 } },
+    { entity: { clientId: "app" }, values: { producer_byte_rate: 1_572_864 } }
+  ])
+  for (const who of ["--ip 10.0.0.1", "--client-id app", "--default-user --client-id app"]) await quota(`delete ${who}`)
+  expect((await quota("list")).stdout).toBe("There are no quotas.\n")
+})
+
+test("a quota without effect warns", async () => {
+  const warning = async (who: string) => (await quota(`set ${who} producer_byte_rate=1MB`)).stderr
+  expect(await warning("--for-user User:alice")).toContain(
+    "user alice has no effect, because no listener authenticates"
+  )
+  expect(await warning("--client-id app-*")).toContain("no wildcards")
+  expect(await warning("--client-id first")).toBe("")
+  expect(await warning("--default-user")).toContain("client ID first has no effect, because that of the default user")
+  expect(await warning("--client-id second")).toContain("client ID second has no effect")
+  expect(await warning("--client-id third --default-user")).toBe("")
+  const typo = [{ entity: [["user", "alcie"]] as const, values: new Map([["request_percentage", 200]]) }]
+  expect(quotaWarnings(typo, typo, ["alice"]).join()).toMatch(/Did you mean.*alice.*below 100/)
+})
+
+test.each([
+  ["set --user alice producer_byte_rate=1MB", "--user is only the user that this command authenticates as"],
+  ["set --client-id a producer_byte_rate=10Mbit", "must be a size above 0"],
+  ["set --client-id a producer_byte_rate=0", 'use "quota delete"'],
+  ["set --client-id a request_percentage=1MB", "must be a number"],
+  ["set --client-id a produce_byte_rate=1", "Did you mean"],
+  ["set --default-ip producer_byte_rate=1", "does not apply to the default IP address"],
+  ["set --ip 10.0.0.0/8 connection_creation_rate=1", "must be one IP address"],
+  ["delete --client-id nobody", "nothing was deleted"]
+])("rejects %s", async (line, reason) => {
+  const { code, stderr } = await quota(line)
+  expect(stderr).toContain(reason)
+  expect(code).not.toBe(0)
+})

@@ -1,0 +1,18 @@
+/** The `clientId` filter of the trace calls. A node of an older release ignores it, so its caller applies it too. */
+import { shortened } from "../base/Printable.ts"
+
+/** The most traces, and requests in flight, that one node returns. */
+export const TRACES_MAX = 200
+export const IN_FLIGHT_MAX = 1_000
+
+/** Traces have only the start of a long client id. */
+export const isClient = (wanted: string | null | undefined, clientId: string | null): boolean =>
+  wanted === undefined || shortened(wanted ?? "") === shortened(clientId ?? "")
+
+export const ofClient = <A extends { readonly clientId: string | null }>(
+  wanted: string | null | undefined,
+  all: ReadonlyArray<A>
+): ReadonlyArray<A> => all.filter(({ clientId }) => isClient(wanted, clientId))
+
+export const cannotFilter = (who: string, searched: number): string =>
+  `${who} runs an older release, which cannot filter by client, so only ${searched} requests were searched.`
