@@ -41,7 +41,7 @@ export const quota: Command = {
       arguments: [{ name: "limit", doc: "NAME=VALUE. Other limits stay as they are", repeated: true }],
       flags: FLAGS,
       examples: [
-        ["Limit one user", "chronik-effect quota set --for-user alice producer_byte_rate=10MB request_percentage=25"],
+        ["Limit one user", "chronik-effect quota set --for-user alice producer_byte_rate=10MB"],
         [
           "Limit the new connections of each address",
           "chronik-effect quota set --default-ip connection_creation_rate=50"
