@@ -1,14 +1,19 @@
-FROM node:26-slim AS build
+# The package has no native code, so one build serves every architecture. The default is for old builders without BUILDPLATFORM.
+FROM --platform=${BUILDPLATFORM:-linux/amd64} node:26-slim AS build
 WORKDIR /src
 COPY . .
 RUN npm ci --no-audit --no-fund && npm pack --ignore-scripts --pack-destination /tmp
+RUN npm install --global --prefix /out --offline --no-audit --no-fund /tmp/chronik-effect-*.tgz && mkdir /empty
 
+# This stage runs no command, so building it for another architecture needs no emulator.
 FROM node:26-slim
-COPY --from=build /tmp/chronik-effect-*.tgz /tmp/
-RUN npm install --global --prefix /usr/local --offline --no-audit --no-fund /tmp/chronik-effect-*.tgz \
-  && rm /tmp/chronik-effect-*.tgz
+LABEL org.opencontainers.image.title="chronik-effect" \
+  org.opencontainers.image.description="A Kafka-compatible broker" \
+  org.opencontainers.image.licenses="Apache-2.0"
+COPY --from=build /out /usr/local
 # The data directories of Kafka's images. A new volume inherits its owner from its mount point.
-RUN mkdir -p /var/lib/kafka/data /bitnami/kafka && chown 1000:1000 /var/lib/kafka/data /bitnami/kafka
+COPY --from=build --chown=1000:1000 /empty /var/lib/kafka/data
+COPY --from=build --chown=1000:1000 /empty /bitnami/kafka
 # Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 1000:1000
 VOLUME /var/lib/kafka/data

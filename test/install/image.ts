@@ -1,11 +1,11 @@
 /**
- * Runs the commands of the Dockerfile's last stage without a container engine. A clean folder stands in for the image's
- * root, and the packed package for the build stage's result. It uses free ports and runs as the current user.
+ * Follows the Dockerfile from the packed package on, without a container engine. A clean folder stands in for the root of
+ * both stages. It uses free ports and runs as the current user. `npm run test:image` builds and runs the real image.
  */
 import { deepStrictEqual, match, rejects } from "node:assert"
 import { execFile, spawn } from "node:child_process"
 import { once } from "node:events"
-import { copyFileSync, existsSync, mkdirSync, readFileSync } from "node:fs"
+import { cpSync, existsSync, readFileSync } from "node:fs"
 import { basename, delimiter, dirname, join } from "node:path"
 import { createInterface } from "node:readline"
 import { promisify } from "node:util"
@@ -14,10 +14,10 @@ import { environment, REPOSITORY } from "./InstallEnvironment.ts"
 
 const execute = promisify(execFile)
 
-/** Returns the arguments of each instruction with this name in the last stage. */
+/** Returns the arguments of each instruction with this name that follows `npm pack`. */
 function instructions(name: string): ReadonlyArray<string> {
   const text = readFileSync(join(REPOSITORY, "Dockerfile"), "utf8").replaceAll("\\\n", " ")
-  const lines = text.slice(text.lastIndexOf("\nFROM ")).split("\n")
+  const lines = text.slice(text.indexOf("npm pack")).split("\n")
   return lines.filter((line) => line.startsWith(`${name} `)).map((line) => line.slice(name.length + 1))
 }
 
@@ -27,13 +27,15 @@ const commandOf = (name: string): [string, ...Array<string>] => JSON.parse(/\[.*
 async function build(root: string, packed: string): Promise<NodeJS.ProcessEnv> {
   const [user] = instructions("USER")
   match(user!, /^[1-9]\d*:\d+$/, "a numeric user that is not root")
-  const target = join(root, instructions("COPY")[0]!.split(" ").at(-1)!)
-  mkdirSync(target, { recursive: true })
-  copyFileSync(packed, join(target, basename(packed)))
+  cpSync(packed, join(root, "tmp", basename(packed)))
   const base = environment([join(root, "usr/local/bin"), dirname(process.execPath)].join(delimiter))
   for (const command of instructions("RUN")) {
-    const local = command.replace(/ \//g, ` ${root}/`).replace(user!, `${process.getuid!()}:${process.getgid!()}`)
-    await execute("sh", ["-c", local], { cwd: root, env: base })
+    await execute("sh", ["-c", command.replaceAll(" /", ` ${root}/`)], { cwd: root, env: base })
+  }
+  for (const copy of instructions("COPY")) {
+    const [from, to] = copy.split(" ").slice(-2)
+    cpSync(join(root, from!), join(root, to!), { recursive: true, verbatimSymlinks: true })
+    if (to === instructions("VOLUME")[0]) match(copy, new RegExp(`--chown=${user} `), "the user owns a new volume")
   }
   const variables = instructions("ENV").flatMap((line) => line.split(" ").map((pair) => pair.split("=")))
   return { PATH: base.PATH, ...Object.fromEntries(variables) }
