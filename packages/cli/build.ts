@@ -26,7 +26,7 @@ import { builtinModules } from "node:module"
 import { dirname, join, relative } from "node:path"
 import { type OutputChunk, rolldown } from "rolldown"
 import { buildAdmin, separateClient } from "./buildAdmin.ts"
-import { checkImports, checkStart, NATIVE_EXTRAS } from "./buildChecks.ts"
+import { checkImports, checkStart, NATIVE_EXTRAS, posixId } from "./buildChecks.ts"
 import { buildEntries, buildQueue, TYPED_ENTRIES } from "./buildEntries.ts"
 import {
   builtins,
@@ -52,7 +52,7 @@ const STAMP = join(DIST, "LICENSES.txt")
  * dev` loads nothing else.
  */
 const CLI_MODULES =
-  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(ParentWatch|Flags)|dev\/DevLink|admin\/Local(Key|Cluster)|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
+  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(ParentWatch|Flags)|dev\/DevLink|admin\/Local(Key|Cluster)|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/(config\/(Listeners|NodeDefaults)|io\/(BusyFiles|ShellWord))|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
 /**
  * The modules of the `node` chunk: a standalone node and its imports. Code for clusters, the admin port and
  * authentication is loaded on demand.
@@ -103,9 +103,14 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     // Each file adds half a millisecond to startup, so a broker loads only two chunks: the command line and the node.
     codeSplitting: {
       groups: [
-        { name: "line", test: CLI_MODULES, priority: 3 },
-        { name: "streams", test: STREAM_MODULES, priority: 2, includeDependenciesRecursively: false },
-        { name: "node", test: NODE_MODULES, priority: 1 }
+        { name: "line", test: (id) => CLI_MODULES.test(posixId(id)), priority: 3 },
+        {
+          name: "streams",
+          test: (id) => STREAM_MODULES.test(posixId(id)),
+          priority: 2,
+          includeDependenciesRecursively: false
+        },
+        { name: "node", test: (id) => NODE_MODULES.test(posixId(id)), priority: 1 }
       ]
     },
     comments: false
@@ -116,7 +121,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
 
 /** Returns the folder of the npm package that contains a module. */
 function packageOf(moduleId: string): string | undefined {
-  const match = /^(.*\/node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(moduleId)
+  const match = /^(.*\/node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(posixId(moduleId))
   return match?.[1]
 }
 

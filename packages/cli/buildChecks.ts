@@ -5,6 +5,9 @@ import type { OutputChunk } from "rolldown"
 /** Optional native addons, loaded if they are installed. */
 export const NATIVE_EXTRAS = ["msgpackr-extract"]
 
+/** Returns a module id with forward slashes, which the patterns of the build expect on Windows too. */
+export const posixId = (id: string): string => id.replaceAll("\\", "/")
+
 /** Code that is loaded only on demand. A single static import would be enough to break that. */
 const ON_DEMAND = {
   "effect/Schema": /\/effect\/dist\/Schema\.js$/,
@@ -33,7 +36,7 @@ function loadedBy(name: string, chunks: ReadonlyArray<OutputChunk>): ReadonlyArr
   for (const { imports } of loaded) {
     for (const chunk of chunks) if (imports.includes(chunk.fileName)) loaded.add(chunk)
   }
-  return [...loaded].flatMap(({ moduleIds }) => moduleIds)
+  return [...loaded].flatMap(({ moduleIds }) => moduleIds.map(posixId))
 }
 
 export function checkStart(chunks: ReadonlyArray<OutputChunk>): void {

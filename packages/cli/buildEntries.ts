@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs"
 import { join, posix } from "node:path"
 import { type OutputChunk, rolldown } from "rolldown"
+import { posixId } from "./buildChecks.ts"
 import { realTime } from "./buildTimers.ts"
 import type { TypedEntry } from "./buildTypes.ts"
 
@@ -35,14 +36,16 @@ async function adapter(out: string, module: string, extension: "js" | "cjs"): Pr
     logLevel: "warn"
   })
   const paths = (id: string): string => {
-    const entry = /(embedded|testing|admin\/index)\.ts$/.exec(id)?.[1]
+    const entry = /(embedded|testing|admin\/index)\.ts$/.exec(posixId(id))?.[1]
     if (entry === undefined) return id
     return posix.relative(posix.dirname(module), `${entry}.${extension}`).replace(/^(?!\.)/, "./")
   }
   const format = extension === "js" ? "esm" : "cjs"
   const { output } = await build.write({ file: join(out, `${module}.${extension}`), format, paths, comments: false })
   await build.close()
-  const kit = output[0].moduleIds.concat(output[0].imports).find((id) => /\/src\/testing\/|^\.\/testing\.js$/.test(id))
+  const kit = output[0].moduleIds
+    .concat(output[0].imports)
+    .find((id) => /\/src\/testing\/|^\.\/testing\.js$/.test(posixId(id)))
   if (module === "index" && kit !== undefined) throw new Error(`The Effect layers would load the test kit (${kit}).`)
   return output[0]
 }

@@ -3,6 +3,7 @@ import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
 import { type Plugin, rolldown } from "rolldown"
 import { buildConsole } from "../console/build.ts"
+import { posixId } from "./buildChecks.ts"
 
 /** The Node modules that a broker loads at startup. */
 export const STARTUP_BUILTINS = new Set(["node:fs", "node:net", "node:os", "node:path", "node:zlib", "node:module"])
@@ -54,7 +55,7 @@ export const lazyBuiltins: Plugin = {
 export const threadPrograms: Plugin = {
   name: "thread-programs",
   load: async (id) => {
-    const kind = /\/server\/src\/io\/(\w+)ThreadSource\.ts$/.exec(id)?.[1]
+    const kind = /\/server\/src\/io\/(\w+)ThreadSource\.ts$/.exec(posixId(id))?.[1]
     if (kind === undefined) return undefined
     const input = join(dirname(id), `${kind}ThreadMain.ts`)
     const build = await rolldown({ input, platform: "node", treeshake: true, logLevel: "warn" })
@@ -92,7 +93,7 @@ export const consoleModules: Array<string> = []
 export const consoleFiles: Plugin = {
   name: "console-files",
   load: async (id) => {
-    if (!id.endsWith("/server/src/admin/ConsoleFiles.ts")) return undefined
+    if (!posixId(id).endsWith("/server/src/admin/ConsoleFiles.ts")) return undefined
     const { files, moduleIds } = await buildConsole()
     consoleModules.push(...moduleIds)
     return `const files = ${JSON.stringify(files)}\nexport const consoleFiles = () => Promise.resolve(files)`

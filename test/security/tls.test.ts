@@ -13,16 +13,19 @@ import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
-import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { startEmbedded as startWithDefaults } from "../../packages/cli/src/embedded.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
 import { reportCores } from "../support/Cores.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 
-// These tests run with TLS in threads on any host. `SecuredSocket.test.ts` compares that with TLS on the event loop.
+// These tests run with TLS in threads. `SecuredSocket.test.ts` compares that with TLS on the event loop.
 reportCores(4)
 const threadNames: Array<string | null> = []
 process.on("worker", ({ threadName }) => threadNames.push(threadName))
+
+const startEmbedded: typeof startWithDefaults = (options) =>
+  startWithDefaults({ ...options, config: { "num.tls.threads": 2, ...options?.config } })
 
 type Broker = Awaited<ReturnType<typeof startEmbedded>>
 
@@ -321,13 +324,18 @@ it("explains a missing or unusable certificate", async () => {
 })
 
 it.each([
+  [undefined, 0],
   ["0", 0],
   ["3", 3],
   ["-1", 2]
 ])("num.tls.threads=%s starts %i threads on four cores", async (setting, count) => {
   const before = threadNames.length
-  const config = { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("broker"), "num.tls.threads": setting }
-  const configured = await startEmbedded({ config })
+  const config = {
+    listeners: "SSL://127.0.0.1:0",
+    "ssl.keystore.location": path("broker"),
+    ...(setting && { "num.tls.threads": setting })
+  }
+  const configured = await startWithDefaults({ config })
   try {
     expect(await kafkajs(`127.0.0.1:${configured.port}`, { ca: pem.ca! })).toBe(true)
     expect(threadNames.slice(before)).toEqual(Array(count).fill("tls"))

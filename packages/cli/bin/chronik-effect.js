@@ -43,7 +43,9 @@ function privateCacheFolder() {
 /* If NODE_COMPILE_CACHE is set, the user has chosen a folder and Node has already enabled the cache. */
 var cacheFolder =
   process.env.NODE_COMPILE_CACHE || process.env.NODE_DISABLE_COMPILE_CACHE ? undefined : privateCacheFolder()
-if (cacheFolder) require("node:module").enableCompileCache(cacheFolder)
+/* Deno has no compile cache. */
+var enableCompileCache = require("node:module").enableCompileCache
+if (cacheFolder && enableCompileCache) enableCompileCache(cacheFolder)
 var root = path.join(__dirname, "..")
 var source = path.join(root, "src", "Main.ts")
 var bundle = path.join(root, "dist", "main.cjs")

@@ -6,7 +6,8 @@ import { CodeCache } from "./CodeCache.ts"
 const { createRequire, getCompileCacheDir } = process.getBuiltinModule("node:module")
 const { dirname, join } = process.getBuiltinModule("node:path")
 
-const directory = getCompileCacheDir()
+// Deno has no compile cache.
+const directory = getCompileCacheDir?.()
 if (directory !== undefined && process.argv[2] === "serve") {
   const cache = new CodeCache(directory)
   const chunks = join(__dirname, "chunks")

@@ -122,7 +122,8 @@ export const performanceNow = (): number => {
   if (boundNow === undefined) {
     const real = node?.getBuiltinModule?.("node:perf_hooks").performance ?? performance
     const prototype: typeof real = Object.getPrototypeOf(real)
-    boundNow = prototype.now.bind(real)
+    // Bun has the method on the instance.
+    boundNow = (prototype.now ?? real.now).bind(real)
   }
   return boundNow()
 }

@@ -25,6 +25,7 @@ import { directoryWithoutSync } from "./io/DirectorySync.ts"
 import type { Disk } from "./io/Disk.ts"
 import * as DiskMemory from "./io/DiskMemory.ts"
 import * as DiskNode from "./io/DiskNode.ts"
+import { weakSyncWarning } from "./io/FileSyncs.ts"
 import { memoryBytes, openFilesMax } from "./io/Host.ts"
 import { lastWriteMillis } from "./io/LastWrite.ts"
 import { divideMemory, MEMORY, memoryWarning } from "./io/MemoryBudgets.ts"
@@ -126,6 +127,8 @@ const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
   const { listeners } = yield* KafkaPort
   const { advertised } = listeners[0]!
   yield* warnAboutUnsyncedDirectories
+  const weakSync = weakSyncWarning()
+  if (weakSync !== undefined && config.durability === "durable") yield* Effect.logWarning(weakSync)
   const warning = memoryWarning(MEMORY.totalBytes)
   if (warning !== undefined) yield* Effect.logWarning(warning)
   return Started.of({

@@ -69,7 +69,8 @@ export class BatchFile {
 
   /** Discards everything after the last valid batch. */
   truncate(): void {
-    attempt("write", this.path, () => fs.ftruncateSync(this.#fd, this.position))
+    // Windows cannot truncate through a descriptor that appends.
+    attempt("write", this.path, () => fs.truncateSync(this.path, this.position))
   }
 
   append(batches: ReadonlyArray<Uint8Array>): void {

@@ -1,9 +1,10 @@
 /** File access for backups. */
 import { dirname } from "node:path"
+import { renameFile } from "@chronik-effect/server/io/BusyFiles.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import { CliFailure } from "../CliFailure.ts"
-import { orFileFailure } from "../FileAccess.ts"
+import { fileFailure, orFileFailure } from "../FileAccess.ts"
 
 /** A backup holds every record of its topics, so only the owner may read it. */
 export const FILE_MODE = 0o600
@@ -33,6 +34,9 @@ export const replaceFile = (path: string, text: string): Effect.Effect<void, Cli
       Effect.flatMap((file) => Effect.andThen(file.writeAll(Buffer.from(text)), file.sync)),
       Effect.scoped
     )
-    yield* fs.rename(`${path}.tmp`, path)
+    yield* Effect.try({
+      try: () => renameFile(`${path}.tmp`, path),
+      catch: (cause) => fileFailure("write", path, cause)
+    })
     yield* syncDirectory(dirname(path))
   }).pipe(orFileFailure("write", path), Effect.uninterruptible)

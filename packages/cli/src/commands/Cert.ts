@@ -5,6 +5,7 @@
 
 import { isIP } from "node:net"
 import { join } from "node:path"
+import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import type { Parsed } from "../args/Command.ts"
@@ -48,8 +49,8 @@ export async function dev(parsed: Parsed): Promise<number> {
       `${wanted.map(({ file }) => file).join(", ")}.`,
     `They are valid for ${plural(days, "day")}. The broker certificate covers ${names.join(", ")}.`,
     "",
-    `chronik-effect serve --listener clients=127.0.0.1:9092,protocol=SSL --tls-cert ${join(directory, "broker.pem")}`,
-    `chronik-effect topic list --tls-ca ${join(directory, "ca.pem")}`
+    `chronik-effect serve --listener clients=127.0.0.1:9092,protocol=SSL --tls-cert ${shellWord(join(directory, "broker.pem"))}`,
+    `chronik-effect topic list --tls-ca ${shellWord(join(directory, "ca.pem"))}`
   ])
   return 0
 }

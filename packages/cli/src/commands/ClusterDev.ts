@@ -8,6 +8,7 @@
 import { accessSync, constants, mkdirSync } from "node:fs"
 import { resolve } from "node:path"
 import { REGISTRY_PORT_DEFAULT } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
+import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
 import { DEFAULT_KAFKA_PORT } from "../admin/LocalCluster.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
@@ -107,7 +108,7 @@ function nextSteps({ nodes, bootstrap }: DevCluster, parsed: Parsed): ReadonlyAr
   const isDefault = nodes[0]!.kafkaPort === DEFAULT_KAFKA_PORT
   const at = isDefault ? "" : ` -b ${bootstrap}`
   const admin = isDefault ? "" : ` --admin ${nodes[0]!.admin}`
-  const where = parsed.flags.has("data-dir") ? ` --data-dir ${parsed.flags.get("data-dir")![0]}` : ""
+  const where = parsed.flags.has("data-dir") ? ` --data-dir ${shellWord(parsed.flags.get("data-dir")![0]!)}` : ""
   const rows = [
     [`${program} topic create orders --partitions 6${at}`, "create a replicated topic"],
     [`${program} cluster status${at}`, "show nodes and problems"],

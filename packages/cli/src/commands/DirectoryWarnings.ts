@@ -1,5 +1,6 @@
 /** Warnings about a data directory that works now, but that a reboot or the next start may lose or fail to open. */
 import { realpathSync, statfsSync, statSync } from "node:fs"
+import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
 
 export interface DirectoryFacts {
   /** The path without symbolic links. */
@@ -43,7 +44,7 @@ export function directoryWarnings(facts: DirectoryFacts): ReadonlyArray<string> 
   if (user === 0 && owner !== 0) {
     warnings.push(
       `This node runs as root, but ${path} belongs to user ${owner}, who cannot open the files that root creates. ` +
-        `Before you start the node as that user again, run: chown -R ${owner} ${path}`
+        `Before you start the node as that user again, run: chown -R ${owner} ${shellWord(path)}`
     )
   }
   return warnings

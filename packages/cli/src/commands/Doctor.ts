@@ -4,7 +4,6 @@
  * It changes nothing unless `--write` is given, and then deletes the topic that it created.
  */
 
-import { readFileSync } from "node:fs"
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
@@ -13,6 +12,7 @@ import { type KafkaClient, parseBootstrap } from "@chronik-effect/client/KafkaCl
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
+import { openFilesMax } from "@chronik-effect/server/io/Host.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
@@ -152,14 +152,7 @@ const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect
 
 /** Checks this host's open file limit, which also applies to a broker that runs here. */
 const limits = (): ReadonlyArray<Finding> => {
-  let text: string
-  try {
-    text = readFileSync("/proc/self/limits", "utf8")
-  } catch {
-    // Only Linux has this file. Other systems skip the check.
-    return []
-  }
-  const files = Number(/^Max open files\s+(\d+)/m.exec(text)?.[1] ?? Number.POSITIVE_INFINITY)
+  const files = openFilesMax() ?? Number.POSITIVE_INFINITY
   return files < FILES_MIN
     ? [
         warning(

@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto"
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import type { GeneratedKeys } from "@chronik-effect/server/config/NodeConfig.ts"
+import { removeFile, renameFile } from "@chronik-effect/server/io/BusyFiles.ts"
 import { CHALLENGE_HEADER, isPrivateFolder, keyFileIn, keyFolders, proofOf } from "../admin/LocalKey.ts"
 
 const KEY_FILE = "admin.key"
@@ -29,9 +30,9 @@ const readKeyFile = (path: string): string | undefined => {
 const writePrivate = (path: string, key: string, flush: boolean): string | undefined => {
   const temporary = `${path}.tmp`
   try {
-    rmSync(temporary, { force: true })
+    removeFile(temporary)
     writeFileSync(temporary, `${key}\n`, { flag: "wx", mode: 0o600, flush })
-    renameSync(temporary, path)
+    renameFile(temporary, path)
     return undefined
   } catch (error) {
     return (error as Error).message
@@ -86,7 +87,7 @@ export function generateKeys(dataDir: string | undefined, warn: (message: string
     remove: () => {
       // Remove only files that still hold this token. Another node may have bound the address since this node closed
       // it.
-      for (const file of published) if (readKeyFile(file) === processKey) rmSync(file, { force: true })
+      for (const file of published) if (readKeyFile(file) === processKey) removeFile(file)
     }
   }
 }

@@ -22,7 +22,7 @@ export function watchParent(onExit: () => void): () => void {
   const timer = setInterval(() => {
     // Timers run before signal handlers. One more interval lets a pending SIGHUP stop the watch.
     if (!isGone) {
-      isGone = process.ppid !== shell || parentOf(shell) !== npm
+      isGone = hasExited(shell) || parentOf(shell) !== npm
       return
     }
     clearInterval(timer)
@@ -30,6 +30,17 @@ export function watchParent(onExit: () => void): () => void {
   }, POLL_MS)
   timer.unref()
   return () => clearInterval(timer)
+}
+
+function hasExited(parent: number): boolean {
+  if (process.platform !== "win32") return process.ppid !== parent
+  // Windows gives an orphan no new parent.
+  try {
+    process.kill(parent, 0)
+    return false
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ESRCH"
+  }
 }
 
 /** Returns the parent's process id, or undefined if there is no /proc. In that case only the shell is watched. */

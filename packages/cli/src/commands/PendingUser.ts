@@ -2,11 +2,12 @@
  * `user add --data-dir`: writes a user's credentials into a data directory, where the broker picks them up. This needs
  * no authentication, because write access to the directory already gives full control over the broker.
  */
-import { existsSync, mkdirSync, renameSync, statSync, watch, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, statSync, watch, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/client/io/ScramKeys.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { encodePendingUser, pendingUserFile } from "@chronik-effect/core/security/PendingUser.ts"
+import { renameFile } from "@chronik-effect/server/io/BusyFiles.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 
@@ -32,7 +33,7 @@ export async function writePendingUser(
       mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
       writeFileSync(`${file}.tmp`, encodePendingUser({ user, credentials }), { mode: 0o600 })
       const watching = untilPickedUp(dirname(file), path)
-      renameSync(`${file}.tmp`, file)
+      renameFile(`${file}.tmp`, file)
       return watching
     })
     return (await pickedUp)

@@ -3,14 +3,15 @@
  * that can only wait for a file.
  */
 
-import { renameSync, rmSync, writeFileSync } from "node:fs"
+import { writeFileSync } from "node:fs"
+import { removeFile, renameFile } from "@chronik-effect/server/io/BusyFiles.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 
 /** Removes the file. This also runs before startup, because a killed process may have left a stale file. */
 export const removeReadyFile = (path: string | undefined): void => {
   if (path === "") throw usage("--ready-file is empty. Set it to a file, or omit it.")
   try {
-    if (path !== undefined) rmSync(path, { force: true })
+    if (path !== undefined) removeFile(path)
   } catch (error) {
     throw new CliFailure(`Cannot remove the --ready-file ${path}: ${(error as Error).message}.`)
   }
@@ -21,7 +22,7 @@ export function writeReadyFile(path: string | undefined, bootstrap: string): voi
   if (path === undefined) return
   try {
     writeFileSync(`${path}.tmp`, `${bootstrap}\n`)
-    renameSync(`${path}.tmp`, path)
+    renameFile(`${path}.tmp`, path)
   } catch (error) {
     throw new CliFailure(`Cannot write the --ready-file ${path}: ${error instanceof Error ? error.message : error}.`)
   }

@@ -1,6 +1,7 @@
 /** `salvage`: copies whatever is intact in a damaged data directory to a new one. It needs no running node. */
 
 import { resolve } from "node:path"
+import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
 import type { SalvageReport } from "@chronik-effect/server/salvage/Report.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
@@ -49,6 +50,6 @@ function salvageText(
     ),
     "",
     `${losses.length === 0 ? "Nothing is lost. " : ""}${directory} is unchanged. Keep it until you have checked the result.`,
-    `Start a single node with your usual settings: chronik-effect serve --data-dir ${target} --node-id ${nodeId}`
+    `Start a single node with your usual settings: chronik-effect serve --data-dir ${shellWord(target)} --node-id ${nodeId}`
   ]
 }

@@ -9,6 +9,7 @@ import { constants, readFileSync, statSync } from "node:fs"
 import { flushCompileCache } from "node:module"
 import { join, resolve } from "node:path"
 import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
 import type { RunningNode, StartReport } from "@chronik-effect/server/observe/StartReport.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
@@ -79,8 +80,8 @@ export async function serve(parsed: Parsed): Promise<number> {
     version: VERSION
   })
   // Write the compile cache now rather than at exit, because a killed process would never save its compiled code for
-  // the next start.
-  flushCompileCache()
+  // the next start. Deno has no compile cache.
+  flushCompileCache?.()
   process.emit("chronik-effect:ready")
   try {
     return await untilStopped(config, node, signals)
@@ -96,7 +97,9 @@ export async function serve(parsed: Parsed): Promise<number> {
 function warnIfReadable(dataDir: string, warn: (message: string) => void): void {
   const isOpen = (path: string) => (statSync(path).mode & constants.S_IXOTH) !== 0
   if (process.platform === "win32" || !isOpen(dataDir) || !isOpen(join(dataDir, "wal"))) return
-  warn(`Every user of this host can read the records and credentials in ${dataDir}. Run: chmod o-rwx ${dataDir}`)
+  warn(
+    `Every user of this host can read the records and credentials in ${dataDir}. Run: chmod o-rwx ${shellWord(dataDir)}`
+  )
 }
 
 const logEvent = (config: NodeConfigValues, event: ProcessEvent): void => {
@@ -128,6 +131,8 @@ function listenToSignals(config: NodeConfigValues): Signals {
   for (const stream of [stdout, stderr]) stream.onError(() => {})
   const stopWatchingParent = watchParent(() => signals.onStop("SIGTERM"))
   process.on("SIGHUP", () => {
+    // Windows kills a process a few seconds after its console has closed.
+    if (process.platform === "win32") return signals.onStop("SIGHUP")
     stopWatchingParent()
     const message = `SIGHUP: the broker keeps running. Send SIGTERM to process ${process.pid} to stop it.`
     logEvent(config, { message: "hangup", level: "INFO", sentence: message })

@@ -141,6 +141,8 @@ export class DevCluster {
         await node.kill()
         return done("killed")
       case "pause":
+        if (process.platform === "win32")
+          return rejected('Windows cannot pause a process. Use "cut" or "kill" instead.')
         if (state !== "ready") return rejected(`Node ${id} is ${state}.`)
         node.pause()
         return done("paused")

@@ -37,7 +37,8 @@ export function devLink(): DevCluster | undefined {
     new Promise((resolve) => {
       const id = next++
       waiting.set(id, resolve as (response: unknown) => void)
-      process.send!({ id, ...request })
+      // The channel is closed only while this node stops.
+      if (process.connected) process.send!({ id, ...request })
     })
   return {
     isPartitioned: () => isCut,
@@ -61,4 +62,6 @@ export function serveNode(child: ChildProcess, terminal: DevSupervisor): void {
   })
 }
 
-export const notifyCut = (child: ChildProcess, isCut: boolean): void => void child.send({ isCut })
+export const notifyCut = (child: ChildProcess, isCut: boolean): void => {
+  if (child.connected) child.send({ isCut })
+}

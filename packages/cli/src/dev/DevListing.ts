@@ -1,7 +1,8 @@
 /** Writes the file through which clients find a running `cluster dev` (`admin/LocalCluster`). */
 
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
+import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
+import { removeFile, renameFile } from "@chronik-effect/server/io/BusyFiles.ts"
 import { clusterFile, type LocalCluster } from "../admin/LocalCluster.ts"
 import { isPrivateFolder } from "../admin/LocalKey.ts"
 import { warn } from "../render/Output.ts"
@@ -27,13 +28,13 @@ export function listCluster(nodes: ReadonlyArray<DevNode>): () => void {
       mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
       if (!isPrivateFolder(dirname(file))) throw new Error("other users have access to its folder")
       writeFileSync(`${file}.tmp`, JSON.stringify(cluster))
-      renameSync(`${file}.tmp`, file)
+      renameFile(`${file}.tmp`, file)
       if (!process.listeners("exit").includes(remove)) process.once("exit", remove)
     } catch (error) {
       warn(`Cannot write ${file}: ${(error as Error).message}. Other commands need --admin to find this cluster.`)
     }
   }
-  const remove = (): void => rmSync(file, { force: true })
+  const remove = (): void => removeFile(file)
   update()
   return update
 }

@@ -87,6 +87,7 @@ export class DevNode {
       [...process.execArgv, "--require", preloaded, program, "serve", ...this.#options.args],
       {
         detached: true,
+        windowsHide: true,
         env: { ...Object.fromEntries(Object.entries(process.env).filter(isInherited)), NO_COLOR: "1" },
         stdio: ["ignore", "pipe", "pipe", "ipc"]
       }
@@ -146,8 +147,13 @@ export class DevNode {
     if (this.state === "stopped") return
     this.#expected = true
     const limit = setTimeout(() => this.#child?.kill("SIGKILL"), STOP_MS_MAX)
-    this.#child?.kill("SIGTERM")
-    this.#child?.kill("SIGCONT")
+    if (process.platform === "win32") {
+      // Every signal kills a process on Windows. The node also stops when its channel closes (`bin/attached.js`).
+      if (this.#child?.connected) this.#child.disconnect()
+    } else {
+      this.#child?.kill("SIGTERM")
+      this.#child?.kill("SIGCONT")
+    }
     await this.#exited
     clearTimeout(limit)
   }

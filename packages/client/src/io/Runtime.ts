@@ -27,13 +27,15 @@ export interface Runtime {
  * do not need it otherwise.
  */
 const kernelRandomBytes = (length: number): Uint8Array => {
+  // On Windows, the path would name an ordinary file that any user can create.
+  if (process.platform === "win32") return Uint8Array.from(randomBytes(length))
   const bytes = new Uint8Array(length)
   let file: number | undefined
   try {
     file = openSync("/dev/urandom", "r")
     return readSync(file, bytes) === length ? bytes : Uint8Array.from(randomBytes(length))
   } catch {
-    // Windows and some containers have no /dev/urandom.
+    // Some containers have no /dev/urandom.
     return Uint8Array.from(randomBytes(length))
   } finally {
     if (file !== undefined) closeSync(file)

@@ -80,7 +80,7 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
   define(
     "num.tls.threads",
     "int",
-    -1,
+    0,
     "The number of threads for the TLS connections of Kafka clients. With 0, TLS runs on the event loop. With -1, the " +
       "number depends on the host's cores and memory.",
     { min: -1, max: 16 }

@@ -22,7 +22,7 @@ import * as path from "node:path"
 import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Effect, type Scope } from "effect"
-import { close, LockImpossible, listen, probe } from "./LockSocket.ts"
+import { close, fitsSocketAddress, LockImpossible, listen, probe, temporarySocketPath } from "./LockSocket.ts"
 import { makeDirectory } from "./MakeDirectory.ts"
 
 export interface DirectoryClaim {
@@ -52,8 +52,6 @@ const CLAIM_TIMEOUT_MS = 10_000
  */
 const VERIFIED_MS = 100
 const VERIFIED_MS_WITH_HEARTBEAT = 3_000
-/** The longest path that fits into a socket address on every platform, leaving space for the terminator. */
-const SOCKET_PATH_BYTES_MAX = 100
 
 /** File systems that only one kernel can mount: ext, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, ramfs, bcachefs. */
 const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
@@ -165,7 +163,7 @@ const withShortPath = <A, E>(
   use: (at: string) => Effect.Effect<A, E>
 ): Effect.Effect<A, E> => {
   const direct = path.join(folder, name)
-  if (Buffer.byteLength(direct) <= SOCKET_PATH_BYTES_MAX || process.platform === "win32") return use(direct)
+  if (fitsSocketAddress(direct) || process.platform === "win32") return use(direct)
   if (process.platform === "linux") {
     return Effect.acquireUseRelease(
       Effect.sync(() => fs.openSync(folder, "r")),
@@ -175,7 +173,7 @@ const withShortPath = <A, E>(
   }
   return Effect.acquireUseRelease(
     Effect.sync(() => {
-      const link = path.join(os.tmpdir(), `chronik-${randomName(4)}`)
+      const link = path.dirname(temporarySocketPath(`chronik-${randomName(4)}/${name}`))
       fs.symlinkSync(path.resolve(folder), link)
       return link
     }),

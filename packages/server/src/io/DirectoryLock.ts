@@ -12,12 +12,10 @@
  * through its heartbeat, from other hosts.
  */
 import * as fs from "node:fs"
-import * as os from "node:os"
-import * as path from "node:path"
 import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Data, Effect, type Scope } from "effect"
 import { claimDirectory, type DirectoryClaim, holderOf } from "./DirectoryClaim.ts"
-import { close, LockImpossible, listen, probe } from "./LockSocket.ts"
+import { close, LockImpossible, listen, probe, temporarySocketPath } from "./LockSocket.ts"
 import { isBoundByOthers } from "./SocketOwner.ts"
 
 export { LockImpossible }
@@ -96,7 +94,9 @@ export const lockAt = (
 
 const acquire = Effect.fnUntraced(function* (directory: string, address: LockAddress) {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    const server = yield* listen(directory, address.name)
+    // Windows has no second lock, and Wine lets two servers create one pipe.
+    const isTaken = process.platform === "win32" && (yield* probe(address.name)).alive
+    const server = isTaken ? undefined : yield* listen(directory, address.name)
     if (server !== undefined) return server
     if (isHeldByOtherUser(directory, address.name)) {
       yield* Effect.logWarning(
@@ -125,7 +125,7 @@ const addressOf = (directory: string): Effect.Effect<LockAddress, LockImpossible
       const name = `chronik-effect-${dev}-${ino}`
       if (process.platform === "linux") return { kind: "vanishes", name: `\0${name}` }
       if (process.platform === "win32") return { kind: "vanishes", name: `\\\\.\\pipe\\${name}` }
-      return { kind: "file", name: path.join(os.tmpdir(), `${name}.sock`) }
+      return { kind: "file", name: temporarySocketPath(`${name}.sock`) }
     },
     catch: (cause) => new LockImpossible({ directory, reason: reasonOf(cause) })
   })

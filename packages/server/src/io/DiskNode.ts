@@ -3,13 +3,14 @@
  *
  * Writes, and reads of cached pages, are plain system calls on the event loop (80 µs per MiB). Syncs and cold reads run
  * in the thread pool. A short synchronous write is continued until it is complete or the kernel returns an error. This
- * module deliberately caches nothing and never retries a failed operation.
+ * module deliberately caches nothing and never retries a failed write or sync.
  */
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { crc32 } from "node:zlib"
 import { codeOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Layer } from "effect"
+import { removeTree, removeTreeLater, renameFile } from "./BusyFiles.ts"
 import { syncDirectory, syncDirectoryLater } from "./DirectorySync.ts"
 import { Disk, DiskError, type DiskFile, type DiskOperation, type OpenMode } from "./Disk.ts"
 import { FileSyncs } from "./FileSyncs.ts"
@@ -187,13 +188,11 @@ export const disk: Disk["Service"] = Disk.of({
     }
   },
   makeDirectory: (at, mode) => attempt("makeDirectory", at, () => makeDirectory(at, mode)),
-  rename: (from, to) => attempt("rename", from, () => fs.renameSync(from, to)),
-  remove: (at) => attempt("remove", at, () => fs.rmSync(at, { recursive: true, force: true })),
+  rename: (from, to) => attempt("rename", from, () => renameFile(from, to)),
+  remove: (at) => attempt("remove", at, () => removeTree(at)),
   removeLater: (at, done) => {
     const remove = () =>
-      fs.rm(at, { recursive: true, force: true }, (cause) =>
-        done(cause === null ? undefined : diskError("remove", at, cause))
-      )
+      removeTreeLater(at, (cause) => done(cause === null ? undefined : diskError("remove", at, cause)))
     // Truncating through a hard or symbolic link would destroy the file under its other name, such as a backup.
     fs.lstat(at, (cause, stats) =>
       cause === null && stats.isFile() && stats.nlink === 1 ? truncateInSteps(at, stats.size, remove) : remove()

@@ -20,7 +20,6 @@ export class FileSyncs {
   }
 
   sync(done: Done): void {
-    if (process.platform !== "linux") return fs.fdatasync(this.#descriptor, done)
     if (!this.#isBusy) return this.#syncOwn(done)
     const other = this.#waiting.length === 0 ? this.#openAgain() : undefined
     if (other === undefined) this.#waiting.push(done)
@@ -44,6 +43,7 @@ export class FileSyncs {
 
   /** Reopens the file through its descriptor, because it may have been renamed. */
   #openAgain(): number | undefined {
+    if (process.platform !== "linux") return undefined
     try {
       return fs.openSync(`/proc/self/fd/${this.#descriptor}`, "r")
     } catch {
@@ -52,3 +52,10 @@ export class FileSyncs {
     }
   }
 }
+
+/** On macOS, only F_FULLFSYNC flushes the drive's cache. Node uses it for every sync, and Bun does not. */
+export const weakSyncWarning = (versions: object = process.versions): string | undefined =>
+  process.platform === "darwin" && "bun" in versions
+    ? "Bun on macOS may not flush the drive's cache, so a power loss may lose acknowledged records. Killing the " +
+      "process is safe. Run the broker with Node to avoid this."
+    : undefined

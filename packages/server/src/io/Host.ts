@@ -58,14 +58,25 @@ const openFiles = (): number | undefined => {
   }
 }
 
-/** Returns this process's limit on open files and sockets, or undefined if there is no cheap way to get it. */
+let shellLimit: string | undefined
+
+const openFilesLimit = (): string | undefined => {
+  if (process.platform === "linux")
+    return /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1]
+  // Node has no getrlimit, but a child inherits the limit.
+  shellLimit ??= process
+    .getBuiltinModule("node:child_process")
+    .execSync("ulimit -n", { encoding: "latin1", stdio: "pipe" })
+  return shellLimit
+}
+
+/** Returns this process's limit on open files and sockets, or undefined if it has none or the limit is unknown. */
 export const openFilesMax = (): number | undefined => {
-  if (process.platform !== "linux") return undefined
+  if (process.platform === "win32") return undefined
   try {
-    const soft = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1])
-    return Number.isNaN(soft) ? undefined : soft
+    return Number(openFilesLimit()) || undefined
   } catch {
-    // A container may hide this file. The limit is then unknown, as on other platforms.
+    // A sandbox may hide the file or forbid child processes.
     return undefined
   }
 }

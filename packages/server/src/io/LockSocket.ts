@@ -6,6 +6,8 @@
  * holder is dead. A holder that does not respond in time has a busy event loop or is suspended, and may resume.
  */
 import * as net from "node:net"
+import * as os from "node:os"
+import * as path from "node:path"
 import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Data, Effect } from "effect"
 
@@ -20,6 +22,17 @@ export class LockImpossible extends Data.TaggedError("LockImpossible")<{
 }
 
 const RESPONSE_WITHIN_MS = 500
+/** The longest path that fits into a socket address on every platform, leaving space for the terminator. */
+const SOCKET_PATH_BYTES_MAX = 100
+
+/** A longer path is rejected or silently truncated, depending on the version of Node. */
+export const fitsSocketAddress = (at: string): boolean => Buffer.byteLength(at) <= SOCKET_PATH_BYTES_MAX
+
+/** Returns a path in the temporary directory, or in /tmp if that path would be too long. */
+export const temporarySocketPath = (name: string): string => {
+  const preferred = path.join(os.tmpdir(), name)
+  return fitsSocketAddress(preferred) ? preferred : path.join("/tmp", name)
+}
 
 /** Listens on `name`. Returns undefined if the name is in use. */
 export const listen = (directory: string, name: string): Effect.Effect<net.Server | undefined, LockImpossible> =>

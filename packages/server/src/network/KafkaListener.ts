@@ -75,7 +75,7 @@ export const listenerDefaults: Required<KafkaListenerOptions> = {
   stuckMs: 10_000,
   authenticationTimeoutMs: 10_000,
   unauthenticatedMax: 2_500,
-  tlsThreads: -1,
+  tlsThreads: 0,
   drainMs: 5_000,
   lingerMs: 250,
   requestBytesMax: 104_857_600,

@@ -1,5 +1,5 @@
-/** Decides where the TLS work of the Kafka listeners runs: in threads if the host has cores to spare. */
-import { Context, Effect, type Scope } from "effect"
+/** Decides where the TLS work of the Kafka listeners runs: in threads if `num.tls.threads` asks for them. */
+import { Effect, type Scope } from "effect"
 import { coreCount, memoryBytes } from "../io/Host.ts"
 import { divideMemory } from "../io/MemoryBudgets.ts"
 import type { NetSocket } from "../io/Net.ts"
@@ -13,23 +13,19 @@ const THREADS_MAX = 4
 export const tlsThreadCount = (cores: number, bytes: number): number =>
   cores < CORES_MIN ? 0 : Math.min(Math.floor(cores / 2), divideMemory(bytes).tlsThreads, THREADS_MAX)
 
-export const TlsThreadCount: Context.Reference<number> = Context.Reference("chronik/TlsThreadCount", {
-  defaultValue: () => tlsThreadCount(coreCount(), memoryBytes())
-})
-
 export type Secure = (server: TlsServer, socket: NetSocket) => NetSocket
 
 export const onEventLoop: Secure = (server, socket) => server.secure(socket)
 
-/** Starts the `configured` number of threads, or `TlsThreadCount` for -1. They end when the scope closes. */
+/** Starts the `configured` number of threads, or `tlsThreadCount` for -1. They end when the scope closes. */
 export const makeSecure = Effect.fnUntraced(function* (
   configured: number,
   warn: (message: string) => void
 ): Effect.fn.Return<Secure, never, Scope.Scope> {
-  const count = configured === -1 ? yield* TlsThreadCount : configured
+  const count = configured === -1 ? tlsThreadCount(coreCount(), memoryBytes()) : configured
   if (count === 0) return onEventLoop
   const { TlsThreads, transfersSockets } = yield* Effect.promise(() => import("../io/TlsThreads.ts"))
-  if (configured > 0 && !transfersSockets()) {
+  if (!transfersSockets()) {
     warn(
       `num.tls.threads is ${configured}, but this version of Node cannot pass sockets to threads, so TLS runs on the ` +
         "event loop. Use Node 26.10 or later, or remove the setting."

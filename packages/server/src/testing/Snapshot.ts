@@ -10,6 +10,7 @@ import { readImage, writeImage } from "../io/DirectoryImage.ts"
 import { isDirectoryLocked } from "../io/DirectoryLock.ts"
 import { copyImage, type MemoryImage } from "../io/DiskMemory.ts"
 import { disk } from "../io/DiskNode.ts"
+import { shellWord } from "../io/ShellWord.ts"
 import { MEMORY_DIRECTORY } from "../Layers.ts"
 import { NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
 import type { ClockState } from "./Clock.ts"
@@ -98,7 +99,7 @@ export function saveSnapshot({ nodeId, image }: SnapshotData, target: string): S
     throw new Error(`Cannot save to ${directory}: ${reasonOf(cause)}`, { cause })
   }
   const id = nodeId === defaultNodeConfig.nodeId ? "" : ` --node-id ${nodeId}`
-  return { directory, command: `npx chronik-effect serve --data-dir ${quoted(directory)}${id}` }
+  return { directory, command: `npx chronik-effect serve --data-dir ${shellWord(directory)}${id}` }
 }
 
 /** Writes the disks of all nodes, as of one instant, in the layout of `cluster dev`. */
@@ -107,7 +108,7 @@ export const saveCluster = (harness: Harness, target: string): Promise<SavedSnap
     const directory = emptyDirectory(target)
     for (const data of harness.nodes.map(snapshotOfNode))
       saveSnapshot(data, disk.join(directory, `node-${data.nodeId}`))
-    const flags = `--nodes ${harness.nodes.length} --data-dir ${quoted(directory)}`
+    const flags = `--nodes ${harness.nodes.length} --data-dir ${shellWord(directory)}`
     return { directory, command: `npx chronik-effect cluster dev ${flags}` }
   })
 
@@ -116,8 +117,6 @@ function emptyDirectory(target: string): string {
   if (disk.list(directory).length === 0) return directory
   throw new Error(`Cannot save to ${directory}, because it is not empty. Choose a new directory.`)
 }
-
-const quoted = (path: string): string => (/^[\w@%+=:,./\\-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`)
 
 function imageOf(directory: string): MemoryImage {
   const skips = (name: string): boolean => SKIPPED.test(name)

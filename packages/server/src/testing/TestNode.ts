@@ -22,7 +22,6 @@ import * as DiskMemory from "../io/DiskMemory.ts"
 import * as DiskNode from "../io/DiskNode.ts"
 import type { Platform, Started } from "../Layers.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { TlsThreadCount } from "../network/TlsOffload.ts"
 import type { CallAdmin, RunningNode } from "../observe/StartReport.ts"
 import { layerStandaloneNode, start } from "../Standalone.ts"
 import { Wal } from "../storage/wal/Wal.ts"
@@ -227,11 +226,7 @@ export class TestNode {
     return Layer.unwrap(node).pipe(
       Layer.provideMerge(NodeConfig.layer(withTestConfigs(values, this.harness.isStrict))),
       Layer.provide(Layer.succeed(SkippedTime, this.harness.clock.skippedFor(values.nodeId))),
-      Layer.provide([
-        layerFetchWait(this.harness),
-        Layer.succeed(CodecPool, inlineCodecs),
-        Layer.succeed(TlsThreadCount, 0)
-      ]),
+      Layer.provide([layerFetchWait(this.harness), Layer.succeed(CodecPool, inlineCodecs)]),
       Layer.provide([layerLogging(values, power), Layer.succeedContext(this.sockets.contextOfRun())])
     )
   }

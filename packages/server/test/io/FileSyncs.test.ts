@@ -3,8 +3,9 @@
  * once.
  */
 import * as fs from "node:fs"
-import { FileSyncs } from "@chronik-effect/server/io/FileSyncs.ts"
+import { FileSyncs, weakSyncWarning } from "@chronik-effect/server/io/FileSyncs.ts"
 import { expect, onTestFinished, test, vi } from "vitest"
+import { onPlatform } from "../../../../test/support/Platform.ts"
 
 vi.mock("node:fs", { spy: true })
 
@@ -42,4 +43,17 @@ test.runIf(process.platform === "linux")("without a descriptor to spare the late
   sync("second")
   while (running.length > 0) running.pop()!()
   expect(heard).toEqual(["first EIO", "second undefined"])
+})
+
+test("on macOS the later one waits", () => {
+  const { running, heard, sync } = failing()
+  onPlatform("darwin", () => ["first", "second"].map(sync))
+  while (running.length > 0) running.pop()!()
+  expect(heard).toEqual(["first EIO", "second undefined"])
+})
+
+test("only Bun on macOS gets a warning about its syncs", () => {
+  expect(onPlatform("darwin", () => weakSyncWarning({ bun: "1" }))).toContain("a power loss may lose")
+  expect(onPlatform("darwin", () => weakSyncWarning())).toBeUndefined()
+  expect(onPlatform("linux", () => weakSyncWarning({ bun: "1" }))).toBeUndefined()
 })

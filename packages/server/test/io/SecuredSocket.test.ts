@@ -187,7 +187,7 @@ describe.each([
 })
 
 describe("TLS threads", () => {
-  it("are used from four cores on, within the host's memory", () => {
+  it("with the setting -1 are used from four cores on, within the host's memory", () => {
     const GIB = 2 ** 30
     expect([1, 2, 3, 4, 6, 64].map((cores) => tlsThreadCount(cores, 16 * GIB))).toEqual([0, 0, 0, 2, 3, 4])
     expect([GIB, 2 * GIB].map((bytes) => tlsThreadCount(64, bytes))).toEqual([0, 4])
