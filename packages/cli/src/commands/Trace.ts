@@ -55,9 +55,22 @@ async function* followCluster(admin: AdminApi, request: Filter): AsyncIterable<T
 
 type Filter = Pick<TracesAsked, "api" | "topic" | "clientId">
 
+/** Leaves out the client if the node rejects that field. The command then filters the results itself. */
+const supportedFilter = async (admin: AdminApi, filter: Filter, signal?: AbortSignal): Promise<Filter> => {
+  const { clientId, ...others } = filter
+  if (clientId === undefined) return filter
+  return admin.traces({ clientId, limit: 0, signal }).then(
+    () => filter,
+    (error: unknown) => {
+      if (!isAdminError(error, "InvalidInput")) throw error
+      return others
+    }
+  )
+}
+
 type Waiting = AdminResults["inFlight"]
 
-/** Applies the filter and the limit to the longest list that a node returns, because an older node ignores the filter. */
+/** Applies the filter and the limit to the longest list that a node returns, because an older node does not filter. */
 const waitingOfClient = (all: Waiting, { clientId }: Filter, limit = IN_FLIGHT_SHOWN): Waiting => {
   const matching = ofClient(clientId, all.requests)
   const isFiltered = matching.length === all.requests.length
@@ -73,8 +86,9 @@ const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Pr
     // The node rejects a timeout that is too long for a timer.
     const signal = AbortSignal.timeout(Math.min(2 ** 31 - 1, timeoutMs + OWN_TIMEOUT_MS))
     const wanted = filter.clientId === undefined ? limit : Math.max(limit ?? 0, IN_FLIGHT_MAX)
-    const request = { ...filter, limit: wanted, timeoutMs, everywhere: !isSet(parsed, "one-node"), signal }
-    const all = await admin.inFlight(request).catch((error: unknown) => {
+    const request = { limit: wanted, timeoutMs, everywhere: !isSet(parsed, "one-node"), signal }
+    const asked = supportedFilter(admin, filter, signal).then((sent) => admin.inFlight({ ...sent, ...request }))
+    const all = await asked.catch((error: unknown) => {
       if (error !== signal.reason) throw error
       throw new CliFailure(
         `The node at ${address} did not respond within ${(timeoutMs + OWN_TIMEOUT_MS) / 1_000} s. Its process is ` +
@@ -115,16 +129,17 @@ export async function trace(parsed: Parsed): Promise<number> {
     print(isJson ? JSON.stringify(one) : [...renderTrace(one, paint, others), ""])
   const [isOneNode, slowerThanMs] = [isSet(parsed, "one-node"), timeOf(parsed, "slower-than")]
   return withAdmin(parsed, async ({ admin }) => {
+    const sent = await supportedFilter(admin, filter)
     if (isSet(parsed, "follow")) {
       if (parsed.flags.has("since")) warn("--since has no effect with --follow, which shows only new requests.")
-      const request = { ...filter, slowerThanMs }
+      const request = { ...sent, slowerThanMs }
       for await (const one of isOneNode ? admin.followTraces(request) : followCluster(admin, request))
         if (isClient(clientId, one.clientId)) show(normalized(one))
       return
     }
     const folds = order === "slowest" && !isJson
     const wanted = folds || clientId !== undefined || slowerThanMs !== undefined ? Number.POSITIVE_INFINITY : limit
-    const request = { ...filter, order, limit: wanted, sinceMs: timeOf(parsed, "since") }
+    const request = { ...sent, order, limit: wanted, sinceMs: timeOf(parsed, "since") }
     const all = await (isOneNode ? admin.traces(request) : recentOfCluster(admin, request))
     const matching = ofClient(clientId, all)
     if (matching.length < all.length && all.length >= TRACES_MAX) warn(cannotFilter("This node", all.length))

@@ -30,7 +30,7 @@ export function renderInFlight({ requests, omitted, nodes }: InFlight, paint: Pa
     ...(requests.length > 0 ? renderTable(COLUMNS, requests.map(rowOf)) : omitted === 0 ? [none] : []),
     ...(omitted === 0
       ? []
-      : [`and ${plural(omitted, "more request")}; pass a larger count, --api or --topic to see them`]),
+      : [`and ${plural(omitted, "more request")}; pass a larger count, --api, --topic or --client to see them`]),
     ...(problems.length === 0 ? [] : ["", ...problems])
   ]
 }

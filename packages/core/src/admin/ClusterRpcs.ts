@@ -30,7 +30,7 @@ export const ClusterNode = Schema.Struct({
   /** Absent if the node did not report it. Older releases omit it. */
   disk: Schema.optional(
     Schema.Struct({
-      /** The size of the node's segment files and write-ahead log. */
+      /** The size of the node's segment files and write-ahead log. For an older node, only that of its records. */
       usedBytes: Schema.Number,
       /** The free space and the size of the file system. Null for a node that keeps its data in memory. */
       freeBytes: Schema.NullOr(Schema.Number),

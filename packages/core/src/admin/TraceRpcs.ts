@@ -72,7 +72,7 @@ export type Trace = typeof Trace.Type
 const filter = {
   api: Schema.optional(ApiNameAsked),
   topic: Schema.optional(Schema.String),
-  /** The exact client id. Null or "" selects clients without one. Calls to an older node ignore it. */
+  /** The exact client id. Null or "" selects clients without one. An older node rejects or ignores it. */
   clientId: Schema.optional(Schema.NullOr(Schema.String))
 }
 
