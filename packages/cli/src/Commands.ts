@@ -10,6 +10,7 @@ import { cluster } from "./ClusterCommands.ts"
 import { group, transaction } from "./GroupCommands.ts"
 import { insight } from "./InsightCommands.ts"
 import { quota } from "./QuotaCommands.ts"
+import { run } from "./RunCommand.ts"
 import { schema } from "./SchemaCommands.ts"
 import { SETTINGS } from "./settings/Setting.ts"
 import { TESTING_FLAGS, testing } from "./TestingCommands.ts"
@@ -232,6 +233,7 @@ export const ROOT: Command = {
   ],
   subcommands: [
     serve,
+    run,
     ready,
     cluster,
     topic,

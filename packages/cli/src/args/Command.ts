@@ -50,6 +50,8 @@ export interface Command {
   readonly flags: ReadonlyArray<Flag>
   readonly examples: readonly [Example, ...Array<Example>]
   readonly arguments?: ReadonlyArray<Argument>
+  /** Whether the arguments are another command line. The first then ends the flags, because npm may drop a `--`. */
+  readonly wrapsCommand?: boolean
   readonly subcommands?: ReadonlyArray<Command>
   /** Paragraphs that follow the usage line in the help. */
   readonly notes?: ReadonlyArray<string>
@@ -149,7 +151,9 @@ export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
     }
     if (!word.startsWith("-") || word === "-") {
       positional.push(word)
-      continue
+      if (command.wrapsCommand !== true) continue
+      positional.push(...rest.slice(i + 1))
+      break
     }
     const equals = word.startsWith("--") ? word.indexOf("=") : -1
     const { flag, negated } = flagOf(command, path, equals < 0 ? word : word.slice(0, equals))

@@ -12,6 +12,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
+import { checkSizes } from "../commands/SizeWarning.ts"
 import { fewReplicasWarning, hasFewReplicas } from "../render/fewReplicas.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
 import { hasPolicy } from "./Manifest.ts"
@@ -117,6 +118,8 @@ export const planTopic = Effect.fnUntraced(function* (
     plan.configs[key] = value
     progress.warn(`Topic ${name} gets ${key}=${value}, which was the default in the source cluster.`)
   }
+  const final = Object.entries(plan.configs).map(([name, value]) => ({ name, value }))
+  yield* checkSizes(client, final, (warning) => progress.warn(`Topic ${name}: ${warning}`))
   return plan
 })
 

@@ -9,11 +9,12 @@ import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
-import { print } from "../render/Output.ts"
+import { print, warn } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
 import { isSecret } from "../settings/BrokerSettings.ts"
 import { isSet } from "./Flags.ts"
 import { alterAndWarn } from "./RetentionWarning.ts"
+import { checkSizes } from "./SizeWarning.ts"
 import { withClient } from "./WithClient.ts"
 
 /** Kafka's `ConfigSource` values. */
@@ -123,12 +124,15 @@ export async function alter(parsed: Parsed): Promise<number> {
   const resource = resourceOf(parsed)
   const changes = [...changesOf(parsed, "set"), ...changesOf(parsed, "unset")]
   if (changes.length === 0) throw usage("Specify a change with --set NAME=VALUE or --unset NAME.")
-  await withClient(
+  const stored = await withClient(
     parsed,
-    (client) => alterAndWarn(client, resource, changes, effectiveResource(client, resource)),
+    (client) =>
+      Effect.tap(checkSizes(client, changes, warn), () =>
+        alterAndWarn(client, resource, changes, effectiveResource(client, resource))
+      ),
     topicsIn(resource)
   )
-  for (const change of changes) {
+  for (const change of stored) {
     print(
       change._tag === "Set"
         ? `${change.name} = ${isSecret(change.name) ? "(hidden)" : change.value} is set for ${nameOf(resource)}.`

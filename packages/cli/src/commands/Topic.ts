@@ -19,6 +19,7 @@ import { type Column, renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
 import { isSet } from "./Flags.ts"
 import { alterAndWarn, unitWarning } from "./RetentionWarning.ts"
+import { checkSizes } from "./SizeWarning.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -68,6 +69,11 @@ export function create(parsed: Parsed): Promise<number> {
     Effect.gen(function* () {
       // Ask first, so that nothing can fail once the topic exists.
       const nodes = yield* nodeCount(client)
+      yield* checkSizes(
+        client,
+        Array.from(settings.configs, ([name, value]) => ({ name, value })),
+        warn
+      )
       const created = yield* Admin.createTopic(client, { name, ...settings })
       if (hasFewReplicas(created.replicationFactor, nodes))
         warn(fewReplicasWarning([name], created.replicationFactor, nodes))
@@ -203,13 +209,13 @@ export function alter(parsed: Parsed): Promise<number> {
   if (partitions === undefined && changes.length === 0) {
     throw usage("Specify a change with --partitions N, --config NAME=VALUE or --unset NAME.")
   }
-  const changed = [
-    ...(partitions === undefined ? [] : [plural(partitions, "partition")]),
-    ...sets.map(({ name: config, value }) => `${config} = ${value}`),
-    ...unsets.map(({ name: config }) => `the default ${config}`)
-  ]
   return forEachTopic(parsed, (client, name) =>
     Effect.gen(function* () {
+      const changed = [
+        ...(partitions === undefined ? [] : [plural(partitions, "partition")]),
+        ...(yield* checkSizes(client, sets, warn)).map(({ name: config, value }) => `${config} = ${value}`),
+        ...unsets.map(({ name: config }) => `the default ${config}`)
+      ]
       if (changes.length > 0) yield* alterAndWarn(client, { kind: "topic", name }, changes)
       if (partitions !== undefined) yield* Admin.addPartitions(client, name, partitions)
       return `Topic ${name} now has ${changed.join(", ")}.`

@@ -4,7 +4,7 @@ import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
 import { localPathArgument } from "../args/LocalPath.ts"
-import { applyBrokerSetting } from "../settings/BrokerSettings.ts"
+import { applyBrokerSetting, lowerSizes } from "../settings/BrokerSettings.ts"
 import type { EmbeddedOptions } from "./Options.ts"
 
 export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Observer }): NodeConfigValues {
@@ -12,6 +12,7 @@ export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Obse
   for (const [name, value] of Object.entries(options.config ?? {})) {
     applyBrokerSetting(name, String(value), "config", broker)
   }
+  for (const warning of lowerSizes(broker)) process.emitWarning(`chronik-effect: ${warning}`)
   if (options.schemaRegistry !== undefined) broker.set("schema.registry.enable", String(options.schemaRegistry))
   if (booleanOf(broker.get("schema.registry.enable") ?? "false") && !broker.has("schema.registry.port")) {
     broker.set("schema.registry.port", "0")

@@ -45,6 +45,7 @@ function columns(rows: ReadonlyArray<readonly [string, string]>): ReadonlyArray<
 /** Returns the synopsis of the command at `path`. */
 export function usageLine(command: Command, path: ReadonlyArray<string>): string {
   const words = ["chronik-effect", ...path]
+  if (command.wrapsCommand === true) return `${words.join(" ")} [flags] -- <command>...`
   if (command.subcommands !== undefined) words.push(command.run === undefined ? "<command>" : "[command]")
   for (const { name, optional, repeated } of command.arguments ?? []) {
     words.push(`${optional === true ? `[${name}]` : `<${name}>`}${repeated === true ? "..." : ""}`)

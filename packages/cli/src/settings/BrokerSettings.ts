@@ -11,6 +11,7 @@ import { hasPlaceholder } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { isAboutSecurity, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
+import { sizeWarnings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { usage } from "../CliFailure.ts"
 
@@ -46,9 +47,16 @@ export function applyBrokerSetting(name: string, written: string, where: string,
     throw usage(`${where}: there is no broker config "${name}".${hint}`)
   }
   const definition = isAboutSecurity(name) || hasPlaceholder(text) ? undefined : BROKER_CONFIGS.get(name)
-  const reason = definition === undefined ? undefined : invalidReason(definition, text)
+  const reason = definition === undefined ? undefined : invalidReason(definition, withinSizeLimit(name, text))
   if (reason !== undefined) throw usage(`${where}: ${reason}.`)
   broker.set(name, text.trim())
+}
+
+/** Lowers the sizes that are above this broker's limits, and returns a warning for each. */
+export function lowerSizes(configs: Map<string, string>): ReadonlyArray<string> {
+  const warnings = sizeWarnings(Array.from(configs, ([name, value]) => ({ name, value })))
+  for (const [name, value] of configs) configs.set(name, withinSizeLimit(name, value))
+  return warnings
 }
 
 /** Maps `CHRONIK_BROKER_LOG_RETENTION_MS` to `log.retention.ms`, because a variable name cannot contain dots. */

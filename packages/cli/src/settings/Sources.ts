@@ -13,7 +13,7 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts
 import { parse as parseToml, TomlError } from "smol-toml"
 import { usage } from "../CliFailure.ts"
 import { adminOf, avoidListenerPorts } from "./AdminChecks.ts"
-import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from "./BrokerSettings.ts"
+import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret, lowerSizes } from "./BrokerSettings.ts"
 import { expandHome, injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { applyImageDefaults, mountedProperties, warnAboutIgnoredKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
@@ -51,11 +51,16 @@ const OTHER_VARIABLES = [
   "CHRONIK_SAVE_ON_FAILURE"
 ]
 
-/** Combines all sources. Throws a `CliFailure` that lists all rejected broker configs. */
-export function resolveSettings(input: SourceInput): ResolvedSettings {
+/**
+ * Combines all sources. The properties of a Compose service have the lowest precedence. Throws a `CliFailure` that lists
+ * all rejected broker configs.
+ */
+export function resolveSettings(input: SourceInput, compose: ReadonlyArray<KafkaProperty> = []): ResolvedSettings {
   const resolution = newResolution(input.env, (file) => readFile(file, input))
+  applyKafkaProperties(compose, "the Compose file", resolution)
   applySources(input, resolution)
   resolveNonSecretValues(resolution)
+  resolution.warnings.push(...lowerSizes(resolution.draft.broker))
   const {
     clusterSecretFile,
     previousClusterSecretFile,

@@ -15,6 +15,7 @@ import { duration, durationMs } from "@chronik-effect/core/testing/Duration.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { createTopics } from "@chronik-effect/server/testing/Topics.ts"
 import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
+import { lowerSizes } from "../settings/BrokerSettings.ts"
 import type { KitOptions, TopicOptions } from "./Options.ts"
 
 const TOPIC: Checks<TopicOptions> = {
@@ -51,7 +52,9 @@ export function applyKitOptions(harness: Harness, options: KitOptions): void {
   const described = topics.map((one) => {
     const { config = {}, ...rest }: TopicOptions = typeof one === "string" ? { name: one } : one
     const configs = Object.entries(config).map(([name, value]) => [name, toConfigUnit(name, String(value))] as const)
-    return { ...rest, configs: new Map(configs) }
+    const topic = { ...rest, configs: new Map(configs) }
+    for (const warning of lowerSizes(topic.configs)) process.emitWarning(`chronik-effect: ${warning}`)
+    return topic
   })
   harness.onSeed(() => createTopics(harness, described))
 }

@@ -11,10 +11,10 @@ import { startNode } from "./Broker.ts"
 import type { BrokerOptions, TopicOptions } from "./Options.ts"
 
 /** Rejects the settings of a broker whose data matters. A test broker must never be mistaken for one. */
-function checkSettings({ values, origins }: ResolvedSettings): void {
+export function checkSettings({ values, origins }: ResolvedSettings, mode: string): void {
   const conflict = (setting: string, what: string, advice: string) => {
     const origin = origins.get(setting)
-    return usage(`--testing cannot be used with ${what}${origin === undefined ? "" : ` (from ${origin})`}. ${advice}`)
+    return usage(`${mode} cannot be used with ${what}${origin === undefined ? "" : ` (from ${origin})`}. ${advice}`)
   }
   // With --kafka-env alone, the directory is only the default of Kafka's images.
   if ((origins.get("data-dir") ?? "--kafka-env") !== "--kafka-env") {
@@ -54,13 +54,19 @@ async function start(config: NodeConfigValues, options: BrokerOptions): Promise<
   return { ...running, report: { ...running.report, testing: true }, failed, callAdmin, close: () => harness.close() }
 }
 
-export function testingMode(parsed: Parsed, settings: ResolvedSettings): Mode {
+export function testingOptions(
+  parsed: Parsed
+): Omit<BrokerOptions, "topics"> & { readonly topics: ReadonlyArray<TopicOptions> } {
   const { flags } = parsed
-  checkSettings(settings)
   const [from] = flags.get("from") ?? []
   if (from === "") throw usage("--from is empty. Set it to a data directory, or omit it.")
   const topics = (flags.get("topic") ?? []).map(topicOf)
   const strict = isSet(parsed, "strict")
-  const options: BrokerOptions = { topics, strict, remoteControl: true, ...(from === undefined ? {} : { from }) }
+  return { topics, strict, remoteControl: true, ...(from === undefined ? {} : { from }) }
+}
+
+export function testingMode(parsed: Parsed, settings: ResolvedSettings): Mode {
+  checkSettings(settings, "--testing")
+  const options = testingOptions(parsed)
   return { values: { ...settings.values, durability: "ephemeral" }, startNode: (config) => start(config, options) }
 }

@@ -29,6 +29,18 @@ describe("config", () => {
     expect((await commandLine("config", "describe", ...resource, ...at)).stdout).toBe(nothing.stdout)
   })
 
+  it.each([
+    ["topic create big --config", "topic big", "max.message.bytes"],
+    ["topic alter t --config", "topic t", "max.message.bytes"],
+    ["config alter broker --set", "broker", "message.max.bytes"]
+  ])("%s lowers a size to the limit, and says so", async (command, resource, name) => {
+    const set = await commandLine(...command.split(" "), `${name}=50000000`, ...at)
+    expect(set).toMatchObject({ code: 0, stderr: expect.stringContaining(`${name}=50000000 is lowered to 16711680`) })
+    expect(set.stdout).not.toContain("50000000")
+    const shown = await commandLine("config", "describe", ...resource.split(" "), ...at)
+    expect(rowsOf(shown.stdout)[1]?.slice(0, 2)).toEqual([name, "16711680"])
+  })
+
   it("shows all effective configs, with their documentation in JSON", async () => {
     const all = await commandLine("config", "describe", "topic", "t", "--all", "--json", ...at)
     const configs: ReadonlyArray<{ readonly name: string; readonly documentation: string }> = JSON.parse(all.stdout)

@@ -150,3 +150,16 @@ describe("with --kafka-env", () => {
     expect(() => settledWith(env)).toThrow(message)
   })
 })
+
+it.each([
+  ["message.max.bytes", "50000000", "16711680"],
+  ["fetch.max.bytes", "2147483647", "16777216"],
+  ["queued.max.request.bytes", "5000000000", "268435456"]
+])("lowers %s=%s to the limit, with a warning", (name, given, limit) => {
+  const variable = `KAFKA_${name.toUpperCase().replaceAll(".", "_")}`
+  const { values, warnings } = settledWith({ [variable]: given })
+  expect(values.broker.get(name)).toBe(limit)
+  expect(warnings).toEqual([expect.stringContaining(`${name}=${given} is lowered to ${limit}`)])
+  expect(settledWith({ [variable]: limit }).warnings).toEqual([])
+  expect(() => settledWith({ [variable]: "9".repeat(19) })).toThrow("Not a number")
+})

@@ -194,7 +194,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     1_048_588,
     ["message.max.bytes"],
-    "The maximum size of a record batch, after compression. The value can be at most 16711680 (just under 16 MiB).",
+    "The maximum size of a record batch, after compression. A value above 16711680 (just under 16 MiB) is lowered to that.",
     { min: 0, check: messageBytesProblem }
   ),
   topic(

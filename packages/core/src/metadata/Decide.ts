@@ -9,6 +9,7 @@
 
 import { Result } from "effect"
 import { type BrokerConfig, DEFAULT_FACTOR } from "../config/BrokerConfig.ts"
+import { withinSizeLimit } from "../config/SizeLimits.ts"
 import { topicConfigsProblem } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { CreatePartitions, CreateTopic, NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
@@ -187,7 +188,7 @@ const decideConfigs = (
     if (value === null) {
       return reject(ErrorCode.INVALID_CONFIG, `Null value not supported for topic configs: ${name}`)
     }
-    values.set(name, value)
+    values.set(name, withinSizeLimit(name, value))
   }
   const problem =
     topicConfigsProblem(values, broker) ?? validationProblem(values, image) ?? shareConfigProblem(values.keys(), image)

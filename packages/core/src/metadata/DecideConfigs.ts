@@ -7,6 +7,7 @@
 import { Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { displayText } from "../config/ConfigDefinition.ts"
+import { withinSizeLimit } from "../config/SizeLimits.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type AlterConfigs, type ConfigChange, ConfigOp, ConfigResource } from "./Command.ts"
 import { type ConfigTarget, targetOf } from "./ConfigTarget.ts"
@@ -92,7 +93,7 @@ export const decideReplaceConfigs = (
     const changes: Array<ConfigChange> = removed.map((name) => ({ name, op: ConfigOp.DELETE, value: null }))
     for (const { name, value } of request.values) {
       if (value === null) return Result.fail(nullValue(name))
-      changes.push({ name, op: ConfigOp.SET, value })
+      changes.push({ name, op: ConfigOp.SET, value: withinSizeLimit(name, value) })
     }
     return commandOf(target, changes, image)
   })
@@ -149,7 +150,7 @@ const resolveChanges = (
     }
     if (op === ConfigOp.DELETE) known.push({ name, op, value: null })
     else if (value === null) return Result.fail(nullValue(name))
-    else known.push({ name, op, value })
+    else known.push({ name, op, value: withinSizeLimit(name, value) })
   }
   const resolved: Array<ConfigChange> = []
   for (const change of known) {

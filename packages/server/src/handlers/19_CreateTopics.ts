@@ -23,6 +23,7 @@ import {
   type CreateTopicsResponse
 } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { Effect, Result } from "effect"
+import { logLoweredSizes } from "../metadata/ConfigChanges.ts"
 import { topicEntries } from "../metadata/ConfigEntries.ts"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
 import { commit, decide, type NewTopic } from "../metadata/TopicCreation.ts"
@@ -57,6 +58,7 @@ export const make = Effect.gen(function* () {
     if (validateOnly) return created(command, store.brokerConfig())
     const made = yield* commit(store, command, timeoutMs)
     if (Result.isFailure(made)) return rejected(requested.name, made.failure)
+    yield* logLoweredSizes(requested.name, requested.configs)
     return yield* partitions.awaitServing(command.topicId).pipe(
       Effect.map(() => created(command, store.brokerConfig())),
       Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.succeed(notServing(requested.name, timeoutMs)) })

@@ -5,6 +5,8 @@
  * A resource that is listed twice is not changed. Each of its entries gets an error, and these errors come first in the
  * response.
  */
+
+import { sizeWarnings } from "@chronik-effect/core/config/SizeLimits.ts"
 import type { AlterConfigs } from "@chronik-effect/core/metadata/Command.ts"
 import type { Decision, Rejection } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -32,12 +34,18 @@ export interface ResourceResponse extends ConfigResourceName {
 }
 
 type Store = MetadataStore["Service"]
+type Configs = Parameters<typeof sizeWarnings>[0]
+
+export const logLoweredSizes = (resource: string, configs: Configs): Effect.Effect<void> =>
+  Effect.forEach(sizeWarnings(configs), (warning) => Effect.annotateLogs(Effect.logWarning(warning), { resource }), {
+    discard: true
+  })
 
 /**
  * Validates the change of each resource, and commits it unless `validateOnly` is set. `decide` returns null if there is
  * nothing to commit.
  */
-export const alterEach = <R extends ConfigResourceName>(
+export const alterEach = <R extends ConfigResourceName & { readonly configs: Configs }>(
   store: Store,
   resources: ReadonlyArray<R>,
   validateOnly: boolean,
@@ -53,7 +61,9 @@ export const alterEach = <R extends ConfigResourceName>(
         // An empty change needs no log entry.
         const command = decision.success
         if (validateOnly || command === null || command.changes.length === 0) return Effect.succeed(changed(resource))
-        return commit(store, resource, command)
+        return Effect.tap(commit(store, resource, command), ({ errorCode }) =>
+          errorCode === ErrorCode.NONE ? logLoweredSizes(resource.resourceName, resource.configs) : Effect.void
+        )
       }),
     { concurrency: PROPOSALS_AT_ONCE }
   ).pipe(Effect.map((responses) => [...twice.map((resource) => rejected(resource, TWICE)), ...responses]))

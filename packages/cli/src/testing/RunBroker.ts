@@ -1,0 +1,63 @@
+/** Starts the test broker of `run`, or a test cluster if a Compose file has several brokers. */
+import { randomBytes } from "node:crypto"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
+import { explained } from "../embedding/Started.ts"
+import type { Plan } from "../run/Plan.ts"
+import type { Addresses } from "../run/Variables.ts"
+import { restrictsClients } from "../settings/Protection.ts"
+import { startNode } from "./Broker.ts"
+import { applyKitOptions } from "./KitOptions.ts"
+
+export interface RunBroker extends Addresses {
+  /** Resolves with the reason if a node cannot continue. */
+  readonly failed: Promise<string>
+  readonly hadClients: () => boolean
+  readonly close: () => Promise<void>
+}
+
+/** A test cluster has higher defaults than Kafka. */
+const KAFKA_DEFAULTS = Object.entries({ "default.replication.factor": "1", "min.insync.replicas": "1" })
+
+async function startHarness(first: NodeConfigValues, { nodes, options }: Plan): Promise<Harness> {
+  if (nodes.length === 1) return (await startNode(first, options)).harness
+  const { TestCluster } = await import("@chronik-effect/server/testing/cluster/TestCluster.ts")
+  const { harness } = new TestCluster(new Harness(), nodes.length, { ...first, broker: new Map(KAFKA_DEFAULTS) })
+  for (const [i, node] of harness.nodes.entries()) {
+    const { listeners, broker } = nodes[i]!
+    node.values = { ...node.values, listeners, broker: new Map([...node.values.broker, ...broker]) }
+  }
+  applyKitOptions(harness, options)
+  await explained(harness.start(), { ...first, listeners: nodes.flatMap(({ listeners = [] }) => listeners) })
+  return harness
+}
+
+/** Protects the admin port of a broker that restricts its clients. */
+function withAdminKey(values: NodeConfigValues): NodeConfigValues {
+  const { admin } = values
+  if (typeof admin !== "object" || admin.key !== undefined || !restrictsClients(values)) return values
+  return { ...values, admin: { ...admin, key: Buffer.from(randomBytes(32).toString("base64url")) } }
+}
+
+export async function startRunBroker(plan: Plan): Promise<RunBroker> {
+  const first = withAdminKey(plan.nodes[0]!)
+  const harness = await startHarness(first, plan).catch((cause: unknown) => {
+    if (!(cause instanceof Error)) throw cause
+    // The listeners of a Compose file do not come from that flag.
+    throw new CliFailure(cause.message.replace(" with --listener", ""), EXIT_FAILED, { cause })
+  })
+  const running = await Promise.all(harness.nodes.map((node) => node.start()))
+  const { admin, schemaRegistryUrl } = running[0]!.report
+  const key = typeof first.admin === "object" ? first.admin.key : undefined
+  const { nextConnectionId } = harness
+  return {
+    brokers: running.map(({ bootstrap }) => bootstrap),
+    admin: `${admin!.host}:${admin!.port}`,
+    adminKey: key && Buffer.from(key).toString(),
+    registry: schemaRegistryUrl,
+    failed: Promise.race(harness.nodes.map(({ failed }) => failed)),
+    hadClients: () => harness.nextConnectionId > nextConnectionId,
+    close: () => harness.close({ crash: true })
+  }
+}

@@ -1,0 +1,93 @@
+/** `run` with real commands. */
+import { spawn } from "node:child_process"
+import { once } from "node:events"
+import { rmSync, writeFileSync } from "node:fs"
+import { createServer } from "node:net"
+import { networkInterfaces } from "node:os"
+import { join } from "node:path"
+import { text } from "node:stream/consumers"
+import { afterAll, expect, it, onTestFinished } from "vitest"
+import { runCommand } from "../../packages/cli/src/commands/Run.ts"
+import { connectBroker } from "../../packages/cli/src/testing.ts"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { LAUNCHER } from "../support/Launcher.ts"
+
+const folder = temporaryDirectory()
+afterAll(() => rmSync(folder, { recursive: true }))
+
+const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === "::1"))
+
+/** Starts a script and waits for its first output. `ended` waits until no process holds the pipes. */
+async function start(script: string, ...flags: ReadonlyArray<string>) {
+  const child = spawn(process.execPath, [LAUNCHER, "run", ...flags, "--", "sh", "-c", script], { detached: true })
+  onTestFinished(() => void child.kill("SIGKILL"))
+  const stderr = text(child.stderr)
+  let stdout = ""
+  child.stdout.on("data", (data) => {
+    stdout += data
+  })
+  const ended = once(child, "close").then(async ([code]) => ({ code, stdout, stderr: await stderr }))
+  await Promise.race([once(child.stdout, "data"), ended])
+  return { child, first: stdout.trim(), ended }
+}
+
+it("gives the command a broker, stdin and stdout, and returns its exit code", async () => {
+  const { child, first, ended } = await start("echo $KAFKA_BROKERS $CHRONIK_ADMIN; cat; exit 7", "--topic", "t")
+  const [bootstrap = "", admin] = first.split(" ")
+  expect((await connectBroker(admin)).bootstrap).toBe(bootstrap)
+  expect((await commandLine("topic", "list", "--json", "-b", bootstrap)).stdout).toContain('"t"')
+  child.stdin.end("input")
+  expect(await ended).toEqual({ code: 7, stdout: `${first}\ninput`, stderr: expect.not.stringContaining("warning") })
+})
+
+it("passes a signal once to a grandchild, which can still use the broker", async () => {
+  const script = `process.on("SIGTERM", async () => {
+    console.log("signal"); console.log((await fetch("http://" + process.env.CHRONIK_ADMIN + "/health")).status); process.exit()
+  }); console.log("ready"); setInterval(() => {}, 1e6)`
+  const { child, ended } = await start(`"${process.execPath}" -e '${script}'; true`)
+  process.kill(-child.pid!, "SIGTERM")
+  expect(await ended).toEqual({
+    code: 143,
+    stdout: "ready\nsignal\n200\n",
+    stderr: expect.stringContaining("No Kafka client used")
+  })
+})
+
+it("starts the cluster of a Compose file, and leaves no process behind if it is killed", async () => {
+  const ports = [await freePort(), await freePort()]
+  const services = ports.map(
+    (port) => `  k${port}: { image: kafka, ports: [${port}:9092], environment: [KAFKA_ZOOKEEPER_CONNECT=z] }`
+  )
+  writeFileSync(join(folder, "compose.yaml"), ["services:", ...services].join("\n"))
+  const { child, first, ended } = await start(
+    "echo $KAFKA_BROKERS; sleep 999; true",
+    "--compose",
+    join(folder, "compose.yaml")
+  )
+  expect(first).toBe(ports.map((port) => `localhost:${port}`).join())
+  const address = `${hasIpv6 ? "[::1]" : "localhost"}:${ports[1]}`
+  expect(await commandLine("topic", "create", "t", "--replication-factor", "2", "-b", address)).toMatchObject({
+    code: 0
+  })
+  child.kill("SIGKILL")
+  await ended
+})
+
+it.each(hasIpv6 ? ["127.0.0.1", "::1"] : ["127.0.0.1"])("runs nothing if the port is taken on %s", async (host) => {
+  const port = await freePort()
+  await using other = createServer().listen(port, host)
+  await once(other, "listening")
+  const { ended } = await start("echo ran", "--kafka-port", `${port}`)
+  expect(await ended).toEqual({ code: 1, stdout: "", stderr: expect.stringContaining(`${port} on ${host} is in use`) })
+})
+
+it.each([
+  [["no-such-command"], 127, "was not found"],
+  [["npm test"], 127, "pass its words separately"],
+  [[import.meta.filename], 126, "not executable"],
+  [["sleep", "999"], 1, "The broker failed, so the command was stopped: disk"]
+])("fails for %j with a failing broker", async (words, exitCode, message) => {
+  const running = runCommand(words, process.env, Promise.resolve("disk"))
+  await expect(running).rejects.toMatchObject({ exitCode, message: expect.stringContaining(message) })
+})
