@@ -7,8 +7,8 @@ import { block, code, codes, page, table } from "./markdown.ts"
 /** The errors that come from the connection or the admin port, and not from a call's handler. */
 const PORT_ERRORS = [
   ["Unreachable", "The client cannot connect to an admin port at the address."],
-  ["Unauthorized", "The admin key is missing or wrong."],
-  ["Forbidden", "The caller is not allowed to use the admin port."],
+  ["Unauthorized", docOf("Unauthorized")],
+  ["Forbidden", docOf("Forbidden")],
   ["Unsupported", "The node is older than the client and does not support the call."]
 ] as const
 

@@ -11,6 +11,14 @@ export const USER: Flag = {
   connection: true
 }
 
+export const PASSWORD_FILE: Flag = {
+  name: "password-file",
+  value: "FILE",
+  doc: "File that contains the password of --user",
+  variable: "CHRONIK_PASSWORD_FILE",
+  connection: true
+}
+
 /** The connection flags: the cluster's address, credentials, TLS and the timeout. */
 export const CLUSTER: ReadonlyArray<Flag> = [
   {
@@ -23,13 +31,7 @@ export const CLUSTER: ReadonlyArray<Flag> = [
     connection: true
   },
   USER,
-  {
-    name: "password-file",
-    value: "FILE",
-    doc: "File that contains the password of --user",
-    variable: "CHRONIK_PASSWORD_FILE",
-    connection: true
-  },
+  PASSWORD_FILE,
   {
     name: "tls-ca",
     value: "FILE",

@@ -2,6 +2,7 @@
  * Computes a group's offsets and lag per partition, and the target offsets of a reset.
  */
 
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import * as Admin from "./Admin.ts"
 import { type ClientError, clientError } from "./ClientError.ts"
@@ -106,12 +107,16 @@ export const positionsOf = (client: KafkaClient, group: DescribedGroup): Effect.
         partitions.filter(({ leaderId }) => leaderId < 0).map(({ partitionIndex }) => `${name} ${partitionIndex}`)
       )
     )
+    // A member's assignment may name a topic that this client may not describe.
+    const hidden = new Set(
+      topics.filter((one) => one.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED).map(({ name }) => name)
+    )
     const endOf = ({ topic, partition }: TopicPartition): Effect.Effect<number | undefined, ClientError> =>
       leaderless.has(`${topic} ${partition}`)
         ? Effect.succeed(undefined)
         : Admin.listOffset(client, topic, partition, Admin.LATEST)
     const positions = yield* Effect.forEach(
-      [...known.values()].sort(byTopicPartition),
+      [...known.values()].filter(({ topic }) => !hidden.has(topic)).sort(byTopicPartition),
       ({ offset: committed, lag, deleted, topic, partition }) =>
         Effect.map(endOf({ topic, partition }), (end) => {
           const distance = committed === undefined || end === undefined ? undefined : end - committed

@@ -119,10 +119,15 @@ export const hangingAmong = Effect.fnUntraced(function* (client: KafkaClient, op
  * Returns the hanging transactions in all partitions. It checks only producers that have not written to the partition
  * for `olderThanMs`.
  */
-export const findHanging = Effect.fnUntraced(function* (client: KafkaClient, olderThanMs: number) {
+export const findHanging = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  olderThanMs: number,
+  includes: (topic: string) => boolean = () => true
+) {
   const beforeMs = (yield* Clock.currentTimeMillis) - olderThanMs
   const old: Array<OpenTransaction> = []
   for (const { name, partitions } of (yield* client.metadata(null)).topics) {
+    if (!includes(name!)) continue
     for (const { partitionIndex } of partitions) {
       const open = yield* openTransactions(client, name!, partitionIndex)
       old.push(...open.filter(({ producer }) => producer.lastTimestamp <= beforeMs))

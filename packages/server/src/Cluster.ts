@@ -55,6 +55,7 @@ import * as Partitions from "./replication/Partitions.ts"
 import * as ReplicatedPartitions from "./replication/ReplicatedPartitions.ts"
 import { start } from "./Standalone.ts"
 import { nodePrincipal } from "./security/NodeLogin.ts"
+import { acceptUserTunnel } from "./security/UserTunnel.ts"
 import { layerSharePeers } from "./share/SharePeers.ts"
 import { PartitionStores } from "./storage/log/PartitionStores.ts"
 
@@ -264,6 +265,7 @@ const TunnelServices = Layer.effectDiscard(
     serve((from, kind, handlers) => {
       if (!isMember({ image, configuration: () => quorum().configuration }, from)) return undefined
       if (kind === "schemas") return registry?.acceptTunnel(handlers)
+      if (kind === "user") return acceptUserTunnel(connectInProcess, handlers)
       if (kind === "refill") return rebuildPlans(from, handlers)
       return kind === "kafka" ? connectInProcess(nodePrincipal(from), handlers) : traces(handlers)
     })

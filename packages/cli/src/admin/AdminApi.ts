@@ -10,9 +10,13 @@ export interface AdminOptions {
   readonly address?: string | undefined
   /**
    * The node's admin key. Default: the environment variable CHRONIK_ADMIN_KEY, or the generated key of a local node
-   * that runs as the same user.
+   * that runs as the same user. An OAUTHBEARER token also works here.
    */
   readonly key?: string | undefined
+  /** A user of the broker, whose ACLs then apply. It replaces the default key, but not the option `key`. */
+  readonly user?: string | undefined
+  /** The password of `user`. Beyond loopback, use an `https://` address, because HTTP sends it in clear text. */
+  readonly password?: string | undefined
   /** The timeout of a call, in milliseconds. It does not apply to streams, or to time in the queue. Default: 30,000. */
   readonly timeoutMs?: number | undefined
 }

@@ -6,7 +6,7 @@
  * therefore needs no closing, and a protocol error in one call cannot fail another.
  */
 
-import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { InvalidInput, withDenials } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { inputProblem } from "@chronik-effect/core/admin/Inputs.ts"
 import type { RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
@@ -56,7 +56,7 @@ export type Method = (request?: unknown) => Effect.Effect<unknown, AdminError> |
 
 const TIMEOUT_MS = 30_000
 
-const RPCS: ReadonlyArray<Rpc.AnyWithProps> = [...AdminRpcs.requests.values()]
+const RPCS: ReadonlyArray<Rpc.AnyWithProps> = Array.from(AdminRpcs.requests.values(), withDenials)
 
 const methodName = ({ _tag }: Rpc.AnyWithProps): string => _tag.charAt(0).toLowerCase() + _tag.slice(1)
 

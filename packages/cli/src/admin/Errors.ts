@@ -1,5 +1,12 @@
 /** The errors that any admin call can have, in addition to its own, and how a failed `RpcClient` call maps to them. */
-import { AdminError, Defect, InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
+import {
+  AdminError,
+  Defect,
+  Forbidden,
+  InvalidInput,
+  Unauthorized,
+  Unavailable
+} from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { AdminRpc } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import * as Cause from "effect/Cause"
 import * as Option from "effect/Option"
@@ -13,11 +20,7 @@ const fields = { message: Defect.fields.message, code: Defect.fields.code }
 /** The client cannot connect to an admin port at the address, or has lost the connection. */
 export class Unreachable extends Schema.TaggedError<Unreachable>()("Unreachable", fields) {}
 
-/** The admin key is missing or wrong. */
-export class Unauthorized extends Schema.TaggedError<Unauthorized>()("Unauthorized", fields) {}
-
-/** The caller is not allowed to use the admin port. */
-export class Forbidden extends Schema.TaggedError<Forbidden>()("Forbidden", fields) {}
+export { Forbidden, Unauthorized }
 
 /** The node is older than this client and does not support the call. */
 export class Unsupported extends Schema.TaggedError<Unsupported>()("Unsupported", fields) {}

@@ -28,7 +28,8 @@ export const DEFAULT_ADDRESS = "127.0.0.1:9094"
 const UNDEFINED_ADDRESS =
   'The option "address" is undefined, and this process has started a broker without an admin port. To reach that ' +
   "broker, use broker.adminClient. To use the default address, omit the option."
-const ADDRESS_WITH_USER = 'The address contains a user name or a password. Remove it, and use the option "key".'
+const ADDRESS_WITH_USER =
+  'The address contains a user name or a password. Remove it, and use the options "user" and "password", or "key".'
 const INVALID_ADDRESS =
   "The address must be one HOST:PORT, or an http:// or https:// URL without a query or a fragment."
 const INVALID_KEY = "The admin key contains a line break or another invalid character. It must be one line of text."
@@ -36,7 +37,14 @@ const INVALID_KEY = "The admin key contains a line break or another invalid char
 /** Reads an environment variable. An empty variable counts as unset, as does every variable outside Node. */
 const variable = (name: string): string | undefined => globalThis.process?.env[name] || undefined
 
-const keyOf = (options: AdminOptions): string | undefined => options.key ?? variable("CHRONIK_ADMIN_KEY")
+const isUser = ({ key, user, password }: AdminOptions): boolean => key === undefined && (user ?? password) !== undefined
+
+const keyOf = (options: AdminOptions): string | undefined =>
+  isUser(options) ? undefined : (options.key ?? variable("CHRONIK_ADMIN_KEY"))
+
+/** Encodes the credentials as UTF-8, which `btoa` alone does not. */
+const basicOf = ({ user, password }: AdminOptions): string =>
+  `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))}`
 
 /** Fails rather than send a given key to a dev cluster, because that key may belong to another node. */
 const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {
@@ -46,7 +54,11 @@ const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {
   const configured = options.address ?? variable("CHRONIK_ADMIN")
   if (configured !== undefined) return configured
   const dev = yield* Effect.promise(() => localAdminAddress(DEFAULT_ADDRESS))
-  if (dev === undefined || keyOf(options) === undefined) return dev ?? DEFAULT_ADDRESS
+  if (dev === undefined || (keyOf(options) === undefined && !isUser(options))) return dev ?? DEFAULT_ADDRESS
+  if (isUser(options)) {
+    const message = `A user was given without an address while "cluster dev" is running at ${dev}. Give the address.`
+    return yield* new InvalidInput({ message })
+  }
   return yield* new InvalidInput({
     message: `An admin key was given without an address while "cluster dev" is running, so the key was not sent. Give the address of the key's node, or omit the key to use the dev cluster at ${dev}.`
   })
@@ -66,6 +78,9 @@ const optionsProblem = (options: AdminOptions): string | undefined => {
   }
   const notText = (["address", "key"] as const).find((name) => typeof (options[name] ?? "") !== "string")
   if (notText !== undefined) return `The option "${notText}" must be a string.`
+  if (isUser(options) && [options.user, options.password].some((text) => typeof text !== "string" || text === "")) {
+    return 'To authenticate as a user, set both "user" and "password" to strings that are not empty.'
+  }
   return Number(options.timeoutMs ?? 1) > 0
     ? undefined
     : mismatch('The option "timeoutMs"', "a positive number", options.timeoutMs)
@@ -152,9 +167,11 @@ export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClie
     const protocol = Effect.gen(function* () {
       const http = httpClient ?? (yield* fetchClient)
       const key = keyOf(options)
-      const target = key === undefined ? yield* provenKey(http, url) : { url, key: key.trim() }
+      const target =
+        key !== undefined ? { url, key: key.trim() } : isUser(options) ? undefined : yield* provenKey(http, url)
       const client = HttpClient.mapRequest(http, (request) => {
         const located = HttpClientRequest.setUrl(request, `${target?.url ?? url}/rpc`)
+        if (isUser(options)) return HttpClientRequest.setHeader(located, "authorization", basicOf(options))
         return target === undefined ? located : HttpClientRequest.bearerToken(located, target.key)
       })
       return yield* RpcClient.makeProtocolHttp(

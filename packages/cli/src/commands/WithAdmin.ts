@@ -3,16 +3,17 @@
  */
 
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import type { AdminApi, AdminError } from "../admin/AdminApi.ts"
+import type { AdminApi, AdminError, AdminOptions } from "../admin/AdminApi.ts"
 import { localAdminAddress } from "../admin/LocalCluster.ts"
 import { DEFAULT_ADDRESS, isAdminError, openClients } from "../admin/NodeClient.ts"
 import type { TestingApi } from "../admin/TestingClient.ts"
 import type { Parsed } from "../args/Command.ts"
+import { promptPassword } from "../args/Prompt.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { linesOf } from "../render/escaped.ts"
-import { reportLostOutput, stdout, type Text } from "../render/Output.ts"
+import { reportLostOutput, stdout, type Text, warn } from "../render/Output.ts"
 import { readInt } from "../settings/Setting.ts"
-import { readText } from "./InputFiles.ts"
+import { readPasswordFile, readText } from "./InputFiles.ts"
 
 export interface AdminTarget {
   readonly admin: AdminApi
@@ -27,6 +28,27 @@ const textOf = (parsed: Parsed, flag: string, variable: string): string | undefi
 const keyOf = (parsed: Parsed): string | undefined => {
   const file = textOf(parsed, "admin-key-file", "CHRONIK_ADMIN_KEY_FILE")
   return file === undefined ? undefined : readText(file, "admin key").trim()
+}
+
+const PRIVATE_ADDRESS = /^(https:\/\/|(http:\/\/)?(localhost|127(\.\d+){3}|\[::1\])([:/]|$))/
+
+/** CHRONIK_USER is often set for the Kafka commands, so it applies only if the node rejects `withoutUser`. */
+async function loginOf(parsed: Parsed, address: string, withoutUser: AdminApi): Promise<AdminOptions | undefined> {
+  const user = textOf(parsed, "user", "CHRONIK_USER")
+  if (user === undefined && parsed.flags.has("password-file")) throw usage("--password-file needs --user.")
+  if (user === undefined) return undefined
+  if (!parsed.flags.has("user")) {
+    if (textOf(parsed, "admin-key-file", "CHRONIK_ADMIN_KEY_FILE") !== undefined) return undefined
+    if (!isAdminError(await withoutUser.status().catch((error: unknown) => error), "Unauthorized")) return undefined
+  }
+  if (parsed.flags.has("admin-key-file")) throw usage("Pass either --user or --admin-key-file, not both.")
+  if (!PRIVATE_ADDRESS.test(address)) {
+    warn(`The password goes to ${address} in clear text. If the node has a certificate, use --admin https://HOST:PORT.`)
+  }
+  const file = textOf(parsed, "password-file", "CHRONIK_PASSWORD_FILE")
+  const password =
+    file === undefined ? await promptPassword(`Password for ${user}`, "Use --password-file.") : readPasswordFile(file)
+  return { user, password }
 }
 
 export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Promise<void>): Promise<number> {
@@ -46,7 +68,8 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   try {
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
     // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
-    const options = given === undefined ? { key } : { address: given, key }
+    const node = given === undefined ? {} : { address: given }
+    const options = { ...node, ...((await loginOf(parsed, address, clients.connect(node))) ?? { key }) }
     await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address })
     return 0
   } catch (error) {
@@ -65,7 +88,7 @@ const message = ({ _tag, message }: AdminError, address: string): Text => {
       "it with --admin."
     )
   }
-  return _tag === "Unauthorized" && !message.includes("--admin-key-file")
+  return _tag === "Unauthorized" && message.includes(" key") && !message.includes("--admin-key-file")
     ? `${message} Pass the key file with --admin-key-file.`
     : message
 }

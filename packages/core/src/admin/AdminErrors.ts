@@ -1,4 +1,5 @@
 /** The errors of admin calls. Each call declares the ones that it can fail with. Messages are written for the user. */
+import type * as Rpc from "effect/rpc/Rpc"
 import * as Schema from "effect/Schema"
 import { ErrorName } from "./KafkaNames.ts"
 
@@ -19,6 +20,16 @@ export class Unavailable extends Schema.TaggedError<Unavailable>()("Unavailable"
 
 /** The node met an error that the call does not foresee. The node's log has the details. */
 export class Defect extends Schema.TaggedError<Defect>()("Defect", fields) {}
+
+/** The key or the user's credentials are missing, wrong or no longer valid. */
+export class Unauthorized extends Schema.TaggedError<Unauthorized>()("Unauthorized", fields) {}
+
+/** The user lacks the permission that the message names, or the request's origin or host is not allowed. */
+export class Forbidden extends Schema.TaggedError<Forbidden>()("Forbidden", fields) {}
+
+/** Adds the errors of a user's call. The calls do not declare them, because the admin key never causes them. */
+export const withDenials = <R extends Rpc.AnyWithProps>(rpc: R): R =>
+  (rpc as unknown as Rpc.Rpc<string>).setError(Schema.Union([rpc.errorSchema, Unauthorized, Forbidden])) as unknown as R
 
 /** The errors of a call that asks the cluster and takes no input. */
 export const DescribeError = Schema.Union([Unavailable, Defect])

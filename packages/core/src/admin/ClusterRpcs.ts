@@ -63,6 +63,8 @@ export const Cluster = Rpc.make("Cluster", {
     healthy: Schema.optional(Schema.Boolean),
     /** The problems of unhealthy nodes, at most 1,000. */
     problems: Schema.optional(Schema.Array(NodeProblem)),
+    /** The nodes whose problems are not included, because the user lacks `describe-configs` on the cluster. */
+    unchecked: Schema.optional(Schema.Array(Schema.Int)),
     /** Partitions that reject writes, followed by under-replicated partitions, at most 1,000 in total. */
     trouble: Schema.Array(PartitionProblem),
     troubleLeftOut: Schema.Int,

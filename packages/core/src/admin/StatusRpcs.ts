@@ -22,6 +22,8 @@ export const NodeStatus = Schema.Struct({
   /** The current time on the node's clock, which also timestamps its traces. */
   nowMs: Schema.Number,
   durability: lenientLiterals(["durable", "ephemeral", "unsafe-no-fsync"]),
+  /** The caller's principal, such as `User:alice`, if the caller is a user. */
+  principal: Schema.optional(Schema.String),
   /** All nodes of the cluster, including this one. */
   nodes: Schema.Array(NodeAddress)
 })

@@ -15,7 +15,7 @@ export const TopicSummary = Schema.Struct({
   underReplicated: Schema.Int,
   /** The number of partitions without a leader. */
   offline: Schema.Int,
-  /** The size of the topic's replicas on the node that responded. */
+  /** The size of the topic's replicas on the node that responded, or -1 if the user may not describe the cluster. */
   bytesHere: Schema.Number,
   /**
    * The number of offsets between the start and the end of all partitions. Compaction and transaction markers make it
@@ -61,7 +61,7 @@ const TopicDetails = Schema.Struct({
   id: Schema.String,
   internal: Schema.Boolean,
   partitions: Schema.Array(TopicPartitionStatus),
-  /** The configs that are set on this topic. `configs` also returns the defaults. */
+  /** The configs that are set on this topic, if the user may see them. `configs` also returns the defaults. */
   configs: Schema.Record(Schema.String, Schema.String)
 })
 

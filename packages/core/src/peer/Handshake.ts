@@ -20,7 +20,7 @@ import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
 export type LinkKind = "calls" | "replicas"
 
 /** A bidirectional connection to a service on the called node. Opened only to a node that claims `tunnels`. */
-export type TunnelKind = "kafka" | "traces" | "refill" | "schemas"
+export type TunnelKind = "kafka" | "traces" | "refill" | "schemas" | "user"
 
 export type ConnectionKind = LinkKind | TunnelKind
 
@@ -48,6 +48,8 @@ export interface PeerClaims {
    * Whether the node accepts `TunnelKind` connections. Older releases do not send it, and it is not part of the proof.
    */
   readonly tunnels?: boolean | undefined
+  /** Whether the node accepts `user` tunnels. Only `Welcome` has it, and it is not part of the proof. */
+  readonly userTunnels?: boolean | undefined
   /** The node's wall clock. Only `Hello` has it, except in older releases, and it is not part of the proof. */
   readonly wallMs?: number | undefined
 }
@@ -68,7 +70,7 @@ export type HandshakeMessage =
   | { readonly _tag: "Accepted" }
   | { readonly _tag: "Refused"; readonly sentence: string }
 
-const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces", "refill", "schemas"]
+const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces", "refill", "schemas", "user"]
 /** The number of claim fields, both inside and outside the proof. `wallMs` or `nextProof` follows them. */
 const CLAIM_FIELDS = 9
 const NONCE_BYTES_MIN = 16
@@ -106,7 +108,8 @@ export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
         message.proof,
         ...packClaims(message.claims),
         ...packUnproven(message.claims),
-        message.nextProof ?? null
+        message.nextProof ?? null,
+        ...(message.claims.userTunnels === true ? [true] : [])
       ])
     case "Proof":
       return pack([3, message.proof])
@@ -171,7 +174,8 @@ export const decodeHandshake = (encoded: Uint8Array): HandshakeMessage => {
     case 2: {
       const next = rest[1 + CLAIM_FIELDS]
       const nextProof = next == null ? {} : { nextProof: bytes(next) }
-      return { _tag: "Welcome", proof: bytes(rest[0]), claims: claimsOf(rest.slice(1)), ...nextProof }
+      const claims = { ...claimsOf(rest.slice(1)), ...(rest[2 + CLAIM_FIELDS] === true && { userTunnels: true }) }
+      return { _tag: "Welcome", proof: bytes(rest[0]), claims, ...nextProof }
     }
     case 3:
       return { _tag: "Proof", proof: bytes(rest[0]) }

@@ -5,10 +5,12 @@
  * speed of its reader, so nothing piles up in between.
  */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Effect, type Layer, Option, Queue, type Scope } from "effect"
+import { Context, Effect, type Layer, Option, Queue, type Scope } from "effect"
 import { type Rpc, type RpcGroup, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
-import { type HandlerServices, handlers } from "./AdminHandlers.ts"
+import { nodeRegistry } from "../client/schemas/NodeRegistry.ts"
+import { type HandlerServices, handlersFor } from "./AdminHandlers.ts"
 import { rejectionOf, withEffectiveInput } from "./InvalidCalls.ts"
+import type { OpenStreams } from "./RecordHandlers.ts"
 import type { Fault } from "./Responses.ts"
 
 export interface Caller {
@@ -17,6 +19,8 @@ export interface Caller {
   readonly invalid?: (message: string) => void
   /** Called when all calls have completed. */
   readonly done: () => void
+  /** Further services for the handlers. */
+  readonly context?: Context.Context<never>
 }
 
 export interface AdminCalls {
@@ -76,7 +80,11 @@ export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rp
           ? receive(id, withEffectiveInput(group.requests, message))
           : caller.respond(rejection)
       }
-      run(Effect.forEach([...messages, { _tag: "Eof" } as const], handle, { discard: true }))
+      run(
+        Effect.forEach([...messages, { _tag: "Eof" } as const], handle, { discard: true }).pipe(
+          Effect.provideContext(caller.context ?? Context.empty())
+        )
+      )
       return {
         disconnect: () => {
           if (callers.delete(id)) Queue.offerUnsafe(disconnects, id)
@@ -86,7 +94,11 @@ export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rp
   } satisfies AdminCalls
 })
 
-export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | Scope.Scope> = serveCalls(
-  AdminRpcs,
-  AdminRpcs.toLayer(handlers)
-)
+/** Serves the calls with the node's own permissions. */
+export const makeAdminCalls = (
+  streams: OpenStreams = { count: 0 }
+): Effect.Effect<AdminCalls, never, HandlerServices | Scope.Scope> =>
+  serveCalls(
+    AdminRpcs,
+    AdminRpcs.toLayer(Effect.flatMap(nodeRegistry, (registry) => handlersFor(undefined, registry, streams)))
+  )

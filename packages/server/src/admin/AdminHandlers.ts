@@ -1,8 +1,10 @@
 /** The handlers of all admin calls. Each subject has its own file. */
 
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
-import { nodeRegistry } from "../client/schemas/NodeRegistry.ts"
+import { AccessControl } from "../access/AccessControl.ts"
+import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { ShareGroups } from "../share/ShareGroups.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
 import { clusterHandlers } from "./ClusterHandlers.ts"
@@ -16,31 +18,39 @@ import { memberHandlers } from "./MemberHandlers.ts"
 import { nodeHandlers } from "./NodeHandlers.ts"
 import { produceHandlers } from "./ProduceHandlers.ts"
 import { quotaHandlers } from "./QuotaHandlers.ts"
-import { recordHandlers } from "./RecordHandlers.ts"
+import { type OpenStreams, recordHandlers, streamLimit } from "./RecordHandlers.ts"
 import { schemaHandlers } from "./SchemaHandlers.ts"
+import { visibleShares } from "./ShareProgress.ts"
 import { statusHandlers } from "./StatusHandlers.ts"
 import { tokenHandlers } from "./TokenHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
 import { transactionHandlers } from "./TransactionHandlers.ts"
 import { inFlightHandlers } from "./traces/InFlight.ts"
 import { traceHandlers } from "./traces/TraceHandlers.ts"
+import { type Allows, allowsOf } from "./users/Permissions.ts"
 
-export const handlers = Effect.gen(function* () {
-  const kafka = yield* makeInternalClient
-  const registry = yield* nodeRegistry
+/** Returns the handlers for a user, or for the node. Whatever bypasses `kafka` and `registry` must ask `allows`. */
+export const handlersFor = Effect.fnUntraced(function* (
+  user: Requester | undefined,
+  registry: NodeRegistry | undefined,
+  streams: OpenStreams
+) {
+  const kafka = yield* makeInternalClient(user)
+  const unrestricted = user === undefined ? kafka : yield* makeInternalClient()
+  const allows: Allows = user === undefined ? () => true : allowsOf((yield* AccessControl).authorizer, user)
   return AdminRpcs.of({
-    ...(yield* statusHandlers),
+    ...(yield* statusHandlers(user)),
     ...clusterHandlers(kafka),
-    ...(yield* topicHandlers(kafka)),
+    ...(yield* topicHandlers(kafka, allows)),
     ...configHandlers(kafka),
-    ...groupHandlers(kafka, yield* ShareGroups),
+    ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows),
     ...jobHandlers(kafka),
     ...memberHandlers(kafka),
-    ...transactionHandlers(kafka),
+    ...transactionHandlers(kafka, unrestricted, allows),
     ...accessHandlers(kafka),
     ...tokenHandlers(kafka),
     ...quotaHandlers(kafka),
-    ...recordHandlers(kafka, registry),
+    ...recordHandlers(kafka, registry, streamLimit(streams, user !== undefined)),
     ...produceHandlers(kafka, registry),
     ...schemaHandlers(registry),
     ...(yield* traceHandlers),
@@ -52,4 +62,4 @@ export const handlers = Effect.gen(function* () {
 })
 
 /** The node services that the handlers require. */
-export type HandlerServices = Effect.Services<typeof handlers>
+export type HandlerServices = Effect.Services<ReturnType<typeof handlersFor>>

@@ -13,14 +13,16 @@
  * `moreCalls`: those calls do not belong to a run of the node, and the test kit restarts the node with them.
  */
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Cause, type Context, Effect, Fiber, type Scope } from "effect"
+import { principalText } from "@chronik-effect/core/security/Principal.ts"
+import { Cause, Context, Effect, Fiber, type Scope } from "effect"
 import * as HttpMiddleware from "effect/http/HttpMiddleware"
 import * as HttpRouter from "effect/http/HttpRouter"
 import { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
+import { NodeConfig } from "../config/NodeConfig.ts"
 import type { LoadServer } from "../io/HttpPort.ts"
-import { type RequestsInProgress, serveHttp } from "../io/HttpServer.ts"
-import { type AdminCalls, type CallGroup, makeAdminCalls } from "./AdminCalls.ts"
+import { clientHostOf, type RequestsInProgress, serveHttp } from "../io/HttpServer.ts"
+import { type CallGroup, makeAdminCalls } from "./AdminCalls.ts"
 import type { HandlerServices } from "./AdminHandlers.ts"
 import { type AdminKeys, type Exposure, makeGuard } from "./Guard.ts"
 import { callOverJson, listCalls } from "./JsonCalls.ts"
@@ -29,6 +31,9 @@ import { OVERLOADED, RequestPlaces } from "./RequestPlaces.ts"
 import { type Fault, fault, reply, replyWithFault } from "./Responses.ts"
 import { caughtUp, consoleFile, metricsPage, pathOf, readinessWithRegistry } from "./Routes.ts"
 import { callOverRpc } from "./RpcCalls.ts"
+import { type AdminUser, claimOf, makeLogIn, saslListenerOf } from "./users/Login.ts"
+import { INSPECT } from "./users/Permissions.ts"
+import { demand, makeUserCalls } from "./users/UserCalls.ts"
 
 export type NodeServices = HandlerServices | MetricServices | Scope.Scope
 
@@ -38,11 +43,14 @@ export interface NodeRef {
   node: Node | undefined
 }
 
+/** Without a user, the caller has a key, or needs none. */
 type Handler = (
-  request: HttpServerRequest
+  request: HttpServerRequest,
+  user: AdminUser | undefined
 ) => Effect.Effect<HttpServerResponse, Fault, RequestsInProgress | Scope.Scope>
 
 const STARTING = fault(503, "Unavailable", "The node is starting or stopping. Try again in a moment.")
+const KEY_ONLY = fault(403, "Forbidden", "No permission gives a user the testing calls. Use the admin key.")
 const DEFECT = fault(500, "Defect", "Internal error. See the node's log for details.")
 
 /** A path has one spelling, apart from a trailing slash. */
@@ -55,16 +63,20 @@ const ROUTER_CONFIG = {
 
 export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: CallGroup): LoadServer =>
   Effect.gen(function* () {
-    const guarded = makeGuarded(keys)
-    const groups = [makeNodeCalls(nodeRef), ...(moreCalls === undefined ? [] : [moreCalls])]
     const places = new RequestPlaces()
+    const guarded = makeGuarded(keys, nodeRef, places)
+    const nodeCalls = makeNodeCalls(nodeRef)
+    const groupsOf = (user: AdminUser | undefined): ReadonlyArray<CallGroup> =>
+      moreCalls === undefined
+        ? [nodeCalls(user)]
+        : [nodeCalls(user), user === undefined ? moreCalls : { ...moreCalls, calls: Effect.fail(KEY_ONLY) }]
     /** Rejects a request if too many are in progress. */
     const limited =
       (handle: Handler): Handler =>
-      (request) =>
-        Effect.flatMap(places.free, (free) => (free < 0 ? Effect.fail(OVERLOADED) : handle(request)))
-    const serving = (handle: (request: HttpServerRequest, node: Node) => ReturnType<Handler>): Handler =>
-      limited((request) => (nodeRef.node === undefined ? Effect.fail(STARTING) : handle(request, nodeRef.node)))
+      (request, user) =>
+        Effect.flatMap(places.free, (free) => (free < 0 ? Effect.fail(OVERLOADED) : handle(request, user)))
+    const serving = (handle: (...given: [...Parameters<Handler>, Node]) => ReturnType<Handler>): Handler =>
+      limited((request, user) => (nodeRef.node ? handle(request, user, nodeRef.node) : Effect.fail(STARTING)))
     const calling: typeof limited = moreCalls === undefined ? serving : limited
     const route = (path: HttpRouter.PathInput, exposure: Exposure, handle: Handler) =>
       HttpRouter.route("*", path, guarded(exposure, handle))
@@ -76,26 +88,23 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: C
       route("/ready", "public", () => readinessWithRegistry(nodeRef.node)),
       route("/caught-up", "public", () => Effect.succeed(caughtUp(nodeRef.node))),
       route("/", "public", serving(consoleFile)),
-      route("/console/*", "public", serving(consoleFile)),
-      route(
-        "/metrics",
-        "metrics",
-        serving((_, node) => Effect.provideContext(metricsPage, node))
-      ),
+      // These files hold no data. If the guard rejected them, the page could not show why its calls fail.
+      HttpRouter.route("*", "/console/*", (request) => withFaults(serving(consoleFile)(request, undefined))),
+      route("/metrics", "metrics", serving(metricsFor)),
       route(
         "/api",
         "private",
-        serving(() => Effect.succeed(reply(listCalls(groups))))
+        serving((_, user) => Effect.succeed(reply(listCalls(groupsOf(user)))))
       ),
       route(
         "/api/*",
         "private",
-        calling((request) => callOverJson(request, pathOf(request).slice("/api/".length), groups))
+        calling((request, user) => callOverJson(request, pathOf(request).slice("/api/".length), groupsOf(user)))
       ),
       route(
         "/rpc",
         "private",
-        calling((request) => callOverRpc(request, groups, places))
+        calling((request, user) => callOverRpc(request, groupsOf(user), places, user && principalText(user.principal)))
       )
     ])
     const router = yield* HttpRouter.toHttpEffect(routes)
@@ -113,27 +122,63 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: C
     Effect.provideService(HttpMiddleware.TracerDisabledWhen, () => true)
   )
 
+const withFaults = (response: ReturnType<Handler>) =>
+  Effect.catch(response, (failure) => Effect.succeed(replyWithFault(failure)))
+
 /** Returns the middleware that checks access before it runs a handler, and turns faults into responses. */
-const makeGuarded = (keys: AdminKeys) => {
-  const guard = makeGuard(keys)
-  return (exposure: Exposure, handle: Handler) => (request: HttpServerRequest) => {
-    const rejection = guard(request.headers, exposure)
-    if (rejection !== undefined) return Effect.succeed(replyWithFault(rejection))
-    return Effect.catch(handle(request), (failure) => Effect.succeed(replyWithFault(failure)))
-  }
+const makeGuarded = (keys: AdminKeys, nodeRef: NodeRef, places: RequestPlaces) => {
+  const [guard, logIn] = [makeGuard(keys), makeLogIn()]
+  const userOf = Effect.fnUntraced(function* (request: HttpServerRequest, exposure: Exposure) {
+    const [rejection, claim, { node }] = [guard(request.headers, exposure), claimOf(request), nodeRef]
+    if (rejection !== undefined && (rejection.status !== 401 || claim === undefined))
+      return yield* Effect.fail(rejection)
+    if (claim === undefined) return undefined
+    // A port without a key also applies a user's ACLs. If the node has no users, the password is meant for a proxy.
+    const hasUsers = node !== undefined && saslListenerOf(Context.get(node, NodeConfig)) !== undefined
+    if (rejection === undefined && !(exposure === "private" && "password" in claim && hasUsers)) return undefined
+    if (node === undefined) return yield* Effect.fail(STARTING)
+    // A failed login is slow, so the logins of each host count like the requests of one user.
+    const user = yield* Effect.scoped(
+      Effect.andThen(places.assign(clientHostOf(request)), Effect.provideContext(logIn(request, claim), node))
+    )
+    yield* places.assign(principalText(user.principal))
+    return user
+  })
+  return (exposure: Exposure, handle: Handler) => (request: HttpServerRequest) =>
+    withFaults(Effect.flatMap(userOf(request, exposure), (user) => handle(request, user)))
 }
 
-/** The RPC server is expensive, so it is created on first use, in the node's scope, once per run of the node. */
-const makeNodeCalls = (nodeRef: NodeRef): CallGroup => {
-  let current: { readonly node: Node; readonly calls: Fiber.Fiber<AdminCalls> } | undefined
-  const calls = Effect.suspend(() => {
+/** An RPC server is expensive, so it is created on first use, in the node's scope, once per run of the node. */
+const oncePerRun = <A>(
+  nodeRef: NodeRef,
+  make: () => Effect.Effect<A, never, NodeServices>
+): Effect.Effect<A, Fault> => {
+  let current: { readonly node: Node; readonly made: Fiber.Fiber<A> } | undefined
+  return Effect.suspend(() => {
     const { node } = nodeRef
     if (node === undefined) return Effect.fail(STARTING)
-    if (current?.node !== node) current = { node, calls: Effect.runForkWith(node)(makeAdminCalls) }
-    return Fiber.join(current.calls)
+    if (current?.node !== node) current = { node, made: Effect.runForkWith(node)(make()) }
+    return Fiber.join(current.made)
   })
-  return { rpcs: AdminRpcs.requests, views: AdminViews.requests, calls }
 }
+
+const makeNodeCalls = (nodeRef: NodeRef): ((user: AdminUser | undefined) => CallGroup) => {
+  const streams = { count: 0 }
+  const ofNode = oncePerRun(nodeRef, () => makeAdminCalls(streams))
+  const ofUsers = oncePerRun(nodeRef, () => makeUserCalls(streams))
+  return (user) => ({
+    rpcs: AdminRpcs.requests,
+    views: AdminViews.requests,
+    calls: user === undefined ? ofNode : Effect.map(ofUsers, (callsOf) => callsOf(user))
+  })
+}
+
+const metricsFor = (_: HttpServerRequest, user: AdminUser | undefined, node: Node): ReturnType<Handler> =>
+  Effect.suspend(() => (user === undefined ? Effect.void : demand(user, "Metrics", [INSPECT]))).pipe(
+    Effect.mapError(({ _tag, message }) => fault(_tag === "Forbidden" ? 403 : 401, _tag, message)),
+    Effect.andThen(metricsPage),
+    Effect.provideContext(node)
+  )
 
 const unknownPath: Handler = (request) => {
   const known = "/health, /ready, /caught-up, /, /console/, /metrics and /api"

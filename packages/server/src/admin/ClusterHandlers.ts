@@ -14,10 +14,11 @@ const TROUBLE_MAX = 1_000
 
 export const clusterHandlers = (kafka: InternalClient) => ({
   Cluster: () =>
-    Effect.map(kafka.describe(clusterHealth), ({ partitions, trouble, problems, unchecked: _, ...status }) => {
+    Effect.map(kafka.describe(clusterHealth), ({ partitions, trouble, problems, unchecked, ...status }) => {
       const worstFirst = trouble.toSorted((a, b) => Number(b.rejectsWrites) - Number(a.rejectsWrites))
       return {
         ...status,
+        ...(unchecked.length > 0 && { unchecked }),
         partitions: partitions.length,
         problems: problems.slice(0, TROUBLE_MAX),
         trouble: worstFirst.slice(0, TROUBLE_MAX),

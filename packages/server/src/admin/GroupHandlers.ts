@@ -23,6 +23,7 @@ import type { ShareGroups } from "../share/ShareGroups.ts"
 import { type InternalClient, pageOf, partitionsOf, timestampOf } from "./InternalClient.ts"
 import { knownLag, shareProgress } from "./ShareProgress.ts"
 import { consumersOf } from "./TopicUsage.ts"
+import { type Allows, onGroup } from "./users/Permissions.ts"
 
 /** The number of groups whose lag is computed concurrently. Each group requests the end offsets of its partitions. */
 const CONCURRENCY = 4
@@ -129,7 +130,7 @@ const deleteOffsets = Effect.fnUntraced(function* (
   })
 })
 
-export const groupHandlers = (kafka: InternalClient, shares: Shares) => {
+export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: Allows) => {
   const times = new LagTimes()
   return {
     Groups: (request: Input<"Groups">) =>
@@ -143,7 +144,8 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares) => {
           page,
           ({ groupId, groupType, groupState }) => {
             const summary = { group: groupId, type: groupType, state: groupState }
-            if (request.lag !== true) return Effect.succeed(summary)
+            // A user who may describe the cluster sees the names of all groups, but not their offsets.
+            if (request.lag !== true || !allows(onGroup("DESCRIBE", groupId))) return Effect.succeed(summary)
             return groupType === "share"
               ? Effect.map(shareTotals(kafka, shares, groupId, topic), (totals) => ({ ...summary, ...totals }))
               : Effect.map(lagOfGroup(kafka, groupId, topic), (lag) => ({ ...summary, lag }))

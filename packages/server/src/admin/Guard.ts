@@ -5,13 +5,14 @@
  * requests whose `Origin` or `Sec-Fetch-Site` header shows another origin. Without a configured admin key, it also
  * rejects a `Host` other than loopback, which indicates DNS rebinding.
  *
- * If an admin key is configured, requests must present it. Without a configured key, the command line ensures that the
- * port listens only on loopback, even if the node generates its own keys.
+ * If an admin key is configured, requests must present it or a user's credentials. Without a configured key, the command
+ * line ensures that the port listens only on loopback, even if the node generates its own keys.
  */
 
 import { keyedHash, nonce, sameHash } from "@chronik-effect/client/io/Secret.ts"
 import type { Headers } from "effect/http/Headers"
 import type { AdminSetting } from "../config/NodeConfig.ts"
+import { isForeignHost } from "../network/HostCheck.ts"
 import { type Fault, fault } from "./Responses.ts"
 
 /** The loopback host names. */
@@ -32,14 +33,23 @@ const hostOf = (origin: string): string => origin.replace(/^https?:\/\//, "")
 const followsLink = (headers: Headers): boolean =>
   headers.origin === undefined && headers["sec-fetch-mode"] === "navigate" && headers["sec-fetch-dest"] === "document"
 
-const rejectCrossOrigin = (headers: Headers, isPublic: boolean): Fault | undefined => {
+/** The console sends this header. A browser lets no other origin send it, because the port approves no preflight. */
+const CONSOLE_HEADER = "x-chronik-console"
+
+const rejectCrossOrigin = (headers: Headers, isPublic: boolean, hasKey: boolean): Fault | undefined => {
   if (isPublic && followsLink(headers)) return undefined
-  const { host, origin } = headers
-  const site = headers["sec-fetch-site"]
-  if (site === "cross-site" || site === "same-site" || (origin !== undefined && hostOf(origin) !== host)) {
-    return forbidden(`Cross-origin requests from ${origin ?? "another site"} are not allowed.`)
-  }
-  return undefined
+  const { host, origin, "sec-fetch-site": site } = headers
+  const crossOrigin = forbidden(`Cross-origin requests from ${origin ?? "another site"} are not allowed.`)
+  if (site === "cross-site" || site === "same-site") return crossOrigin
+  if (origin === undefined || hostOf(origin) === host) return undefined
+  // Browsers send `Sec-Fetch-Site` only over HTTPS and to localhost.
+  if (origin === "null" || (site !== "same-origin" && headers[CONSOLE_HEADER] === undefined)) return crossOrigin
+  // A proxy has replaced `Host`, so only the origin can show DNS rebinding. With HTTPS, the certificate prevents it.
+  if (hasKey || origin.startsWith("https://") || !isForeignHost(hostOf(origin), [])) return undefined
+  return forbidden(
+    `The admin port has no key, so it rejects ${origin}, which could be DNS rebinding. Start the node with ` +
+      "--admin-key-file, or let the proxy use HTTPS."
+  )
 }
 
 /**
@@ -48,6 +58,7 @@ const rejectCrossOrigin = (headers: Headers, isPublic: boolean): Fault | undefin
  */
 export type Exposure = "public" | "metrics" | "private"
 
+/** Returns the rejection of a request, if any. With status 401, the request lacks a key, but may be a user's. */
 export type Guard = (headers: Headers, exposure: Exposure) => Fault | undefined
 
 export type AdminKeys = Pick<AdminSetting, "key" | "metricsKey" | "generated">
@@ -55,23 +66,27 @@ export type AdminKeys = Pick<AdminSetting, "key" | "metricsKey" | "generated">
 export const makeGuard = ({ key, metricsKey, generated }: AdminKeys): Guard => {
   const salt = nonce()
   const hashOf = (text: Uint8Array) => keyedHash(salt, text)
-  const expected = (key === undefined ? generated?.accepted : [key])?.map(hashOf)
+  const ofAdmin = (key === undefined ? (generated?.accepted ?? []) : [key]).map(hashOf)
+  const ofMetrics = metricsKey === undefined ? [] : [hashOf(metricsKey)]
+  const needsKey = { public: false, metrics: (key ?? metricsKey) !== undefined, private: ofAdmin.length > 0 }
   const where =
     key === undefined ? " The node generated the key: see admin.key in its data directory, or its startup output." : ""
-  const rejectWrongKey = (headers: Headers): Fault | undefined => {
-    if (expected === undefined) return undefined
+  const keyProblem = (headers: Headers, exposure: Exposure): string | undefined => {
     const given = /^Bearer +(\S+) *$/i.exec(headers.authorization ?? "")?.[1]
     const hash = hashOf(new TextEncoder().encode(given))
-    if (given !== undefined && expected.some((one) => sameHash(hash, one))) return undefined
-    const message =
-      given === undefined
-        ? "This node requires its admin key. Pass it with --admin-key-file, or in the header Authorization: " +
-          `Bearer KEY.${where}`
-        : "This is not the admin key of this node."
-    return fault(401, "Unauthorized", message)
+    const isGiven = (one: Uint8Array): boolean => given !== undefined && sameHash(hash, one)
+    if (ofAdmin.some(isGiven)) return undefined
+    if (ofMetrics.some(isGiven)) return exposure === "metrics" ? undefined : "The metrics key opens only /metrics."
+    if (exposure === "metrics" && metricsKey !== undefined) {
+      return "/metrics requires the metrics key or the admin key, in the header Authorization: Bearer KEY."
+    }
+    return given === undefined
+      ? "This node requires its admin key or a user. Pass --admin-key-file or --user, or send the header " +
+          `Authorization: Bearer KEY, or Basic credentials.${where}`
+      : "This is not the admin key of this node."
   }
   return (headers, exposure) => {
-    const page = rejectCrossOrigin(headers, exposure === "public")
+    const page = rejectCrossOrigin(headers, exposure === "public", needsKey.private)
     if (page !== undefined) return page
     if (key === undefined && !LOOPBACK_HOST.test(headers.host ?? "")) {
       return forbidden(
@@ -79,12 +94,7 @@ export const makeGuard = ({ key, metricsKey, generated }: AdminKeys): Guard => {
           "accepts only localhost."
       )
     }
-    if (exposure === "metrics" && metricsKey !== undefined) {
-      const given = hashOf(new TextEncoder().encode(/^Bearer +(\S+) *$/i.exec(headers.authorization ?? "")?.[1]))
-      const isAccepted = [hashOf(metricsKey), ...(expected ?? [])].some((one) => sameHash(given, one))
-      return isAccepted ? undefined : fault(401, "Unauthorized", "/metrics requires the metrics key or the admin key.")
-    }
-    const needsKey = exposure === "private" || (exposure === "metrics" && key !== undefined)
-    return needsKey ? rejectWrongKey(headers) : undefined
+    const problem = needsKey[exposure] ? keyProblem(headers, exposure) : undefined
+    return problem === undefined ? undefined : fault(401, "Unauthorized", problem)
   }
 }

@@ -6,7 +6,7 @@ import type { NodeRef } from "./AdminServer.ts"
 import { responsesTo } from "./RpcCalls.ts"
 
 const makeServer = Effect.gen(function* () {
-  const calls = yield* makeAdminCalls
+  const calls = yield* makeAdminCalls()
   const stopped = yield* Effect.acquireRelease(Latch.make(), (latch) => latch.open)
   return (request: RpcMessage.RequestEncoded) => Stream.interruptWhen(responsesTo(calls, [request]), stopped.await)
 })

@@ -8,6 +8,7 @@ import type { Connection } from "@chronik-effect/client/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect, type Scope } from "effect"
 import { inProcessClients } from "../security/InProcessClient.ts"
 
@@ -41,10 +42,10 @@ export interface InternalClient {
   readonly dedicated: Effect.Effect<KafkaClient, never, Scope.Scope>
 }
 
-/** Creates the client. It connects on the first call, and its connections close with the scope. */
-export const makeInternalClient = Effect.gen(function* () {
+/** Creates a user's client, or the node's. It connects on the first call, and its connections close with the scope. */
+export const makeInternalClient = Effect.fnUntraced(function* (user?: Requester) {
   const options = { clientId: "chronik-effect-admin", timeoutMs: TIMEOUT_MS, passOverMs: SKIP_BROKER_AFTER_MS }
-  const { thisNode, make: dedicated } = yield* inProcessClients(options)
+  const { thisNode, make: dedicated } = yield* inProcessClients(options, user)
   const client = yield* dedicated
   const onResource = <A>(call: Call<A>) => Effect.mapError(call(client), adminErrorOf)
   const request = <A>(call: Call<A>) =>
@@ -52,14 +53,19 @@ export const makeInternalClient = Effect.gen(function* () {
       error.retriable || UNKNOWN.has(error.code) ? new Unavailable(fieldsOf(error)) : new InvalidInput(fieldsOf(error))
     )
   const describe = <A>(call: Call<A>) =>
-    Effect.catchTag(request(call), "InvalidInput", ({ message }) =>
-      Effect.andThen(Effect.logError(`An admin call failed: ${message}`), Effect.fail(new Defect({ message })))
+    Effect.catchTag(request(call), "InvalidInput", ({ message, code }) =>
+      isDenial(code)
+        ? Effect.fail(new Defect({ message, code }))
+        : Effect.andThen(Effect.logError(`An admin call failed: ${message}`), Effect.fail(new Defect({ message })))
     )
   const atThisNode: InternalClient["atThisNode"] = (call) => (own) =>
     Effect.scoped(Effect.flatMap(own.dedicated(thisNode), call))
   const internal: InternalClient = Object.assign(onResource, { request, describe, atThisNode, dedicated })
   return internal
 })
+
+/** An error with such a code reaches the user as `Forbidden`. */
+export const isDenial = (code: string | undefined): code is string => code?.endsWith("_AUTHORIZATION_FAILED") === true
 
 const fieldsOf = ({ code, message }: ClientError) =>
   code === ErrorCode.NONE ? { message } : { message, code: errorName(code) }

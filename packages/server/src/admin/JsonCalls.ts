@@ -6,7 +6,7 @@
  * keep-alives.
  */
 
-import type { AdminError } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { AdminError, Forbidden, Unauthorized } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Failed, TimedOut } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { Cause, Effect, Queue, type Scope, Stream } from "effect"
@@ -22,8 +22,10 @@ const SEND_HEADERS_AFTER_MS = 200
 /** An idle stream sends a blank line this often, so that neither the client nor a proxy considers it dead. */
 const HEARTBEAT_MS = 15_000
 
-const STATUS: Readonly<Record<(AdminError | Failed | TimedOut)["_tag"], number>> = {
+const STATUS: Readonly<Record<(AdminError | Unauthorized | Forbidden | Failed | TimedOut)["_tag"], number>> = {
   InvalidInput: 400,
+  Unauthorized: 401,
+  Forbidden: 403,
   NotFound: 404,
   Unavailable: 503,
   Failed: 409,

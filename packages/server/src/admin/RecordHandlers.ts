@@ -189,24 +189,29 @@ const ALL = -1
 const decoderOf = (registry: NodeRegistry | undefined, { decode = true }: Input<"Records">) =>
   registry !== undefined && decode ? new RecordDecoder(new RegistryClient(registry.transport)) : undefined
 
+/** The streams of records that are open. Users may fill only half of the limit. */
+export interface OpenStreams {
+  count: number
+}
+
 /** Returns an effect that counts a stream until its scope closes, and fails if the node lacks the memory for it. */
-const makeStreamLimit = () => {
-  let streams = 0
+export const streamLimit = (streams: OpenStreams, isUser: boolean) => {
+  const limit = Math.ceil(MEMORY.recordStreams / (isUser ? 2 : 1))
   const message =
-    `This node has memory for ${MEMORY.recordStreams} streams of records, and all are in use. ` +
+    `This node has memory for ${limit} streams of records, and all are in use. ` +
     "Close streams that are no longer needed, or give the node more memory."
   return Effect.acquireRelease(
     Effect.suspend(() =>
-      streams < MEMORY.recordStreams ? Effect.succeed(streams++) : Effect.fail(new Unavailable({ message }))
+      streams.count < limit ? Effect.succeed(streams.count++) : Effect.fail(new Unavailable({ message }))
     ),
-    () => Effect.sync(() => streams--)
+    () => Effect.sync(() => streams.count--)
   )
 }
 
 export const recordHandlers = (
   kafka: InternalClient,
   registry: NodeRegistry | undefined,
-  admit = makeStreamLimit()
+  admit: ReturnType<typeof streamLimit>
 ) => ({
   DeleteRecords: ({ topic, partition, offset = ALL }: Input<"DeleteRecords">) =>
     Effect.map(

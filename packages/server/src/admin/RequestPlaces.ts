@@ -11,8 +11,21 @@ export const OVERLOADED: Fault = fault(
     "Close streams that are no longer needed, or try again in a moment."
 )
 
+const PER_USER_MAX = 16
+/** The other places are reserved for the keys. */
+const ALL_USERS_MAX = REQUESTS_MAX - 16
+
+export const USER_OVERLOADED: Fault = fault(
+  503,
+  "Unavailable",
+  `The admin port has reached its limit of ${PER_USER_MAX} requests and streams per user, or ${ALL_USERS_MAX} for ` +
+    "all users. Close streams that are no longer needed, or try again in a moment."
+)
+
 export class RequestPlaces {
   #further = 0
+  #ofUsers = 0
+  readonly #byUser = new Map<string, number>()
 
   /** The number of free places. It is negative if the current request has none. */
   readonly free: Effect.Effect<number, never, RequestsInProgress> = RequestsInProgress.useSync(
@@ -20,14 +33,42 @@ export class RequestPlaces {
   )
 
   /** Takes up to `wanted` further places until the scope closes, and returns their number. */
-  take(wanted: number): Effect.Effect<number, never, RequestsInProgress | Scope.Scope> {
+  take(wanted: number, user?: string): Effect.Effect<number, never, RequestsInProgress | Scope.Scope> {
     return Effect.acquireRelease(
       Effect.map(this.free, (free) => {
-        const taken = Math.max(0, Math.min(wanted, free))
+        const taken = Math.max(0, Math.min(wanted, free, this.#freeFor(user)))
+        this.#count(user, taken)
         this.#further += taken
         return taken
       }),
-      (taken) => Effect.sync(() => (this.#further -= taken))
+      (taken) =>
+        Effect.sync(() => {
+          this.#further -= taken
+          this.#count(user, -taken)
+        })
     )
+  }
+
+  /** Counts the current request toward a user's limit until the scope closes. */
+  assign(user: string): Effect.Effect<void, Fault, Scope.Scope> {
+    return Effect.acquireRelease(
+      Effect.suspend(() =>
+        this.#freeFor(user) > 0 ? Effect.succeed(this.#count(user, 1)) : Effect.fail(USER_OVERLOADED)
+      ),
+      () => Effect.sync(() => this.#count(user, -1))
+    )
+  }
+
+  #freeFor(user: string | undefined): number {
+    if (user === undefined) return Number.POSITIVE_INFINITY
+    return Math.min(PER_USER_MAX - (this.#byUser.get(user) ?? 0), ALL_USERS_MAX - this.#ofUsers)
+  }
+
+  #count(user: string | undefined, change: number): void {
+    if (user === undefined) return
+    this.#ofUsers += change
+    const held = (this.#byUser.get(user) ?? 0) + change
+    if (held === 0) this.#byUser.delete(user)
+    else this.#byUser.set(user, held)
   }
 }

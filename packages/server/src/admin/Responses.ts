@@ -85,7 +85,8 @@ export const replyWithFault = ({
 export const lines = (text: Stream.Stream<string | Uint8Array>): HttpServerResponse.HttpServerResponse =>
   HttpServerResponse.stream(
     Stream.map(Stream.prepend(text, [""]), (part) => (typeof part === "string" ? encoder.encode(part) : part)),
-    { headers: HEADERS, contentType: "application/x-ndjson; charset=utf-8" }
+    // Without this header, nginx holds back the lines until its buffer is full.
+    { headers: { ...HEADERS, "x-accel-buffering": "no" }, contentType: "application/x-ndjson; charset=utf-8" }
   )
 
 const encoder = new TextEncoder()

@@ -7,7 +7,7 @@ import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSchema, RpcSerialization } from "effect/rpc"
 import type { RequestsInProgress } from "../io/HttpServer.ts"
 import type { AdminCalls, Caller, CallGroup } from "./AdminCalls.ts"
-import { OVERLOADED, type RequestPlaces } from "./RequestPlaces.ts"
+import { OVERLOADED, type RequestPlaces, USER_OVERLOADED } from "./RequestPlaces.ts"
 import { bodyOf, type Fault, fault, jsonOf, lines, wrongMethod } from "./Responses.ts"
 
 /** A blank line is sent at this interval, because `fetch` and proxies close a response that stays silent. */
@@ -19,7 +19,8 @@ const CALLS_AT_ONCE = 4
 export const callOverRpc = Effect.fnUntraced(function* (
   request: HttpServerRequest,
   groups: ReadonlyArray<CallGroup>,
-  places: RequestPlaces
+  places: RequestPlaces,
+  user: string | undefined
 ): Effect.fn.Return<HttpServerResponse, Fault, RequestsInProgress | Scope.Scope> {
   if (request.method !== "POST") return yield* wrongMethod("POST", "The method must be POST.")
   const parser = RpcSerialization.ndjson.makeUnsafe()
@@ -32,7 +33,7 @@ export const callOverRpc = Effect.fnUntraced(function* (
   }
   const requests = messages.filter((message) => message._tag === "Request")
   const streams = requests.filter(isStream)
-  const rejected = streams.slice(1 + (yield* places.take(streams.length - 1)))
+  const rejected = streams.slice(1 + (yield* places.take(streams.length - 1, user)))
   const queued = requests.filter((call) => !isStream(call)).slice(CALLS_AT_ONCE)
   const notNow = new Set<RpcMessage.FromClientEncoded>([...rejected, ...queued])
   const callsOf = new Map<CallGroup, AdminCalls>()
@@ -47,7 +48,7 @@ export const callOverRpc = Effect.fnUntraced(function* (
     concurrency: CALLS_AT_ONCE
   })
   const responses = Stream.map(
-    Stream.mergeAll([...now, Stream.fromArray(rejected.map(overloaded)), later], {
+    Stream.mergeAll([...now, Stream.fromArray(rejected.map((call) => overloaded(call, user))), later], {
       concurrency: "unbounded",
       bufferSize: 1
     }),
@@ -57,8 +58,9 @@ export const callOverRpc = Effect.fnUntraced(function* (
   return lines(Stream.merge(responses, keepAlives, { haltStrategy: "left" }))
 })
 
-const overloaded = ({ id }: RpcMessage.RequestEncoded): RpcMessage.FromServerEncoded => {
-  const error = { _tag: OVERLOADED._tag, message: OVERLOADED.message }
+const overloaded = ({ id }: RpcMessage.RequestEncoded, user: string | undefined): RpcMessage.FromServerEncoded => {
+  const { _tag, message } = user === undefined ? OVERLOADED : USER_OVERLOADED
+  const error = { _tag, message }
   return { _tag: "Exit", requestId: id, exit: { _tag: "Failure", cause: [{ _tag: "Fail", error }] } }
 }
 

@@ -1,4 +1,4 @@
-/** Admin handlers for schemas. They call the node's registry through its REST API, with the node's own permissions. */
+/** Admin handlers for schemas. They call the node's registry through its REST API, with the caller's permissions. */
 import { InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"

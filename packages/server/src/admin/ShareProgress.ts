@@ -5,6 +5,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { ShareGroups } from "../share/ShareGroups.ts"
 import type { SharePartitionProgress } from "../share/ShareProgress.ts"
+import { type Allows, onTopic } from "./users/Permissions.ts"
 
 /** Returns the group's partitions, sorted by topic and partition. */
 export const shareProgress = (
@@ -16,6 +17,16 @@ export const shareProgress = (
       ? Effect.succeed(partitions.toSorted(byTopicPartition))
       : brokerError(errorCode, `Group ${groupId}`)
   )
+
+/** Leaves out the progress in topics that the caller may not describe, as Kafka's protocol does. */
+export const visibleShares = (shares: ShareGroups["Service"], allows: Allows): ShareGroups["Service"] => ({
+  ...shares,
+  progress: (groupId) =>
+    Effect.map(shares.progress(groupId), (found) => ({
+      ...found,
+      partitions: found.partitions.filter(({ topic }) => allows(onTopic("DESCRIBE", topic)))
+    }))
+})
 
 /** Adds up the lag of the partitions in which it is known. */
 export const knownLag = (partitions: ReadonlyArray<SharePartitionProgress>): number =>

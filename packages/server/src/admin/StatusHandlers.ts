@@ -1,5 +1,7 @@
 /** The admin handler for `Status`, which describes this node and lists the nodes of its cluster. */
 import type { BrokerImage, EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { VERSION } from "../config/Version.ts"
@@ -18,7 +20,7 @@ const nodeOf = ({ nodeId, endpoints, fenced }: BrokerImage) => {
   }
 }
 
-export const statusHandlers = Effect.gen(function* () {
+export const statusHandlers = Effect.fnUntraced(function* (user: Requester | undefined) {
   const { nodeId, durability } = yield* NodeConfig
   const { image } = yield* MetadataStore
   const { startedAtMs } = yield* AdminPort
@@ -34,6 +36,7 @@ export const statusHandlers = Effect.gen(function* () {
           startedAtMs,
           nowMs: clock.currentTimeMillisUnsafe(),
           durability,
+          ...(user && { principal: principalText(user.principal) }),
           nodes: [...brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map(nodeOf)
         }
       })

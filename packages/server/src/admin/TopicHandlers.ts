@@ -15,6 +15,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { textsOf } from "./ConfigHandlers.ts"
 import { type InternalClient, pageOf } from "./InternalClient.ts"
 import { recordCounts } from "./TopicUsage.ts"
+import { type Allows, onCluster, onTopic } from "./users/Permissions.ts"
 
 const CONCURRENCY = 16
 
@@ -26,10 +27,11 @@ const nameOf = ({ name }: TopicImage): string => name
 const lacksReplicas = ({ isr, replicas, adding }: PartitionImage): boolean =>
   isr.length < replicas.length - adding.length
 
-export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient) {
+export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient, allows: Allows) {
   const { image } = yield* MetadataStore
   const partitions = yield* Partitions
 
+  const seesSizes = allows(onCluster("DESCRIBE"))
   const summaryOf = ({ name, topicId, internal, partitions: all }: TopicImage) => ({
     topic: name,
     id: topicId,
@@ -38,7 +40,9 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient)
     replicationFactor: all[0]?.replicas.length ?? 0,
     underReplicated: all.filter(lacksReplicas).length,
     offline: all.filter(({ leader }) => leader < 0).length,
-    bytesHere: all.reduce((sum, { partition }) => sum + (partitions.find(name, partition)?.store.sizeBytes ?? 0), 0)
+    bytesHere: seesSizes
+      ? all.reduce((sum, { partition }) => sum + (partitions.find(name, partition)?.store.sizeBytes ?? 0), 0)
+      : -1
   })
 
   const positionOf = (client: KafkaClient, topic: string, { partition, leader, ...image }: PartitionImage) =>
@@ -59,7 +63,7 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient)
   return {
     Topics: (request: Input<"Topics">) =>
       Effect.gen(function* () {
-        const all = [...image().topics()]
+        const all = [...image().topics()].filter(({ name }) => allows(onTopic("DESCRIBE", name)))
         const { hideInternal = false, search } = request
         const { page, leftOut } = pageOf(hideInternal ? all.filter(isUserTopic) : all, nameOf, request)
         const internal = all.filter((topic) => !isUserTopic(topic))
@@ -76,7 +80,8 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient)
         const positions = yield* kafka((client) =>
           Effect.forEach(topic.partitions, (one) => positionOf(client, name, one), { concurrency: CONCURRENCY })
         )
-        const { topicId: id, internal, configs } = topic
+        const { topicId: id, internal } = topic
+        const configs = allows(onTopic("DESCRIBE_CONFIGS", name)) ? topic.configs : []
         return { topic: name, id, internal, partitions: positions, configs: Object.fromEntries(configs) }
       }),
     CreateTopic: (request: Input<"CreateTopic">) => {

@@ -25,10 +25,11 @@ const BATCH_SIZE = 500
 const COUNT_TIMEOUT_MS = 5_000
 /** The last version of OffsetFetch that identifies topics by name. */
 const OFFSETS_BY_NAME = 9
-/** A listed share group may have been deleted since, or share groups may be disabled. */
+/** A listed group may have been deleted since or be closed to the user, or share groups may be disabled. */
 const HARMLESS: ReadonlySet<number> = new Set([
   ErrorCode.NONE,
   ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.GROUP_AUTHORIZATION_FAILED,
   ErrorCode.UNSUPPORTED_VERSION
 ])
 
@@ -97,7 +98,7 @@ const committedIn = Effect.fnUntraced(function* (
 ) {
   const request = { groups: groups.map(({ groupId }) => ({ groupId, topics: null })) }
   const response = yield* connection.requestIn(OffsetFetchApi, OFFSETS_BY_NAME, request)
-  const failed = response.groups.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+  const failed = response.groups.find(({ errorCode }) => !HARMLESS.has(errorCode))
   if (failed !== undefined) return yield* brokerError(failed.errorCode, `Group ${failed.groupId}`)
   return response.groups.filter(({ topics }) => topics.some(({ name }) => name === topic)).map(({ groupId }) => groupId)
 })

@@ -5,6 +5,7 @@ import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.t
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
+import { type Allows, onTopic } from "./users/Permissions.ts"
 
 /** The default idle time after which a transaction is checked for hanging. The admin API documents this value. */
 const HANGING_MS = 15 * 60_000
@@ -15,7 +16,8 @@ const summaryOf = ({ transactionalId, transactionState, producerId }: Transactio
   producerId
 })
 
-export const transactionHandlers = (kafka: InternalClient) => ({
+/** `unrestricted` decides what is hanging. To a user, a live transaction with a hidden id would seem to be. */
+export const transactionHandlers = (kafka: InternalClient, unrestricted: InternalClient, allows: Allows) => ({
   Transactions: (request: Input<"Transactions">) =>
     Effect.map(kafka.request(TransactionAdmin.listTransactions), (all) => {
       const { page, leftOut } = pageOf(all, (one) => one.transactionalId, request)
@@ -32,7 +34,9 @@ export const transactionHandlers = (kafka: InternalClient) => ({
     }
   }),
   HangingTransactions: Effect.fnUntraced(function* ({ olderThanMs }: Input<"HangingTransactions">) {
-    const hanging = yield* kafka.request((client) => TransactionAdmin.findHanging(client, olderThanMs ?? HANGING_MS))
+    const hanging = yield* unrestricted.request((client) =>
+      TransactionAdmin.findHanging(client, olderThanMs ?? HANGING_MS, (topic) => allows(onTopic("READ", topic)))
+    )
     return hanging.map(({ topic, partition, producer }) => ({
       topic,
       partition,
@@ -48,7 +52,7 @@ export const transactionHandlers = (kafka: InternalClient) => ({
     if (found === undefined) return yield* new NotFound({ message: `No open transaction starts at ${place}.` })
     // Abort only a hanging transaction. A live transaction could be aborted in this partition and committed in its
     // other partitions, which would break atomicity.
-    const hanging = yield* kafka((client) => TransactionAdmin.hangingAmong(client, [found]))
+    const hanging = yield* unrestricted((client) => TransactionAdmin.hangingAmong(client, [found]))
     if (hanging.length === 0) {
       return yield* new InvalidInput({
         message: `The transaction at ${place} is not hanging: its coordinator will complete it.`

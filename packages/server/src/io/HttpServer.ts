@@ -10,7 +10,7 @@ import type { Socket } from "node:net"
 import type { TLSSocket } from "node:tls"
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
 import * as NodeHttpServerRequest from "@effect/platform-node/NodeHttpServerRequest"
-import { Context, Effect, Scope } from "effect"
+import { Context, Effect, Option, Scope } from "effect"
 import type * as HttpServerRequest from "effect/http/HttpServerRequest"
 import type * as HttpServerResponse from "effect/http/HttpServerResponse"
 import { HEADERS_MS_MAX, type HttpConnection, type ServeHttp } from "./HttpPort.ts"
@@ -108,3 +108,10 @@ export const clientCertificateOf = (request: HttpServerRequest.HttpServerRequest
   const socket = NodeHttpServerRequest.toIncomingMessage(request).socket as Partial<TLSSocket>
   return socket.authorized === true ? socket.getPeerCertificate?.().raw : undefined
 }
+
+export const isEncrypted = (request: HttpServerRequest.HttpServerRequest): boolean =>
+  "encrypted" in NodeHttpServerRequest.toIncomingMessage(request).socket
+
+/** Returns the IP address of the connection. A proxy's headers are ignored, because any client can send them. */
+export const clientHostOf = (request: HttpServerRequest.HttpServerRequest): string =>
+  Option.getOrElse(request.remoteAddress, () => "").replace(/^::ffff:/, "")

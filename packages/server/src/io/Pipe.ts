@@ -12,7 +12,7 @@ import type { NetSocket, SocketEvents } from "./Net.ts"
 const ADDRESS = "127.0.0.1"
 
 class Pipe implements NetSocket, ClientSocket {
-  readonly remoteAddress = ADDRESS
+  readonly remoteAddress: string
   readonly remotePort = 0
   /** Always 0, because the client side accepts everything immediately. */
   readonly unsentBytes = 0
@@ -24,7 +24,8 @@ class Pipe implements NetSocket, ClientSocket {
   #reading = true
   #open = true
 
-  constructor(client: ClientSocketHandlers) {
+  constructor(client: ClientSocketHandlers, remoteAddress: string) {
+    this.remoteAddress = remoteAddress
     this.#client = client
   }
 
@@ -116,8 +117,12 @@ class Pipe implements NetSocket, ClientSocket {
 }
 
 /** Opens a pipe. Passes the server end to `accept` and returns the client end. */
-export const openPipe = (handlers: ClientSocketHandlers, accept: (socket: NetSocket) => void): ClientSocket => {
-  const pipe = new Pipe(handlers)
+export const openPipe = (
+  handlers: ClientSocketHandlers,
+  accept: (socket: NetSocket) => void,
+  from: string = ADDRESS
+): ClientSocket => {
+  const pipe = new Pipe(handlers, from)
   accept(pipe)
   return pipe
 }

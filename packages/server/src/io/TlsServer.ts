@@ -15,7 +15,7 @@ import { Data } from "effect"
 import type { NetSocket } from "./Net.ts"
 import { type Outcome, SecuredSocket } from "./SecuredSocket.ts"
 
-export type ClientCertificates = "none" | "requested" | "required"
+export type ClientCertificates = "optional" | "none" | "requested" | "required"
 
 /** The certificate, key and trusted CAs, as PEM. */
 export interface TlsFiles extends Pick<SecureContextOptions, "minVersion" | "maxVersion" | "ciphers"> {
@@ -152,9 +152,9 @@ const logRejections = (warn: TlsSettings["warn"]) => {
   }
 }
 
-/** Returns whether the client presented an untrusted certificate, even if a certificate was optional. */
+/** Returns whether the client presented an untrusted certificate, which only `optional` tolerates. */
 const hasUntrustedCertificate = (socket: TLSSocket, clients: ClientCertificates): boolean =>
-  clients !== "none" && !socket.authorized && socket.getPeerX509Certificate() !== undefined
+  clients !== "none" && clients !== "optional" && !socket.authorized && socket.getPeerX509Certificate() !== undefined
 
 const createOrReject = <A>(make: () => A): A => {
   try {

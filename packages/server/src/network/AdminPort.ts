@@ -4,15 +4,18 @@
  * The admin server (`admin/`) is loaded on the first connection, so an unused admin port costs only an open socket. The
  * port is bound early so that operators can ask a starting node what it is waiting for.
  */
+
+import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Clock, Context, Effect, Layer, type Scope } from "effect"
+import { usesTls } from "../config/Listeners.ts"
 import { type AdminSetting, advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
 import { routableAddress } from "../io/Host.ts"
 import { type HttpPort, type LoadServer, listenHttp } from "../io/HttpPort.ts"
 import type { ListenError } from "../io/Net.ts"
 import type { CertificateRejected, TlsServer } from "../io/TlsServer.ts"
 import type { AdminAddress } from "../observe/StartReport.ts"
-import { hasCertificate, makeCertificates, monitored } from "./Certificates.ts"
+import { type Certificates, hasCertificate, makeCertificates, monitored } from "./Certificates.ts"
 
 /**
  * The listener's name in the metadata. It is listed after the client listeners, because clients use the first endpoint
@@ -28,6 +31,8 @@ export class AdminPort extends Context.Service<
     /** The endpoints to register with the cluster. Empty if the admin port is disabled. */
     readonly endpoints: ReadonlyArray<EndpointImage>
     readonly startedAtMs: number
+    /** The TLS setup, which has the stores and rules of the first listener with TLS. */
+    readonly certificates?: Certificates | undefined
   }
 >()("chronik/AdminPort") {
   static readonly layer = (load: LoadServer): Layer.Layer<AdminPort, ListenError | CertificateRejected, NodeConfig> =>
@@ -39,17 +44,18 @@ export class AdminPort extends Context.Service<
         const { admin } = config
         if (admin === undefined || admin === "off")
           return AdminPort.of({ bound: undefined, endpoints: [], startedAtMs })
-        // Clients authenticate with the admin key, not with a certificate.
-        const tls = hasCertificate(config)
-          ? (yield* makeCertificates(config, "none").pipe(monitored(config, "admin"))).server
+        const listener = config.listeners.find(({ protocol }) => usesTls(protocol))
+        const clients = listener && clientAuthOf(config.broker, listener) !== "none" ? "optional" : "none"
+        const certificates = hasCertificate(config)
+          ? yield* makeCertificates(config, clients).pipe(monitored(config, "admin"))
           : undefined
-        const { address: boundAddress, ...bound } = yield* bindPort(admin, load, tls)
+        const { address: boundAddress, ...bound } = yield* bindPort(admin, load, certificates?.server)
         admin.generated?.onBound(boundAddress, bound.port)
         const advertised = config.advertised === undefined ? undefined : { host: config.advertised.host }
         const address = advertisedAddress({ host: admin.host, advertised }, bound.port, routableAddress())
         const host = isLoopback(admin.host) ? admin.host : address.host
         const endpoint = { listener: ADMIN_LISTENER, host, port: bound.port, securityProtocol: "PLAINTEXT" }
-        return AdminPort.of({ bound, endpoints: [endpoint], startedAtMs })
+        return AdminPort.of({ bound, endpoints: [endpoint], startedAtMs, certificates })
       })
     )
 }

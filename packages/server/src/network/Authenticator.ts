@@ -24,12 +24,22 @@ export interface AuthenticatingConnection extends Connection {
 /** What an HTTP client sends in its `Authorization` header. */
 export type Credentials = { readonly user: string; readonly password: string } | { readonly token: string }
 
+export interface Identity {
+  readonly principal: Principal
+  /** When the credential expires, in Unix milliseconds. The client must re-authenticate before then. */
+  readonly expiresMs?: number | undefined
+  /**
+   * Whether the credential is still valid. Once the user is removed or has a new password, the connection is closed.
+   */
+  readonly isValid: () => boolean
+}
+
 export interface Authenticator {
   /** Checks credentials as the listener would. `message` is for the client, and `reason` for the log. */
   readonly logIn: (
     listener: string,
     credentials: Credentials
-  ) => Effect.Effect<Principal, { readonly message: string; readonly reason: string }>
+  ) => Effect.Effect<Identity, { readonly message: string; readonly reason: string }>
   /** Returns the request handler for a new connection. `warn` logs a warning, with rate limiting. */
   readonly accept: (
     connection: AuthenticatingConnection,

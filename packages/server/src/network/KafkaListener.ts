@@ -105,9 +105,9 @@ export class KafkaListener extends Context.Service<
     readonly port: number
     /**
      * Opens an in-process connection that is already authenticated as `principal`. It counts as a connection of the
-     * first listener.
+     * first listener, from `host` or else from loopback.
      */
-    readonly connectInProcess: (principal: Principal, handlers: ClientSocketHandlers) => ClientSocket
+    readonly connectInProcess: (principal: Principal, handlers: ClientSocketHandlers, host?: string) => ClientSocket
     /** Lists the requests that are waiting on any connection. */
     readonly waiting: () => ReadonlyArray<WaitingRequest>
     /** Live counters, read by metrics. */
@@ -173,8 +173,8 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
   return KafkaListener.of({
     host: port.host,
     port: port.port,
-    connectInProcess: (principal, handlers) =>
-      openPipe(handlers, (socket) => connections.add(socket, { name: port.listeners[0]!.name, principal })),
+    connectInProcess: (principal, handlers, host) =>
+      openPipe(handlers, (socket) => connections.add(socket, { name: port.listeners[0]!.name, principal }), host),
     waiting: () => [...connections.all].flatMap((connection) => [...connection.waiting()]),
     stats: traffic.stats,
     receivedBytesInUse: () => traffic.slabs.bytesInUse,

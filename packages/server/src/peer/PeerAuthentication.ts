@@ -128,7 +128,7 @@ export class HandshakeAcceptor {
   constructor(credentials: Credentials) {
     this.#credentials = credentials
     this.#self = credentials.identity()
-    this.#claims = { ...claimsWith(this.#self, nonce()), tunnels: true }
+    this.#claims = { ...claimsWith(this.#self, nonce()), tunnels: true, userTunnels: true }
   }
 
   /** Processes a handshake message. Throws a `ProtocolError` if the bytes are not a handshake message. */

@@ -318,11 +318,15 @@ const tunnelsOf = (links: PeerLinks, credentials: Credentials, connect: Connect)
     open: (peer, kind, handlers) =>
       Effect.suspend(() => {
         const outbound = links.outbound.get(peer)
-        if (outbound !== undefined && identityOf(peer)?.tunnels === true) {
+        if (outbound !== undefined && identityOf(peer)?.[kind === "user" ? "userTunnels" : "tunnels"] === true) {
           return Effect.provideService(openTunnel(outbound.calls, kind, credentials, handlers), Addresses, connect)
         }
         const { host, port } = outbound?.address ?? { host: `node ${peer}`, port: 0 }
-        return Effect.fail(new ConnectFailed({ host, port, code: `node ${peer} is not connected to this node` }))
+        const reason =
+          kind === "user" && identityOf(peer) !== undefined
+            ? "is too old for the admin calls of users; upgrade it, or use the admin key"
+            : "is not connected to this node"
+        return Effect.fail(new ConnectFailed({ host, port, code: `node ${peer} ${reason}` }))
       }),
     serve: (service) => {
       links.tunnels = service

@@ -38,6 +38,7 @@ export interface PeerIdentity {
   readonly founders?: ReadonlyArray<number> | undefined
   /** Whether the node accepts tunnels (see `PeerTunnels`). Undefined for an older release. */
   readonly tunnels?: boolean | undefined
+  readonly userTunnels?: boolean | undefined
   /** The node's wall clock when it opened the connection. Undefined for an older release. */
   readonly wallMs?: number | undefined
 }

@@ -12,7 +12,8 @@ import { Deferred, Effect } from "effect"
 import type { NodeAccess } from "../access/AccessControl.ts"
 import type { Denial } from "../access/Audit.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
-import type { Authenticator, Credentials } from "../network/Authenticator.ts"
+import type { Authenticator } from "../network/Authenticator.ts"
+import { credentialsOf } from "../security/HttpLogin.ts"
 
 export const AUDITED_API = "SchemaRegistry"
 
@@ -85,13 +86,6 @@ export const withPermissions = <A>(
   )
 }
 
-const credentialsOf = (authorization: string): Credentials | undefined => {
-  const [, scheme, value = ""] = /^(Basic|Bearer) +([\x21-\x7e]+) *$/i.exec(authorization) ?? []
-  if (scheme?.toLowerCase() === "bearer") return { token: value }
-  const [, user, password = ""] = /^([^:\0]+):([^\0]+)$/.exec(Buffer.from(value, "base64").toString()) ?? []
-  return user === undefined ? undefined : { user, password }
-}
-
 const MISSING =
   "This registry requires a user of the broker. Send Basic credentials, or a Bearer token for OAUTHBEARER."
 
@@ -107,5 +101,5 @@ export const authenticate = (
     return Effect.fail(new RegistryError(Code.UNAUTHORIZED, MISSING))
   return Effect.catch(authenticator.logIn(listener, credentials), ({ message, reason }) =>
     Effect.andThen(warn(reason), Effect.fail(new RegistryError(Code.UNAUTHORIZED, message)))
-  )
+  ).pipe(Effect.map(({ principal }) => principal))
 }

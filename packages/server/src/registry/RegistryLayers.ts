@@ -74,8 +74,8 @@ export const layerPort = (connectionsMax: number) =>
           probe: Effect.suspend(() => running.registry?.probe ?? Effect.succeed("unreadable" as const)),
           acceptTunnel: (handlers) => running.registry?.acceptTunnel(handlers)
         }),
-        Context.add(BuiltInRegistry, (request) =>
-          Effect.suspend(() => running.registry?.respond(request) ?? Effect.succeed(NOT_RUNNING.response))
+        Context.add(BuiltInRegistry, (request, user) =>
+          Effect.suspend(() => running.registry?.respond(request, user) ?? Effect.succeed(NOT_RUNNING.response))
         )
       )
     })

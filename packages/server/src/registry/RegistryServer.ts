@@ -2,24 +2,23 @@
  * The HTTP server of the registry's port. It authenticates the client, reads the body, and passes the request to the
  * registry. It is loaded on the first connection.
  */
-import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
-import { Effect, Option, Semaphore, Stream } from "effect"
+import { Effect, Semaphore, Stream } from "effect"
 import * as HttpMiddleware from "effect/http/HttpMiddleware"
 import { HttpServerRequest } from "effect/http/HttpServerRequest"
 import * as HttpServerResponse from "effect/http/HttpServerResponse"
 import type { RegistryResponse } from "../client/schemas/RegistryTransport.ts"
 import { type ListenerSetting, usesSasl } from "../config/Listeners.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { LoadServer } from "../io/HttpPort.ts"
 import { INVALID_QUERY, queryOf } from "../io/HttpQuery.ts"
-import { clientCertificateOf, RequestsInProgress, serveHttp } from "../io/HttpServer.ts"
+import { clientCertificateOf, clientHostOf, RequestsInProgress, serveHttp } from "../io/HttpServer.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
 import type { Certificates } from "../network/Certificates.ts"
+import { isForeignHost } from "../network/HostCheck.ts"
+import { makeLoginWarning } from "../security/HttpLogin.ts"
 import { authenticate } from "./Access.ts"
-import { isForeignHost } from "./HostCheck.ts"
 import { NOT_RUNNING, type Registry } from "./Registry.ts"
 import { withinRequestTime } from "./RequestLimits.ts"
 
@@ -39,7 +38,6 @@ export const BODY_BYTES_MAX = 3 * 1024 * 1024
 const BODIES_BYTES_MAX = MEMORY.registryBodyBytes
 const SMALL_BODY_BYTES = 64 * 1024
 const SMALL_BODIES_BYTES = 1_024 * SMALL_BODY_BYTES
-const WARNING_INTERVAL_MICROS = 1_000_000
 const ALL_SCHEMAS = /\/schemas\/?(\?|$)/
 /** Other clients are served after each large list of schemas. */
 const LISTING_PAUSE_MS = 20
@@ -115,7 +113,7 @@ export const makeRegistryServer = ({
 }: ServerOptions): LoadServer => {
   const readBody = makeReadBody()
   const inTurn = makeListingTurns()
-  let quietUntilMicros = 0
+  const warn = makeLoginWarning("schema registry")
   const principalOf = (request: HttpServerRequest, host: string, { authenticator }: Registry) => {
     if (!usesSasl(listener.protocol)) {
       const certificate = clientCertificateOf(request)
@@ -126,13 +124,7 @@ export const makeRegistryServer = ({
         ? reject(Code.UNAUTHORIZED, "The client certificate's subject matches no rule of ssl.principal.mapping.rules.")
         : Effect.succeed(principal)
     }
-    return authenticate(authenticator, listener.name, request.headers.authorization, (reason) => {
-      if (monotonicMicros() < quietUntilMicros) return Effect.void
-      quietUntilMicros = monotonicMicros() + WARNING_INTERVAL_MICROS
-      return Effect.logWarning(
-        `A client of the schema registry at ${host} failed to authenticate: ${printable(reason.slice(0, 500))}.`
-      )
-    })
+    return authenticate(authenticator, listener.name, request.headers.authorization, (reason) => warn(host, reason))
   }
   const app = Effect.gen(function* () {
     const request = yield* HttpServerRequest
@@ -153,7 +145,7 @@ export const makeRegistryServer = ({
           "Connect to localhost, or put this name in the broker config schema.registry.url."
       )
     }
-    const host = Option.getOrElse(request.remoteAddress, () => "").replace(/^::ffff:/, "")
+    const host = clientHostOf(request)
     const principal = yield* principalOf(request, host, registry)
     if (queryOf(url) === undefined) return yield* reject(Code.BAD_REQUEST, INVALID_QUERY)
     const body = method === "POST" || method === "PUT" ? yield* readBody(request) : undefined

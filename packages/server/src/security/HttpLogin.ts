@@ -1,14 +1,37 @@
 /** Checks the credentials of an HTTP request with the SASL mechanisms of a listener. */
-import type { Principal } from "@chronik-effect/core/security/Principal.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { Effect } from "effect"
-import type { Credentials } from "../network/Authenticator.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
+import type { Credentials, Identity } from "../network/Authenticator.ts"
 import { bytesOf, LoginRejected } from "./Mechanism.ts"
 import type { SaslRules } from "./SaslSession.ts"
+
+const WARNING_INTERVAL_MICROS = 1_000_000
+
+/** Returns a function that logs a failed authentication at a port, at most once per second. */
+export const makeLoginWarning = (port: string): ((host: string, reason: string) => Effect.Effect<void>) => {
+  let quietUntilMicros = 0
+  return (host, reason) => {
+    if (monotonicMicros() < quietUntilMicros) return Effect.void
+    quietUntilMicros = monotonicMicros() + WARNING_INTERVAL_MICROS
+    return Effect.logWarning(
+      `A client of the ${port} at ${host} failed to authenticate: ${printable(reason.slice(0, 500))}.`
+    )
+  }
+}
+
+/** Parses an `Authorization` header. */
+export const credentialsOf = (authorization: string): Credentials | undefined => {
+  const [, scheme, value = ""] = /^(Basic|Bearer) +([\x21-\x7e]+) *$/i.exec(authorization) ?? []
+  if (scheme?.toLowerCase() === "bearer") return { token: value }
+  const [, user, password = ""] = /^([^:\0]+):([^\0]+)$/.exec(Buffer.from(value, "base64").toString()) ?? []
+  return user === undefined ? undefined : { user, password }
+}
 
 export const logIn = (
   { mechanisms, rejectionDelayMs, after }: Pick<SaslRules, "mechanisms" | "rejectionDelayMs" | "after">,
   credentials: Credentials
-): Effect.Effect<Principal, LoginRejected> => {
+): Effect.Effect<Identity, LoginRejected> => {
   const [name, what, message] =
     "token" in credentials
       ? ["OAUTHBEARER", "Bearer tokens", `n,,\u0001auth=Bearer ${credentials.token}\u0001\u0001`]
@@ -24,7 +47,7 @@ export const logIn = (
       ? Effect.fail(new LoginRejected({ message: `Authentication failed: ${reason}.`, reason }))
       : Effect.firstSuccessOf(attempts)
   return attempt.pipe(
-    Effect.map(({ identity }) => identity!.principal),
+    Effect.map(({ identity }) => identity!),
     Effect.tapError(() => Effect.callback<void>((resume) => after(rejectionDelayMs, () => resume(Effect.void))))
   )
 }

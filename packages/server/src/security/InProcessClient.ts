@@ -1,10 +1,11 @@
 /**
- * A Kafka client with this node's own principal. It reaches this node in process, because the listeners may require
- * authentication, and the other nodes through their peer ports.
+ * A Kafka client with this node's principal or a user's. It reaches this node in process, because the listeners may
+ * require authentication, and the other nodes through their peer ports.
  */
 
 import type { Connect } from "@chronik-effect/client/io/NetClient.ts"
 import { type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { KafkaListener } from "../network/KafkaListener.ts"
@@ -16,16 +17,17 @@ const LOCAL_HOST = "this-node.invalid"
 
 /** Returns this node's address, and an effect that creates a client whose connections close with the scope. */
 export const inProcessClients = Effect.fnUntraced(function* (
-  options: Pick<KafkaClientOptions, "clientId" | "timeoutMs" | "passOverMs">
+  options: Pick<KafkaClientOptions, "clientId" | "timeoutMs" | "passOverMs">,
+  user?: Requester
 ) {
   const { nodeId } = yield* NodeConfig
   const listener = yield* KafkaListener
-  const principal = nodePrincipal(nodeId)
-  const others = yield* makeNodeAccess
+  const principal = user?.principal ?? nodePrincipal(nodeId)
+  const others = yield* makeNodeAccess(user)
   const thisNode = { nodeId, host: LOCAL_HOST, port: listener.port }
   const connect: Connect = (address, handlers) =>
     address.host === LOCAL_HOST
-      ? Effect.sync(() => listener.connectInProcess(principal, handlers))
+      ? Effect.sync(() => listener.connectInProcess(principal, handlers, user?.host))
       : others.connect(address, handlers)
   const make = makeKafkaClient({
     ...options,

@@ -4,17 +4,10 @@
  */
 import { NODE, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Data, type Effect } from "effect"
+import type { Identity } from "../network/Authenticator.ts"
 import { NODE_NAME } from "./NodeLogin.ts"
 
-export interface Identity {
-  readonly principal: Principal
-  /** When the credential expires, in Unix milliseconds. The client must re-authenticate before then. */
-  readonly expiresMs?: number | undefined
-  /**
-   * Whether the credential is still valid. Once the user is removed or has a new password, the connection is closed.
-   */
-  readonly isValid: () => boolean
-}
+export type { Identity }
 
 export interface Step {
   readonly response: Uint8Array

@@ -7,13 +7,15 @@
  */
 
 import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
-import { type Connect, connectSocket } from "@chronik-effect/client/io/NetClient.ts"
+import { type Connect, ConnectFailed, connectSocket } from "@chronik-effect/client/io/NetClient.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect, Option } from "effect"
 import { usesTls } from "../config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
 import { makeCertificates } from "../network/Certificates.ts"
 import { PeerTunnels } from "../peer/Peers.ts"
 import { nodeLogin } from "./NodeLogin.ts"
+import { openUserTunnel } from "./UserTunnel.ts"
 
 interface NodeAddress {
   readonly nodeId: number
@@ -43,7 +45,10 @@ const makeDirect = Effect.fnUntraced(function* (config: NodeConfigShape) {
   return connect
 })
 
-export const makeNodeAccess: Effect.Effect<NodeAccess, never, NodeConfig> = Effect.gen(function* () {
+/** With `user`, the connections have that user's permissions, and never use the node's credentials. */
+export const makeNodeAccess = Effect.fnUntraced(function* (
+  user?: Requester
+): Effect.fn.Return<NodeAccess, never, NodeConfig> {
   const config = yield* NodeConfig
   const tunnels = Option.getOrUndefined(yield* Effect.serviceOption(PeerTunnels))
   const direct = yield* Effect.cached(makeDirect(config))
@@ -52,6 +57,15 @@ export const makeNodeAccess: Effect.Effect<NodeAccess, never, NodeConfig> = Effe
     const host = `node-${broker.nodeId}.invalid`
     brokers.set(host, broker)
     return { ...broker, host }
+  }
+  if (user !== undefined) {
+    const connect: Connect = ({ host, port }, handlers) => {
+      const broker = brokers.get(host)
+      return broker === undefined || tunnels === undefined
+        ? Effect.fail(new ConnectFailed({ host, port, code: "it is not a node of this cluster" }))
+        : openUserTunnel(tunnels, broker.nodeId, user, handlers)
+    }
+    return { reach, connect }
   }
   const connect: Connect = (options, handlers) =>
     Effect.suspend(() => {

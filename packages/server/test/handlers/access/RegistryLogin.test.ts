@@ -6,7 +6,8 @@ import { Effect } from "effect"
 import { expect, it } from "vitest"
 
 const echo: Authenticator = {
-  logIn: (_, credentials) => Effect.succeed(userPrincipal(Object.values(credentials).join(" with "))),
+  logIn: (_, credentials) =>
+    Effect.succeed({ principal: userPrincipal(Object.values(credentials).join(" with ")), isValid: () => true }),
   accept: (_, next) => next
 }
 const logIn = (authenticator: Authenticator | undefined, header: string | undefined) =>

@@ -1,5 +1,5 @@
 /**
- * Recognizes DNS rebinding: a web page makes its own host name resolve to 127.0.0.1, and then reads from a registry that
+ * Recognizes DNS rebinding: a web page makes its own host name resolve to 127.0.0.1, and then reads from a port that
  * relies on being reachable only from this host. Such a page needs a name in the public DNS.
  */
 

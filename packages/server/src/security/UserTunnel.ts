@@ -1,0 +1,37 @@
+/**
+ * A Kafka connection to another node on behalf of a user of the admin port. The first write names the user and its host.
+ *
+ * It has a kind of tunnel to itself. An older node therefore rejects it, and cannot mistake it for the node's own.
+ */
+import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { Effect } from "effect"
+import type { KafkaListener } from "../network/KafkaListener.ts"
+import type { PeerTunnels } from "../peer/Peers.ts"
+
+export const openUserTunnel = (
+  tunnels: PeerTunnels["Service"],
+  node: number,
+  { principal, host }: Requester,
+  handlers: ClientSocketHandlers
+): Effect.Effect<ClientSocket, ConnectFailed> =>
+  Effect.tap(tunnels.open(node, "user", handlers), (socket) =>
+    Effect.sync(() => socket.write([new TextEncoder().encode(JSON.stringify({ principal, host }))]))
+  )
+
+export const acceptUserTunnel = (
+  connect: KafkaListener["Service"]["connectInProcess"],
+  handlers: ClientSocketHandlers
+): ClientSocket => {
+  let socket: ClientSocket | undefined
+  return {
+    write: (parts, sent) => {
+      if (socket !== undefined) return socket.write(parts, sent)
+      const { principal, host } = JSON.parse(new TextDecoder().decode(parts[0])) as Requester
+      socket = connect(principal, handlers, host)
+      sent?.()
+    },
+    bufferedBytes: () => socket?.bufferedBytes() ?? 0,
+    close: () => socket?.close()
+  }
+}
