@@ -8,6 +8,9 @@ import { ROUTES } from "@chronik-effect/schemas/registry/Router.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
 import { Context } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { isShortRun } from "../support/ShortRun.ts"
+import { adminUserCases } from "./AdminUserCases.ts"
+import { ADMIN_ROWS } from "./matrix/AdminRows.ts"
 import { CLUSTER_ROWS } from "./matrix/ClusterRows.ts"
 import { type Fixture, prepare, SECRET } from "./matrix/Fixture.ts"
 import { aclOf, type Resource, type Trial, trialsOf } from "./matrix/Grants.ts"
@@ -19,6 +22,7 @@ import {
   type ApiName,
   apiNamed,
   errorsIn,
+  METRICS_KEY,
   type SecuredNode,
   startSecuredNode,
   textOf
@@ -136,17 +140,37 @@ describe("the admin API", () => {
 
   it("has a row for every call", () => expect(CALLS.toSorted()).toEqual([...AdminRpcs.requests.keys()].sort()))
 
-  it.each(CALLS)("%s needs the admin key", async (tag) => {
-    const [superUser, wrong, right] = [
-      node.adminWith(`Basic ${btoa("root:root-secret")}`),
+  it("has a user's row for every call", () => expect(new Set(ADMIN_ROWS.map(({ tag }) => tag))).toEqual(new Set(CALLS)))
+
+  for (const row of ADMIN_ROWS) {
+    it(titleOf(row.tag, row), async () => {
+      const { basic, single } = trialsOf(row.needs)
+      await runTrials(row, isShortRun ? basic : [...basic, ...single], async (f, { lacks }) => {
+        const { status, body: text } = await node.adminAs("guest").send(`POST /api/${row.tag}`, row.input(f))
+        const expected = lacks === undefined ? "allowed" : row.lists ? "hidden" : `denied on ${lacks}`
+        const named = /"Forbidden".*User:guest lacks the permission \S+ on the (transaction|\w+)/.exec(text)?.[1]
+        if (status === 403 || named !== undefined) return { text, expected, actual: `denied on ${named}` }
+        const isAllowed = row.allowed === undefined ? status === 200 : text.includes(row.allowed)
+        const success = row.lists && !text.includes(row.lists(f)) ? "hidden" : "allowed"
+        return { text, expected, actual: isAllowed ? success : String(status) }
+      })
+    })
+  }
+
+  adminUserCases(() => node)
+
+  it.each(CALLS)("%s needs the admin key or a user", async (tag) => {
+    const [scraper, wrong, right] = [
+      node.adminWith(`Bearer ${METRICS_KEY}`),
       node.adminWith("Bearer wrong"),
       node.adminWith(`Bearer ${ADMIN_KEY}`)
     ]
     const missing = { status: 401, body: expect.stringContaining("requires its admin key") }
     expect(await node.adminWith("").send(`GET /api/${tag}`)).toEqual(missing)
-    expect(await superUser.send("POST /rpc", { _tag: "Request", id: "1", tag, payload: {}, headers: [] })).toEqual(
-      missing
-    )
+    expect(await scraper.send("POST /rpc", { _tag: "Request", id: "1", tag, payload: {}, headers: [] })).toEqual({
+      status: 401,
+      body: expect.stringContaining("opens only /metrics")
+    })
     expect(await wrong.send(`POST /api/${tag}`, {})).toEqual({
       status: 401,
       body: expect.stringContaining("not the admin key")

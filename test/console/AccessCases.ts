@@ -5,9 +5,11 @@ import { expect, it } from "vitest"
 import { Peer } from "../badinput/Peer.ts"
 import { createTopic } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
-import { MARKUP, type Session } from "./Browser.ts"
+import { expectAccessible, MARKUP, type Session } from "./Browser.ts"
 
 const submit = async ({ page }: Session): Promise<void> => {
+  await page.locator("dialog[open]").waitFor()
+  await expectAccessible(page)
   await page.locator("dialog button[type=submit]").click()
   await page.locator("dialog").waitFor({ state: "detached" })
 }
@@ -19,7 +21,7 @@ async function managesUsers(session: Session): Promise<void> {
   await page.getByLabel("Name").fill(MARKUP)
   await page.getByLabel("Password").fill("first")
   await submit(session)
-  await session.expectTexts("td:not(.actions)", [MARKUP, "SCRAM-SHA-256, SCRAM-SHA-512"])
+  await session.expectTexts("tbody td:not(.actions)", [MARKUP, "SCRAM-SHA-256, SCRAM-SHA-512"])
   await session.expectNoMarkup()
   await page.getByRole("button", { name: "New user" }).click()
   await page.getByLabel("Name").fill(MARKUP)
@@ -46,7 +48,16 @@ async function managesAcls(session: Session): Promise<void> {
   await dialog.getByLabel("Pattern").selectOption("prefixed")
   await submit(session)
   const alice = ["User:alice", "allow", "write", "subject", "orders-", "prefixed", "*"]
-  await session.expectTexts("td:not(.actions)", [...alice, "User:bob", "deny", "read", "group", MARKUP, "literal", "*"])
+  await session.expectTexts("tbody td:not(.actions)", [
+    ...alice,
+    "User:bob",
+    "deny",
+    "read",
+    "group",
+    MARKUP,
+    "literal",
+    "*"
+  ])
   await session.expectNoMarkup()
   await page.getByLabel("Search ACLs").fill("BOB")
   await page.getByRole("button", { name: "Delete User:bob" }).click()

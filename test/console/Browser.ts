@@ -2,9 +2,11 @@
 import { existsSync } from "node:fs"
 import { readFile } from "node:fs/promises"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
+import axe from "axe-core"
 import { type Browser, chromium, type Locator, type Page } from "playwright-core"
 import { expect } from "vitest"
 import { call } from "../../packages/server/test/admin/Node.ts"
+import { isShortRun } from "../support/ShortRun.ts"
 
 const PROGRAM = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"].find(existsSync)
 
@@ -33,6 +35,21 @@ export async function openPage(browser: Browser, url: string): Promise<WatchedPa
   page.on("request", (request) => requestedUrls.push(request.url()))
   await page.goto(url)
   return { page, errors, requestedUrls }
+}
+
+/** Runs all of axe-core's rules, and then the color rules in the dark theme. The short run checks only `isCore` views. */
+export async function expectAccessible(page: Page, isCore = false): Promise<void> {
+  if (isShortRun && !isCore) return
+  if (await page.evaluate("typeof axe === 'undefined'")) await page.evaluate(axe.source)
+  for (const colorScheme of ["light", "dark"] as const) {
+    await page.emulateMedia({ colorScheme })
+    const options = { resultTypes: ["violations"], ...(colorScheme === "dark" && { runOnly: ["cat.color"] }) }
+    const violations = await page.evaluate<Array<axe.Result>>(
+      `axe.run(${JSON.stringify(options)}).then((all) => all.violations)`
+    )
+    const found = violations.map(({ id, nodes: [first] }) => `${id}: ${first?.html} ${first?.failureSummary}`)
+    expect.soft(found, `${page.url()} (${colorScheme})`).toEqual([])
+  }
 }
 
 /** Text that would add elements to the page and change its title if the console rendered it as HTML. */
@@ -75,7 +92,9 @@ export class Session {
     await expect.poll(() => this.page.locator(selector).allTextContents()).toEqual(texts)
   }
 
+  /** Also checks the accessibility of the current view. */
   async expectNoMarkup(): Promise<void> {
     expect([await this.page.locator("img, b").count(), await this.page.title()]).toEqual([0, "chronik-effect"])
+    await expectAccessible(this.page)
   }
 }

@@ -1,6 +1,7 @@
 /** The web console in a real browser, against a real node. */
 import { createServer, type Server } from "node:http"
 import type { AddressInfo } from "node:net"
+import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import { Kafka, logLevel } from "kafkajs"
 import type { Browser, Route } from "playwright-core"
@@ -11,6 +12,7 @@ import { hasBrowser, MARKUP, openBrowser, openPage, Session, urlOf } from "./Bro
 import { recordCases } from "./RecordCases.ts"
 import { schemaCases } from "./SchemaCases.ts"
 import { shareCases } from "./ShareCases.ts"
+import { signInCases } from "./SignInCases.ts"
 
 const KEY = "s3cret"
 
@@ -90,6 +92,16 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await page.getByRole("heading", { name: "Lag: 1 record" }).waitFor()
     await page.getByText(/^The oldest unread record is at least \d/).waitFor()
 
+    await page.goto(`${urlOf(node)}#/topics/orders/partitions`)
+    await page.getByRole("button", { name: "Add partitions" }).click()
+    await dialog.getByRole("button", { name: "Add" }).click()
+    await page.getByText("3 partitions, up to 1 record").waitFor()
+    await page.getByRole("button", { name: "Delete records" }).click()
+    await dialog.getByLabel("Partition").fill(String(partitionOfKey(Buffer.from("k1"), 2)))
+    await dialog.getByLabel("Before offset").fill("1")
+    await page.keyboard.press("Enter")
+    await page.getByText("3 partitions, up to 0 records").waitFor()
+
     expect(errors).toEqual([])
     expect(requestedUrls.filter((url) => !url.startsWith(urlOf(node)))).toEqual([])
     expect(await page.title()).toBe("chronik-effect")
@@ -155,6 +167,8 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     shareCases(() => session)
     accessCases(() => session)
   })
+
+  describe("with users", () => signInCases(() => browser))
 
   it("does not show the previous filter's requests while it loads the new ones", async () => {
     const { page } = await openPage(browser, `${urlOf(node)}#/requests`)

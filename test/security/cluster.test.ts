@@ -40,7 +40,7 @@ const valuesOf = (node: number, ports: ReadonlyArray<number>, prefix = ""): Node
     ["ssl.keystore.location", join(directory, `${prefix}node.pem`)],
     ["ssl.truststore.location", join(directory, `${prefix}ca.pem`)],
     ["security.inter.broker.protocol", "SSL"],
-    ["sasl.jaas.config", 'user_alice="secret"'],
+    ["sasl.jaas.config", 'user_alice="secret" user_bob="secret"'],
     ["authorizer.class.name", "standard"],
     ["super.users", "User:alice"]
   ])
@@ -117,6 +117,22 @@ it("accepts records from authenticated clients, and serves them on the admin por
   await producer.send({ topic: "t", messages: [0, 1, 2].map((partition) => ({ partition, value: `v${partition}` })) })
   await Promise.all([admin.disconnect(), producer.disconnect()])
   await expectRecordsEverywhere()
+})
+
+it("applies a user's ACLs to the requests that the admin port sends to other nodes", async () => {
+  const as = (user: string, { report }: RunningNode) =>
+    connectAdmin({ address: `127.0.0.1:${report.admin!.port}`, user, password: "secret" })
+  const alice = as("alice", nodes[0]!)
+  await alice.createAcls({
+    acls: [{ principal: "User:bob", operation: "read", resourceType: "topic", resourceName: "t" }]
+  })
+  expect((await alice.cluster()).unchecked).toBeUndefined()
+  for (const node of nodes) {
+    const bob = as("bob", node)
+    // Each node decides whether the user may read its health report.
+    expect((await bob.cluster()).unchecked).toEqual([1, 2, 3])
+    await expect.poll(() => Array.fromAsync(bob.records({ topic: "t" }))).toHaveLength(3)
+  }
 })
 
 /** Resolves when the node presents a certificate signed by the current CA. */

@@ -1,6 +1,6 @@
 /** The console's layout: the navigation, the id of the connected node, and the current page. */
 import { useMemo, useState } from "preact/hooks"
-import type { Success } from "./api/Calls.ts"
+import { forgetCredentials, hasCredentials, type Success } from "./api/Calls.ts"
 import { useCall } from "./api/Hooks.ts"
 import { focusSearch, moveRow, useKeys } from "./Keys.ts"
 import { AclsPage } from "./pages/Acls.tsx"
@@ -10,11 +10,12 @@ import { FibersPage } from "./pages/Fibers.tsx"
 import { GroupPage } from "./pages/Group.tsx"
 import { GroupsPage } from "./pages/Groups.tsx"
 import { RequestsPage } from "./pages/Requests.tsx"
+import { SignInPage } from "./pages/SignIn.tsx"
 import { TopicPage } from "./pages/Topic.tsx"
 import { TopicsPage } from "./pages/Topics.tsx"
 import { TransactionPage, TransactionsPage } from "./pages/Transactions.tsx"
 import { UsersPage } from "./pages/Users.tsx"
-import { KeyForm, Problem } from "./parts/Notes.tsx"
+import { Problem, Unloaded } from "./parts/Notes.tsx"
 import { goTo, hrefOf, type Route, useRoute } from "./Route.ts"
 import { SchemasPage } from "./schemas/Schemas.tsx"
 import { applyTheme, nextTheme, type Theme, themeOf } from "./Theme.ts"
@@ -62,12 +63,13 @@ function Page({ place }: { readonly place: Route }) {
 
 interface NavigationProps {
   readonly page: string
-  readonly status: Success<"Status"> | undefined
+  readonly status: Success<"Status">
   readonly help: boolean
   readonly onHelp: () => void
+  readonly onSignOut: () => void
 }
 
-function Navigation({ page: current, status, help, onHelp }: NavigationProps) {
+function Navigation({ page: current, status, help, onHelp, onSignOut }: NavigationProps) {
   const [theme, setTheme] = useState<Theme>(themeOf)
   const cycleTheme = () => {
     const next = nextTheme(theme)
@@ -89,13 +91,19 @@ function Navigation({ page: current, status, help, onHelp }: NavigationProps) {
         ))}
       </ul>
       <footer>
-        {status !== undefined && (
-          <p>
-            node {status.node}
-            <br />
-            <small>{status.version}</small>
+        {(status.principal !== undefined || hasCredentials()) && (
+          <p class="who">
+            {status.principal ?? "admin key"}
+            <button type="button" class="quiet" onClick={onSignOut}>
+              sign out
+            </button>
           </p>
         )}
+        <p>
+          node {status.node}
+          <br />
+          <small>{status.version}</small>
+        </p>
         <button type="button" class="quiet" onClick={cycleTheme} title="Light, dark, or the system setting">
           theme: {theme}
         </button>
@@ -124,6 +132,7 @@ export function App() {
   const place = useRoute()
   const status = useCall("Status", undefined, 5_000)
   const [help, setHelp] = useState(false)
+  const [isSigningIn, setSigningIn] = useState(false)
   const keys = useMemo(
     () => ({
       ...Object.fromEntries(PAGES.map(([page], i) => [keyOf(i), () => goTo(page)])),
@@ -136,20 +145,36 @@ export function App() {
     []
   )
   useKeys(keys)
-  if (status.error?.tag === "Unauthorized") {
+  if (status.error?.tag === "Unauthorized" || isSigningIn) return <SignInPage />
+  if (status.value === undefined) {
     return (
       <main class="alone">
-        <KeyForm message={status.error.message} onKey={status.refresh} />
+        <Unloaded title="Cannot open the console" error={status.error} />
       </main>
     )
   }
+  const signOut = () => {
+    forgetCredentials()
+    setSigningIn(true)
+  }
   return (
     <>
-      <Navigation page={place[0] ?? "cluster"} status={status.value} help={help} onHelp={() => setHelp(!help)} />
+      <Navigation
+        page={place[0] ?? "cluster"}
+        status={status.value}
+        help={help}
+        onSignOut={signOut}
+        onHelp={() => setHelp(!help)}
+      />
       <main>
         {status.error?.tag === "Gone" && <Problem error={status.error} />}
         {help && <Help />}
         <Page place={place} />
+        {status.value.principal !== undefined && (
+          <p class="soft">
+            <small>Lists show only what your ACLs allow.</small>
+          </p>
+        )}
       </main>
     </>
   )

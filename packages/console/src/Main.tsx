@@ -3,4 +3,5 @@ import { App } from "./App.tsx"
 import { applyTheme, themeOf } from "./Theme.ts"
 
 applyTheme(themeOf())
+document.body.replaceChildren()
 render(<App />, document.body)

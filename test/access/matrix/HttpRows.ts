@@ -117,7 +117,7 @@ export const REGISTRY_ROWS: ReadonlyArray<RegistryRow> = [
   ...rows(OF_CLUSTER, ["DELETE /contexts/empty"])
 ]
 
-/** Every admin call needs the admin key, and no ACL replaces it. These calls change nothing, so they also accept GET. */
+/** These admin calls change nothing, so they also accept GET. */
 export const ADMIN_READS: ReadonlyArray<string> = `
   Status Cluster Topics Topic Configs Groups Group Quorum Transactions Transaction HangingTransactions Users Acls
   TestAcl DelegationTokens Quotas DiskUsage Features Producers Records SchemaRegistry Subjects Subject SchemaVersion

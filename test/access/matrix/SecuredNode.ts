@@ -25,6 +25,7 @@ export type Call = <Name extends ApiName>(
 export type SecuredNode = Awaited<ReturnType<typeof startSecuredNode>>
 
 export const ADMIN_KEY = "the-admin-key-of-this-test"
+export const METRICS_KEY = "the-metrics-key"
 
 export const apiNamed = (name: ApiName): Api => [...apis.values()].find((api) => api.name === name)!
 
@@ -57,7 +58,13 @@ const CONFIG = {
 }
 
 export const startSecuredNode = async (overrides?: Context.Context<never>) => {
-  const admin = { host: "127.0.0.1", port: 0, exactly: true, key: Buffer.from(ADMIN_KEY) }
+  const admin = {
+    host: "127.0.0.1",
+    port: 0,
+    exactly: true,
+    key: Buffer.from(ADMIN_KEY),
+    metricsKey: Buffer.from(METRICS_KEY)
+  }
   const node = await openNode(CONFIG, "error", overrides, { admin })
   const agent = new Agent({ keepAlive: true })
   const peers: Array<Peer> = []
@@ -84,6 +91,8 @@ export const startSecuredNode = async (overrides?: Context.Context<never>) => {
   ]
   await vi.waitFor(async () => expect(errorsIn(await probe())).toEqual([]), IN_TIME)
   const adminUrl = `http://127.0.0.1:${Context.get(node.services, Started).report(0).admin!.port}`
+  const adminWith = (authorization: string) =>
+    restAt(adminUrl, { agent, headers: { authorization, "content-type": "application/json" } })
   return {
     ...node,
     connect,
@@ -91,8 +100,9 @@ export const startSecuredNode = async (overrides?: Context.Context<never>) => {
     guest: await connect("guest"),
     registryAs: (user?: string) =>
       restAt(Context.get(node.services, RegistryPort)!.url, { agent, ...(user !== undefined && basic(user)) }),
-    adminWith: (authorization: string) =>
-      restAt(adminUrl, { agent, headers: { authorization, "content-type": "application/json" } }),
+    adminUrl,
+    adminWith,
+    adminAs: (user: string) => adminWith(`Basic ${btoa(`${user}:${user}-secret`)}`),
     close: async () => {
       agent.destroy()
       for (const peer of peers) peer[Symbol.dispose]()

@@ -62,7 +62,9 @@ export function generateKeys(dataDir: string | undefined, warn: (message: string
     accepted: [processKey, storedKey].map((key) => new TextEncoder().encode(key)),
     prove: ({ [CHALLENGE_HEADER]: challenge }) =>
       typeof challenge === "string" ? proofOf(processKey, challenge) : undefined,
-    onBound: (address, port) => {
+    onBound: (bound, port) => {
+      // On other systems, another user could bind the same port on loopback, and relay this node's proof.
+      const address = process.platform === "linux" && (bound === "0.0.0.0" || bound === "::") ? "127.0.0.1" : bound
       const failures = keyFolders().map((folder) => {
         const file = keyFileIn(folder, address, port)
         const failure = prepareFolder(folder) ?? writePrivate(file, processKey, false)

@@ -17,6 +17,7 @@ import { devLink } from "../dev/DevLink.ts"
 import { openWarnings, renderBanner } from "../render/banner.ts"
 import { type ProcessEvent, renderEvent } from "../render/event.ts"
 import { print, stderr, stdout } from "../render/Output.ts"
+import { LOOPBACK } from "../settings/PeerChecks.ts"
 import { restrictsClients } from "../settings/Protection.ts"
 import { type ResolvedSettings, resolveSettings } from "../settings/Sources.ts"
 import { VERSION } from "../Version.ts"
@@ -47,7 +48,8 @@ export async function serve(parsed: Parsed): Promise<number> {
     logEvent(values, { message: "warning", level: "WARN", sentence: `warning: ${message}` })
   const dataDir = resolve(values.dataDir)
   const { admin = DEFAULT_ADMIN } = values
-  const needsKeys = admin !== "off" && admin.key === undefined && restrictsClients(values)
+  const needsKeys =
+    admin !== "off" && admin.key === undefined && (restrictsClients(values) || !LOOPBACK.test(admin.host))
   const generated = needsKeys ? generateKeys(values.durability === "ephemeral" ? undefined : dataDir, warn) : undefined
   if (generated !== undefined) process.once("exit", generated.remove)
   const config: NodeConfigValues = {

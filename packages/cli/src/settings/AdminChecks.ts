@@ -4,7 +4,6 @@ import type { AdminSetting, NodeConfigValues } from "@chronik-effect/server/conf
 import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeDefaults.ts"
 import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
-import { LOOPBACK } from "./PeerChecks.ts"
 import type { Draft } from "./Setting.ts"
 
 type AdminDraft = Pick<Draft, "adminHost" | "adminPort" | "adminKeyFile" | "metricsKeyFile">
@@ -17,12 +16,6 @@ export function adminOf(
   const { adminHost: host = DEFAULT_ADMIN.host, adminPort, adminKeyFile, metricsKeyFile } = draft
   if (adminPort === "off") return adminPort
   if ((draft.adminHost ?? adminPort ?? adminKeyFile ?? metricsKeyFile) === undefined) return undefined
-  if (!LOOPBACK.test(host) && adminKeyFile === undefined) {
-    throw usage(
-      `The admin port can change the broker, and other hosts can reach ${host}. Protect the port with ` +
-        "--admin-key-file, or omit --admin-host."
-    )
-  }
   const port = adminPort ?? DEFAULT_ADMIN.port
   const keyIn = (path: string | undefined, what: string): Uint8Array | undefined =>
     path === undefined ? undefined : keyOf(readKey(path, what), path, what)

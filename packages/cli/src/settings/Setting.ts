@@ -317,7 +317,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-host",
     value: "ADDRESS",
-    doc: "Address that the admin port listens on. A non-loopback address requires --admin-key-file",
+    doc: "Address that the admin port listens on. Beyond loopback, the node generates a key unless --admin-key-file is given",
     fallback: DEFAULT_ADMIN.host,
     show: ({ admin = DEFAULT_ADMIN }) => (admin === "off" ? "" : admin.host),
     read: (text, where, draft) => {

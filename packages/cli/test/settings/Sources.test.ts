@@ -306,9 +306,10 @@ describe("the admin port", () => {
     expect(rejection({ "admin-port": "99999" })).toMatch(/admin-port.*off or a port/)
   })
 
-  it("needs a token if other hosts can reach it", () => {
-    expect(rejection({ "admin-host": "0.0.0.0" })).toContain("--admin-key-file")
+  it("reads its keys, which must differ", () => {
+    expect(rejection({ "admin-key-file": "a", "metrics-key-file": "b" })).toContain("is the admin key")
     const key = new TextEncoder().encode("sesame")
+    expect(admin({ "metrics-key-file": "key" })).toMatchObject({ metricsKey: key })
     expect(admin({ "admin-host": "0.0.0.0", "admin-key-file": "key" })).toMatchObject({ port: 9094, key })
   })
 

@@ -1,7 +1,7 @@
 /**
  * Admin calls from the browser: plain JSON to the page's own origin, using the admin API's types but none of its code.
  *
- * If the node requires an admin key, the key is kept for the lifetime of the browser tab and sent with each call.
+ * The credentials are kept until the user signs out or closes the tab, and sent with each call.
  */
 import type { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Rpc, RpcGroup, RpcSchema } from "effect/rpc"
@@ -32,19 +32,36 @@ export class CallError extends Error {
   }
 }
 
-const KEY = "chronik-admin-key"
+const AUTHORIZATION = "chronik-authorization"
 
-export const storeKey = (key: string): void => sessionStorage.setItem(KEY, key)
+export const hasCredentials = (): boolean => sessionStorage.getItem(AUTHORIZATION) !== null
+
+export const forgetCredentials = (): void => sessionStorage.removeItem(AUTHORIZATION)
+
+/** Keeps the credentials only if the node accepts them. */
+export async function signIn(authorization: string): Promise<void> {
+  await post("Status", undefined, undefined, authorization)
+  sessionStorage.setItem(AUTHORIZATION, authorization)
+}
 
 const NOT_RESPONDING = "This node is not responding. It may be down or paused. The page retries automatically."
 
-async function post(tag: Tag, payload: unknown, signal: AbortSignal | undefined): Promise<Response> {
-  const key = sessionStorage.getItem(KEY)
+async function post(
+  tag: Tag,
+  payload: unknown,
+  signal: AbortSignal | undefined,
+  authorization = sessionStorage.getItem(AUTHORIZATION)
+): Promise<Response> {
   let response: Response
   try {
     response = await fetch(`api/${tag}`, {
       method: "POST",
-      headers: { "content-type": "application/json", ...(key === null ? {} : { authorization: `Bearer ${key}` }) },
+      // Behind a proxy that replaces `Host`, the custom header proves that the request is from the same origin.
+      headers: {
+        "content-type": "application/json",
+        "x-chronik-console": "1",
+        ...(authorization && { authorization })
+      },
       body: JSON.stringify(payload ?? {}),
       signal: signal ?? null
     })
@@ -60,11 +77,11 @@ async function post(tag: Tag, payload: unknown, signal: AbortSignal | undefined)
 function rejectionOf(status: number, text: string): CallError {
   try {
     const { _tag, message, code } = JSON.parse(text) as { _tag: string; message: string; code?: string }
-    return new CallError(_tag, message, code)
+    if (_tag && message) return new CallError(_tag, message, code)
   } catch {
     // The response came from a proxy between the page and the node.
-    return new CallError("Gone", `Received HTTP status ${status} instead of a response from the node.`)
   }
+  return new CallError("Gone", `Received HTTP status ${status} instead of a response from the node.`)
 }
 
 export async function call<T extends CallTag>(
@@ -77,8 +94,8 @@ export async function call<T extends CallTag>(
 }
 
 /**
- * Reads a stream, and calls `onItems` once for each group of values that arrive together. Resolves when the stream ends
- * or `signal` aborts.
+ * Reads a stream, and calls `onItems` once for each group of values that arrive together. The first group is empty.
+ * Resolves when the stream ends or `signal` aborts.
  */
 export async function follow<T extends StreamTag>(
   tag: T,
@@ -88,6 +105,7 @@ export async function follow<T extends StreamTag>(
 ): Promise<void> {
   const response = await post(tag, payload, signal)
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
+  onItems([])
   let rest = ""
   try {
     while (true) {

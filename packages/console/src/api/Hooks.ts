@@ -14,7 +14,7 @@ import {
 export interface CallState<A> {
   /**
    * The last result. It is kept while the next call is pending, and if that call fails, unless the payload has changed
-   * in more than its `search` and `limit`.
+   * in more than its `search` and `limit`, or the user has lost the permission.
    */
   readonly value: A | undefined
   readonly error: CallError | undefined
@@ -57,7 +57,11 @@ export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?
         (error: unknown) => {
           if (controller.signal.aborted) return
           const failure = errorOf(error)
-          setState((before) => ({ ...(before.subject === subject ? before : { subject }), error: failure }))
+          setState((before) => ({
+            ...(before.subject === subject && failure.tag !== "Forbidden" ? before : { subject }),
+            error: failure
+          }))
+          if (failure.tag === "Unauthorized") return
           if (everyMs !== undefined || failure.tag === "Gone") later(Math.max(everyMs ?? 0, RETRY_MS))
         }
       )
@@ -77,6 +81,8 @@ export interface StreamState<A> {
   /** Newest first. */
   readonly items: ReadonlyArray<A>
   readonly state: "open" | "ended"
+  /** Whether the node has accepted the request. */
+  readonly hasStarted?: boolean
   readonly error: CallError | undefined
 }
 
@@ -110,13 +116,13 @@ export function useStream<T extends StreamTag>(
       renderTimer = undefined
       const fresh = waiting.current.reverse()
       waiting.current = []
-      setFollowed((before) => ({ ...before, items: [...fresh, ...before.items].slice(0, keep) }))
+      setFollowed((before) => ({ ...before, hasStarted: true, items: [...fresh, ...before.items].slice(0, keep) }))
     }
     const full = new AbortController()
     let room = selection?.limit ?? Number.POSITIVE_INFINITY
     const take = (arrived: ReadonlyArray<Item<T>>) => {
       const items = selection === undefined ? arrived : arrived.filter(selection.matches).slice(0, room)
-      if (items.length === 0) return
+      if (items.length === 0 && arrived.length > 0) return
       room -= items.length
       if (room === 0) full.abort()
       waiting.current.push(...items.slice(-keep))

@@ -1,10 +1,12 @@
 /** The cluster overview page: health, nodes, throughput and recent events. */
+
 import type { Success } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
 import { bytes, count, formatTime, plural } from "../Format.ts"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { NodeActions } from "../parts/NodeActions.tsx"
-import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { Empty, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { Table } from "../parts/Table.tsx"
 import { Throughput } from "../parts/Throughput.tsx"
 import { hrefOf } from "../Route.ts"
@@ -29,6 +31,7 @@ function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
   const behind = trouble.length + troubleLeftOut
   if (behind > 0) return [false, `${plural(behind, "partition is", "partitions are")} under-replicated`]
   if (healthy === false) return [false, "The cluster is electing leaders"]
+  if (view.unchecked !== undefined) return [true, "No problems in the topics that you may see"]
   return [true, partitions === 0 ? "Ready for the first topic" : "All partitions are online and in sync"]
 }
 
@@ -36,7 +39,7 @@ export function ClusterPage() {
   const { value, error } = useCall("Cluster", undefined, POLL_MS)
   const status = useCall("Status", undefined, POLL_MS)
   const dev = useCall("DevNodes", undefined, POLL_MS)
-  if (value === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
+  if (value === undefined) return <Unloaded title="Cluster" error={error} />
   const [isHealthy, text] = stateOf(value)
   return (
     <>
@@ -48,10 +51,13 @@ export function ClusterPage() {
         </p>
       </header>
       <Problem error={error} />
+      {value.unchecked !== undefined && (
+        <p class="soft">To see the problems of nodes, you need the permission "describe-configs" on the cluster.</p>
+      )}
       <Throughput />
       <section>
         <h2>Nodes</h2>
-        <div class="wide">
+        <div class="wide" {...SCROLLABLE}>
           <table>
             <thead>
               <tr>
@@ -63,7 +69,7 @@ export function ClusterPage() {
                 <th>Rack</th>
                 <th class="number">Disk used</th>
                 <th class="number">Free</th>
-                <th />
+                <td />
               </tr>
             </thead>
             <tbody>
@@ -169,12 +175,14 @@ function UnhealthyPartitions({ view: { trouble, troubleLeftOut } }: { readonly v
 const EVERYTHING = { last: EVENTS }
 
 function RecentEvents() {
-  const { items, error } = useStream("Events", EVERYTHING, EVENTS)
+  const { items, error, hasStarted } = useStream("Events", EVERYTHING, EVENTS)
   return (
     <section>
       <h2>Events</h2>
       <Problem error={error} />
-      {items.length === 0 ? (
+      {!hasStarted ? (
+        error === undefined && <Waiting />
+      ) : items.length === 0 ? (
         <Empty>No events yet. Elections, rebalances, slow requests and restarts appear here as they happen.</Empty>
       ) : (
         <ol class="events">

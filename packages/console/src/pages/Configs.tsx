@@ -1,10 +1,12 @@
 /** The configs page: the effective value and the source of each config, and a dialog to change it. */
+
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Choice, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
 
 type Config = Success<"Configs">[number]
 
@@ -63,14 +65,14 @@ export function ConfigTable({ kind, name, only }: TableProps) {
         <Empty>{search === "" ? "No configs are set." : `No config has “${search}” in its name.`}</Empty>
       )}
       {shown !== undefined && shown.length > 0 && (
-        <div class="wide">
+        <div class="wide" {...SCROLLABLE}>
           <table>
             <thead>
               <tr>
                 <th>Config</th>
                 <th>Value</th>
                 <th>Source</th>
-                <th />
+                <td />
               </tr>
             </thead>
             <tbody>

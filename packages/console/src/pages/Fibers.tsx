@@ -1,4 +1,5 @@
 /** The fibers page: the node's live supervision tree, with each fiber's state and restarts. */
+
 import { useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
@@ -7,6 +8,7 @@ import { count, formatDuration, plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
 
 const POLL_MS = 1_000
 const SHOWN = 300
@@ -122,7 +124,7 @@ function Line({ fiber }: { readonly fiber: Fiber }) {
       {lastFailure !== null && (
         <details>
           <summary>failed {formatDuration(lastFailure.agoMs)} ago</summary>
-          <pre>{lastFailure.cause}</pre>
+          <pre {...SCROLLABLE}>{lastFailure.cause}</pre>
         </details>
       )}
     </div>

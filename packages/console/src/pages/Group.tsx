@@ -6,7 +6,8 @@ import { useCall } from "../api/Hooks.ts"
 import { count, lagTime, plural } from "../Format.ts"
 import { Chart, useHistory } from "../parts/Chart.tsx"
 import { Confirm } from "../parts/Dialog.tsx"
-import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { Empty, Problem, Unloaded } from "../parts/Notes.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { goTo, hrefOf } from "../Route.ts"
 import { ConfigTable } from "./Configs.tsx"
 import { Jobs } from "./Jobs.tsx"
@@ -23,7 +24,7 @@ export function GroupPage({ group }: { readonly group: string }) {
   const [open, setOpen] = useState<"reset" | "delete" | undefined>(undefined)
   const lag = value?.positions.reduce((sum, position) => sum + (position.lag ?? 0), 0)
   const points = useHistory(`lag ${group}`, lag, useFirstSeenMs(value))
-  if (value === undefined || lag === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
+  if (value === undefined || lag === undefined) return <Unloaded title={group} error={error} />
   const oldestMs = value.positions.reduce((oldest, { lagMs }) => Math.max(oldest, lagMs ?? 0), 0)
   const isShare = value.type === "share"
   return (
@@ -87,7 +88,7 @@ function Positions({ view: { positions } }: { readonly view: GroupView }) {
   return (
     <section>
       <h2>Offsets</h2>
-      <div class="wide">
+      <div class="wide" {...SCROLLABLE}>
         <table>
           <thead>
             <tr>
@@ -124,7 +125,7 @@ function Members({ view: { members } }: { readonly view: GroupView }) {
   return (
     <section>
       <h2>Members</h2>
-      <div class="wide">
+      <div class="wide" {...SCROLLABLE}>
         <table>
           <thead>
             <tr>

@@ -1,10 +1,12 @@
 /** A share group's dead jobs and waiting jobs, with the buttons that redrive the dead ones. */
+
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../Format.ts"
 import { Confirm } from "../parts/Dialog.tsx"
 import { Problem } from "../parts/Notes.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { RowButton, Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
@@ -25,7 +27,9 @@ function Text({ text }: { readonly text: string }) {
       ) : (
         <details>
           <summary>{withVisibleControls(summary)}</summary>
-          <pre class="text">{withVisibleControls(text)}</pre>
+          <pre {...SCROLLABLE} class="text">
+            {withVisibleControls(text)}
+          </pre>
         </details>
       )}
     </td>

@@ -81,7 +81,9 @@ function Live({ only }: Only) {
     <>
       <Problem error={error} />
       <NodeProblems nodes={items[0]?.missing} />
-      <Traces traces={items.flatMap(({ traces }) => traces.toReversed()).slice(0, SHOWN)} order="live" />
+      {error?.tag !== "Forbidden" && (
+        <Traces traces={items.flatMap(({ traces }) => traces.toReversed()).slice(0, SHOWN)} order="live" />
+      )}
     </>
   )
 }

@@ -1,16 +1,19 @@
 /** The page of one topic: its records, consumers, partitions and configs. */
+
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { count, plural } from "../Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Field } from "../parts/Fields.tsx"
-import { Problem, Waiting } from "../parts/Notes.tsx"
+import { Problem, Unloaded } from "../parts/Notes.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { goTo, hrefOf } from "../Route.ts"
 import { Produce } from "../records/Produce.tsx"
 import { Records } from "../records/Records.tsx"
 import { ConfigTable } from "./Configs.tsx"
 import { GroupList } from "./Groups.tsx"
+import { PartitionActions } from "./PartitionActions.tsx"
 
 const POLL_MS = 2_000
 const TABS = ["records", "consumers", "partitions", "configs"] as const
@@ -21,9 +24,9 @@ const recordsOf = ({ partitions }: TopicView): number =>
   partitions.reduce((sum, { startOffset, endOffset }) => sum + ((endOffset ?? 0) - (startOffset ?? 0)), 0)
 
 export function TopicPage({ topic, tab = "records" }: { readonly topic: string; readonly tab?: string | undefined }) {
-  const { value, error } = useCall("Topic", { topic }, POLL_MS)
+  const { value, error, refresh } = useCall("Topic", { topic }, POLL_MS)
   const [open, setOpen] = useState<"produce" | "delete" | undefined>(undefined)
-  if (value === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
+  if (value === undefined) return <Unloaded title={topic} error={error} />
   return (
     <>
       <header class="line">
@@ -55,6 +58,7 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
       </div>
       {tab === "records" && <Records topic={topic} partitions={value.partitions.length} />}
       {tab === "consumers" && <GroupList topic={topic} />}
+      {tab === "partitions" && <PartitionActions view={value} onDone={refresh} />}
       {tab === "partitions" && <Partitions view={value} />}
       {tab === "configs" && <ConfigTable kind="topic" name={topic} />}
       {open === "produce" && (
@@ -69,7 +73,7 @@ function Partitions({ view: { topic, partitions } }: { readonly view: TopicView 
   const maxEndOffset = Math.max(1, ...partitions.map(({ endOffset }) => endOffset ?? 0))
   const share = (offset: number) => `${((offset / maxEndOffset) * 100).toFixed(2)}%`
   return (
-    <div class="wide">
+    <div class="wide" {...SCROLLABLE}>
       <table aria-label={`Partitions of ${topic}`}>
         <thead>
           <tr>

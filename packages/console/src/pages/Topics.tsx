@@ -67,7 +67,7 @@ export function TopicsPage() {
               <td class="number">{countText(recordsOf.get(one.id))}</td>
               <td class="number">{count(one.partitions)}</td>
               <td class="number">{one.replicationFactor}</td>
-              <td class="number">{bytes(one.bytesHere)}</td>
+              <td class="number">{one.bytesHere < 0 ? "–" : bytes(one.bytesHere)}</td>
               <State offline={one.offline} rejecting={rejecting(one.topic)} behind={one.underReplicated} />
             </tr>
           ))}

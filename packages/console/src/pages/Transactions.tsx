@@ -5,7 +5,7 @@ import { type CallState, useCall } from "../api/Hooks.ts"
 import { count, formatDuration, formatTime, plural } from "../Format.ts"
 import { Confirm } from "../parts/Dialog.tsx"
 import { Bar, Choice, Search } from "../parts/Fields.tsx"
-import { Empty, Facts, Problem, Waiting } from "../parts/Notes.tsx"
+import { Empty, Facts, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
 
@@ -123,7 +123,7 @@ function HangingTable({ value, error, refresh }: CallState<ReadonlyArray<Hanging
 
 export function TransactionPage({ transactionalId }: { readonly transactionalId: string }) {
   const { value, error } = useCall("Transaction", { transactionalId }, POLL_MS)
-  if (value === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
+  if (value === undefined) return <Unloaded title={transactionalId} error={error} />
   return (
     <>
       <header>

@@ -11,6 +11,7 @@ interface FieldProps {
   readonly rows?: number
   /** The id of a `datalist` with suggestions. */
   readonly list?: string
+  readonly autocomplete?: string
   readonly isFirst?: boolean
   readonly disabled?: boolean
 }
@@ -23,6 +24,7 @@ export function Field({
   type = "text",
   rows,
   list,
+  autocomplete = type === "password" ? "new-password" : undefined,
   isFirst = false,
   disabled = false
 }: FieldProps) {
@@ -36,7 +38,7 @@ export function Field({
           {...common}
           list={list}
           type={type as "text"}
-          autocomplete={type === "password" ? "new-password" : undefined}
+          autocomplete={autocomplete}
           onInput={(event) => onValue(event.currentTarget.value)}
         />
       ) : (

@@ -1,8 +1,10 @@
 /** The requests that are waiting on any node right now, and what each one waits for. */
+
 import type { Payload, Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { formatDuration } from "../Format.ts"
 import { Empty, NodeProblems, Problem, Waiting } from "./Notes.tsx"
+import { SCROLLABLE } from "./Scrollable.ts"
 
 const POLL_MS = 1_000
 const SHOWN = 100
@@ -22,7 +24,7 @@ export function InFlight({ only }: { readonly only: Pick<Payload<"InFlight">, "a
 
 function Requests({ requests }: Pick<Success<"InFlight">, "requests">) {
   return (
-    <div class="wide">
+    <div class="wide" {...SCROLLABLE}>
       <table>
         <thead>
           <tr>

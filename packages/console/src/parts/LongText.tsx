@@ -1,8 +1,10 @@
 /** Shows text or bytes of any length, one page at a time, and copies or downloads them. */
+
 import { useState } from "preact/hooks"
 import { CallError } from "../api/Calls.ts"
 import { useAction } from "../api/Hooks.ts"
 import { hexDump, withVisibleControls } from "../text/Bytes.ts"
+import { SCROLLABLE } from "./Scrollable.ts"
 import { Pager } from "./Table.tsx"
 
 /** A browser takes seconds to lay out a few megabytes of text. */
@@ -27,7 +29,7 @@ export function LongText({ content }: { readonly content: string | Uint8Array })
   const page = Math.min(chosen, pages - 1)
   return (
     <>
-      <pre key={page} class={typeof content === "string" ? "text" : "text hex"}>
+      <pre {...SCROLLABLE} key={page} class={typeof content === "string" ? "text" : "text hex"}>
         {pageOf(content, page * size, (page + 1) * size)}
       </pre>
       <Pager page={page} pages={pages} onPage={setPage} />

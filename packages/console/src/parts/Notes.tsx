@@ -1,7 +1,6 @@
-/** Components for the loading, empty and error states of a page, labeled values, and the admin key form. */
+/** Components for the loading, empty and error states of a page, and labeled values. */
 import type { ComponentChildren } from "preact"
-import { useState } from "preact/hooks"
-import { type CallError, storeKey } from "../api/Calls.ts"
+import type { CallError } from "../api/Calls.ts"
 
 export function Problem({ error }: { readonly error: CallError | undefined }) {
   if (error === undefined) return null
@@ -12,45 +11,18 @@ export function Problem({ error }: { readonly error: CallError | undefined }) {
   )
 }
 
-interface KeyFormProps {
-  /** The node's error message. */
-  readonly message: string
-  /** Called when a key has been entered, to retry the call. */
-  readonly onKey: () => void
-}
-
-/** The form for the admin key, which the user enters once per tab. */
-export function KeyForm({ message, onKey }: KeyFormProps) {
-  const [key, setKey] = useState("")
-  const enter = (event: Event) => {
-    event.preventDefault()
-    storeKey(key.trim())
-    onKey()
-  }
-  return (
-    <form class="key" onSubmit={enter}>
-      <label for="key">Admin key</label>
-      <p class="soft">
-        {message.startsWith("This is not")
-          ? message
-          : "Enter the key from admin.key in the node's data directory, or from its --admin-key-file. The key is " +
-            "stored only in this tab."}
-      </p>
-      <div class="line">
-        <input
-          id="key"
-          type="password"
-          autocomplete="off"
-          value={key}
-          onInput={(event) => setKey(event.currentTarget.value)}
-        />
-        <button type="submit" class="main" disabled={key.trim() === ""}>
-          Open
-        </button>
-      </div>
-    </form>
+/** The content of a page that has not loaded. */
+export const Unloaded = ({ title, error }: { readonly title: string; readonly error: CallError | undefined }) =>
+  error === undefined ? (
+    <Waiting />
+  ) : (
+    <>
+      <header>
+        <h1>{title}</h1>
+      </header>
+      <Problem error={error} />
+    </>
   )
-}
 
 export const Empty = ({ children }: { readonly children: ComponentChildren }) => <p class="empty">{children}</p>
 

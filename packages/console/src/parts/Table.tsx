@@ -1,6 +1,8 @@
 /** A table that scrolls horizontally on a narrow screen, and the controls of a list that has more rows. */
+
 import type { ComponentChildren } from "preact"
 import { count } from "../Format.ts"
+import { SCROLLABLE } from "./Scrollable.ts"
 
 export const PAGE_SIZE = 200
 
@@ -12,15 +14,19 @@ interface TableProps {
 }
 
 export const Table = ({ columns, numbers = [], children }: TableProps) => (
-  <div class="wide">
+  <div class="wide" {...SCROLLABLE}>
     <table>
       <thead>
         <tr>
-          {columns.map((column) => (
-            <th key={column} class={numbers.includes(column) ? "number" : undefined}>
-              {column}
-            </th>
-          ))}
+          {columns.map((column) =>
+            column === "" ? (
+              <td key={column} />
+            ) : (
+              <th key={column} class={numbers.includes(column) ? "number" : undefined}>
+                {column}
+              </th>
+            )
+          )}
         </tr>
       </thead>
       <tbody>{children}</tbody>

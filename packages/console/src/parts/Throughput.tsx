@@ -75,7 +75,7 @@ function Tile({ name, value, atMs, text }: TileProps) {
   const shown = value ?? points.at(-1)?.value
   return (
     <div>
-      <h3>{name}</h3>
+      <h2>{name}</h2>
       <p>{shown === undefined ? "–" : text(shown)}</p>
       <Chart points={points} label={`${name} over time`} text={text} height={36} isSmall />
     </div>
@@ -83,7 +83,7 @@ function Tile({ name, value, atMs, text }: TileProps) {
 }
 
 export function Throughput() {
-  const { value: inbound } = useCall("Metrics", { search: "chronik_in_" }, POLL_MS)
+  const { value: inbound, error } = useCall("Metrics", { search: "chronik_in_" }, POLL_MS)
   const { value: outbound } = useCall("Metrics", { search: "chronik_out_bytes" }, POLL_MS)
   const { value: requests } = useCall("Metrics", { search: "chronik_request_duration" }, POLL_MS)
   const [inboundBefore, outboundBefore, requestsBefore] = [
@@ -95,6 +95,7 @@ export function Throughput() {
     requests && quantileOf(requestsBefore, requests, "chronik_request_duration_seconds", { api: "Produce" }, 0.99)
   const rate = (before: Metrics | undefined, now: Metrics | undefined, name: string) => now && rateOf(before, now, name)
   const perSecond = (unit: (value: number) => string) => (value: number) => `${unit(value)}/s`
+  if (error?.tag === "Forbidden") return null
   return (
     <section class="pulse" aria-label="This node's throughput">
       <Tile

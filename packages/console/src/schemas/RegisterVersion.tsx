@@ -1,9 +1,11 @@
 /** The dialog for registering a version. It registers only a text whose compatibility check the user has seen. */
+
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Field } from "../parts/Fields.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { DiffView } from "./DiffView.tsx"
 import { comparedText, prettyOf } from "./SchemaTexts.ts"
 
@@ -46,7 +48,7 @@ export function RegisterVersion({ details: { subject, compatibility, versions },
       onAction={() => run(verdict?.compatible ? register : check)}
       onClose={onClose}
     >
-      <div class="wide">
+      <div class="wide" {...SCROLLABLE}>
         <Field label={`Schema (${base.type})`} rows={12} value={schema} onValue={setSchema} isFirst />
       </div>
       <div class="pair">

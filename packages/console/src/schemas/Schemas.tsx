@@ -1,10 +1,12 @@
 /** The schema pages' entry point, and the list of subjects. */
+
 import { useRef, useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
-import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { Empty, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { Pager, Table } from "../parts/Table.tsx"
 import { hrefOf, type Route } from "../Route.ts"
 import { SchemaIdPage, SubjectPage } from "./Subject.tsx"
@@ -17,7 +19,7 @@ type Summary = Success<"Subjects">["subjects"][number]
 /** The routes are `subjects/<subject>[/<version>[/<version to compare with>]]` and `ids/<id>`. */
 export function SchemasPage({ place: [kind, name, version, base] }: { readonly place: Route }) {
   const { value, error } = useCall("SchemaRegistry", undefined)
-  if (value === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
+  if (value === undefined) return <Unloaded title="Schemas" error={error} />
   if (value.kind === "none") return <NoRegistry />
   if (name === undefined) return <Subjects isExternal={value.kind === "external"} />
   if (kind === "ids") return <SchemaIdPage key={name} id={name} />
@@ -35,7 +37,9 @@ const NoRegistry = () => (
         Schema records as JSON.
       </p>
       <p>To run the built-in registry, start the node with:</p>
-      <pre class="text">chronik-effect serve --schema-registry</pre>
+      <pre {...SCROLLABLE} class="text">
+        chronik-effect serve --schema-registry
+      </pre>
       <p>
         To use an existing registry, set the broker config <code>schema.registry.url</code> and restart the node.
       </p>

@@ -5,13 +5,14 @@
  * requests whose `Origin` or `Sec-Fetch-Site` header shows another origin. Without a configured admin key, it also
  * rejects a `Host` other than loopback, which indicates DNS rebinding.
  *
- * If an admin key is configured, requests must present it or a user's credentials. Without a configured key, the command
- * line ensures that the port listens only on loopback, even if the node generates its own keys.
+ * If the node has an admin key, requests must present it or a user's credentials. Beyond loopback, the command line
+ * ensures that there is a key, and a generated key counts as a configured one.
  */
 
 import { keyedHash, nonce, sameHash } from "@chronik-effect/client/io/Secret.ts"
 import type { Headers } from "effect/http/Headers"
 import type { AdminSetting } from "../config/NodeConfig.ts"
+import { isLoopback } from "../network/AdminPort.ts"
 import { isForeignHost } from "../network/HostCheck.ts"
 import { type Fault, fault } from "./Responses.ts"
 
@@ -61,14 +62,15 @@ export type Exposure = "public" | "metrics" | "private"
 /** Returns the rejection of a request, if any. With status 401, the request lacks a key, but may be a user's. */
 export type Guard = (headers: Headers, exposure: Exposure) => Fault | undefined
 
-export type AdminKeys = Pick<AdminSetting, "key" | "metricsKey" | "generated">
+export type AdminKeys = Partial<Pick<AdminSetting, "host" | "key" | "metricsKey" | "generated">>
 
-export const makeGuard = ({ key, metricsKey, generated }: AdminKeys): Guard => {
+export const makeGuard = ({ host = "localhost", key, metricsKey, generated }: AdminKeys): Guard => {
   const salt = nonce()
   const hashOf = (text: Uint8Array) => keyedHash(salt, text)
   const ofAdmin = (key === undefined ? (generated?.accepted ?? []) : [key]).map(hashOf)
   const ofMetrics = metricsKey === undefined ? [] : [hashOf(metricsKey)]
-  const needsKey = { public: false, metrics: (key ?? metricsKey) !== undefined, private: ofAdmin.length > 0 }
+  const isLocal = key === undefined && (generated === undefined || isLoopback(host))
+  const needsKey = { public: false, metrics: !isLocal || metricsKey !== undefined, private: ofAdmin.length > 0 }
   const where =
     key === undefined ? " The node generated the key: see admin.key in its data directory, or its startup output." : ""
   const keyProblem = (headers: Headers, exposure: Exposure): string | undefined => {
@@ -88,7 +90,7 @@ export const makeGuard = ({ key, metricsKey, generated }: AdminKeys): Guard => {
   return (headers, exposure) => {
     const page = rejectCrossOrigin(headers, exposure === "public", needsKey.private)
     if (page !== undefined) return page
-    if (key === undefined && !LOOPBACK_HOST.test(headers.host ?? "")) {
+    if (isLocal && !LOOPBACK_HOST.test(headers.host ?? "")) {
       return forbidden(
         `The request's Host header is "${headers.host ?? ""}", but without --admin-key-file the admin port ` +
           "accepts only localhost."

@@ -3,13 +3,29 @@ import { LIMIT_MAX, listJobs } from "@chronik-effect/client/jobs/JobList.ts"
 import { redrive } from "@chronik-effect/client/jobs/Redrive.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Effect } from "effect"
+import { Effect, Semaphore } from "effect"
 import type { InternalClient } from "./InternalClient.ts"
+
+const turns = new Map<string, { readonly turn: Semaphore.Semaphore; calls: number }>()
+
+/** The redrives of a group take turns across all callers, because two at once would both send each job. */
+const inTurn = <A, E>(group: string, work: Effect.Effect<A, E>): Effect.Effect<A, E> =>
+  Effect.acquireUseRelease(
+    Effect.sync(() => {
+      const entry = turns.get(group) ?? { turn: Semaphore.makeUnsafe(1), calls: 0 }
+      turns.set(group, entry)
+      entry.calls++
+      return entry
+    }),
+    ({ turn }) => turn.withPermits(1)(work),
+    (entry) => Effect.sync(() => void (--entry.calls === 0 && turns.delete(group)))
+  )
 
 export const jobHandlers = (kafka: InternalClient) => ({
   Jobs: ({ group, limit, deadLetter }: Input<"Jobs">) =>
     limit !== undefined && (limit < 0 || limit > LIMIT_MAX)
       ? Effect.fail(new InvalidInput({ message: `"limit" must be from 0 to ${LIMIT_MAX}, but is ${limit}.` }))
       : kafka((client) => listJobs(client, group, { limit, deadLetter })),
-  Redrive: ({ group, ...options }: Input<"Redrive">) => kafka((client) => redrive(client, group, options))
+  Redrive: ({ group, ...options }: Input<"Redrive">) =>
+    kafka((client) => inTurn(group, redrive(client, group, options)))
 })

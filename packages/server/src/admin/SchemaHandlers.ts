@@ -2,6 +2,7 @@
 import { InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
+import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { Effect } from "effect"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { ifMissing, type RegistryError, rejected } from "../client/schemas/RegistryCalls.ts"
@@ -45,7 +46,12 @@ const listSubjects = Effect.fnUntraced(function* (client: RegistryClient, reques
     client.version(subject).pipe(
       Effect.map(({ version, id, type }) => ({ subject, latest: { version, id, type } })),
       // The subject has been deleted since it was listed.
-      ifMissing(() => Effect.succeed({ subject }))
+      ifMissing(() => Effect.succeed({ subject })),
+      // The user may describe the subject, but not read it.
+      Effect.catchIf(
+        ({ code }) => code === Code.FORBIDDEN,
+        () => Effect.succeed({ subject })
+      )
     )
   return { subjects: yield* Effect.forEach(page, summaryOf, { concurrency: CONCURRENCY }), leftOut }
 })

@@ -52,11 +52,11 @@ export interface AdminSetting {
   readonly port: number
   /** Whether this exact port is required. If not, the node falls back to a free port when the port is in use. */
   readonly exactly: boolean
-  /** The admin key that requests must present. Required unless the port listens on loopback. */
+  /** The admin key that requests must present. Beyond loopback, this or `generated` is required. */
   readonly key?: Uint8Array | undefined
   /** A key that opens only `/metrics`. */
   readonly metricsKey?: Uint8Array | undefined
-  /** Generated keys, used on loopback instead of `key`. */
+  /** Generated keys, used instead of `key`. */
   readonly generated?: GeneratedKeys | undefined
 }
 

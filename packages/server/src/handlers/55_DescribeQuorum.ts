@@ -45,7 +45,7 @@ export const make = Effect.gen(function* () {
   const access = yield* Effect.cached(
     Effect.flatMap(
       Effect.promise(() => import("../security/NodeClient.ts")),
-      ({ makeNodeAccess }) => Effect.provideContext(makeNodeAccess, context)
+      ({ makeNodeAccess }) => Effect.provideContext(makeNodeAccess(), context)
     )
   )
   const clock = yield* Effect.clockWith(Effect.succeed)

@@ -145,8 +145,9 @@ export const needsOf = (tag: AdminRpc["_tag"], input: unknown, { principal }: Re
 /** The permissions on resources that a call finds out only while it runs. */
 export const FURTHER_NEEDS: { readonly [Tag in AdminRpc["_tag"]]?: string } = {
   ResetGroup: '"read" on the topics of the group',
-  Jobs: '"read" on the wait, retry and dead-letter topics of the group',
-  Redrive: '"read" and "write" on the retry and dead-letter topics of the group, and "read" on its related groups'
+  Jobs: '"read" on the wait, dead-letter and redrive topics of the group, and "describe" on the groups of its wait topics',
+  Redrive:
+    '"read" on the dead-letter topic of the group, and "create", "read" and "write" on its retry and redrive topics'
 }
 
 export const allowsOf = (authorizer: Authorizer | undefined, user: Requester): Allows => {

@@ -1,0 +1,74 @@
+/** The ways to authenticate a user at the admin port, on nodes without an authorizer. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { get } from "node:https"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { text } from "node:stream/consumers"
+import { pathToFileURL } from "node:url"
+import { exportJWK, generateKeyPair, SignJWT } from "jose"
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
+import { signedCertificates } from "../../../cli/src/commands/Cert.ts"
+import { ANY_PORT, startNode } from "./Node.ts"
+
+const directory = mkdtempSync(join(tmpdir(), "chronik-login-"))
+const wanted = [{ file: "own.pem", subject: "CN=carol", names: ["127.0.0.1"] }]
+let files: ReadonlyMap<string, string>
+
+beforeAll(async () => {
+  files = await signedCertificates(wanted, 1)
+  for (const [file, pem] of files) writeFileSync(join(directory, file), pem)
+})
+afterAll(() => rmSync(directory, { recursive: true }))
+
+const certificateIn = (made: typeof files) => ({ cert: made.get("own.pem"), key: made.get("own.pem") })
+const bearer = (token: string) => ({ headers: { authorization: `Bearer ${token}` } })
+
+/** Starts a node, and returns a function that makes a call over HTTPS. */
+const start = async (config: Readonly<Record<string, string>>) => {
+  const stores = {
+    "ssl.keystore.location": join(directory, "own.pem"),
+    "ssl.truststore.location": join(directory, "ca.pem")
+  }
+  const node = await startNode({
+    admin: { ...ANY_PORT, key: Buffer.from("key") },
+    broker: new Map(Object.entries({ ...stores, ...config }))
+  })
+  onTestFinished(() => node.close())
+  return (tag: string, options: object) =>
+    new Promise<string>((resolve, reject) => {
+      const url = `https://127.0.0.1:${node.report.admin!.port}/api/${tag}`
+      get(url, { ca: files.get("ca.pem"), agent: false, ...options }, (body) => resolve(text(body))).on("error", reject)
+    })
+}
+
+it("accepts a trusted client certificate, and ignores any other", async () => {
+  const call = await start({
+    listeners: "SSL://127.0.0.1:0",
+    "ssl.client.auth": "required",
+    "schema.registry.url": "unused"
+  })
+  const [own, foreign] = [certificateIn(files), certificateIn(await signedCertificates(wanted, 1))]
+  expect(await call("Status", own)).toContain('"principal":"User:CN=carol"')
+  expect(await call("Status", foreign)).toContain("requires its admin key")
+  expect(await call("Fibers", { ...foreign, ...bearer("key") })).toContain('"fibers"')
+  expect(await call("Users", own)).toBe("[]\n")
+  for (const tag of ["Fibers", "Subjects"]) expect(await call(tag, own)).toMatch(/"Forbidden".*has no authorizer/)
+})
+
+it("accepts a password or a token, with a certificate if the listener requires one", async () => {
+  const { privateKey, publicKey } = await generateKeyPair("ES256")
+  const keys = join(directory, "keys.json")
+  writeFileSync(keys, JSON.stringify({ keys: [{ ...(await exportJWK(publicKey)), kid: "a", alg: "ES256" }] }))
+  const call = await start({
+    listeners: "SASL_SSL://127.0.0.1:0",
+    "listener.name.sasl_ssl.ssl.client.auth": "required",
+    "sasl.jaas.config": 'user_alice="secret"',
+    "sasl.oauthbearer.jwks.endpoint.url": pathToFileURL(keys).href
+  })
+  const token = new SignJWT({ sub: "bob" }).setProtectedHeader({ alg: "ES256", kid: "a" }).setExpirationTime("1h")
+  const own = certificateIn(files)
+  expect(await call("Status", { ...own, ...bearer(await token.sign(privateKey)) })).toContain('"principal":"User:bob"')
+  expect(await call("Status", { ...own, auth: "alice:secret" })).toContain('"principal":"User:alice"')
+  expect(await call("Status", { auth: "alice:secret" })).toContain("also need a client certificate")
+  expect(await call("Status", own)).toContain("identifies no user")
+})

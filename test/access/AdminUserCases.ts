@@ -1,0 +1,136 @@
+/** Users at the admin port, beyond the permissions of single calls. `matrix.test.ts` runs them on its node. */
+import { get } from "node:http"
+import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
+import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
+import { allowsOf, needsOf } from "@chronik-effect/server/admin/users/Permissions.ts"
+import { Context, Effect } from "effect"
+import { expect, it, onTestFinished, vi } from "vitest"
+import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { type Fixture, prepare, SECRET } from "./matrix/Fixture.ts"
+import { aclOf, type Grant } from "./matrix/Grants.ts"
+import { ADMIN_KEY, METRICS_KEY, type SecuredNode } from "./matrix/SecuredNode.ts"
+
+const clientOf = ({ adminUrl: address }: SecuredNode, user: string, password = `${user}-secret`) =>
+  connectAdmin({ address, user, password })
+
+/** Returns the function that revokes the grants. */
+const grant = async (f: Fixture, grants: ReadonlyArray<Grant>, fields = {}) => {
+  const acls = grants.map((one) => ({ ...aclOf(one, f), ...fields }))
+  await Effect.runPromise(f.node.metadata.propose({ _tag: "CreateAcls", acls }))
+  return () => Effect.runPromise(f.node.metadata.propose({ _tag: "DeleteAcls", acls }))
+}
+
+const failure = (_tag: string, text: string) => ({ _tag, message: expect.stringContaining(text) })
+
+/** Returns the status of a GET request, which stays open until the test ends. */
+const statusOf = (node: SecuredNode, user: string, path: string, localAddress = "127.0.0.1") =>
+  new Promise<number | undefined>((resolve, reject) => {
+    const options = { auth: `${user}:${user}-secret`, agent: false, localAddress }
+    const request = get(node.adminUrl + path, options, ({ statusCode }) => resolve(statusCode)).on("error", reject)
+    onTestFinished(() => void request.destroy())
+  })
+
+const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
+  "rejects a wrong password without a browser's prompt": async (node) => {
+    expect(await clientOf(node, "guest").status()).toMatchObject({ principal: "User:guest" })
+    const response = await fetch(`${node.adminUrl}/api/Status`, {
+      headers: { authorization: `Basic ${btoa("root:x")}` }
+    })
+    expect([response.status, response.headers.get("www-authenticate")]).toEqual([401, "Bearer"])
+    expect(await response.json()).toEqual(failure("Unauthorized", "password is wrong"))
+    await expect(clientOf(node, "guest", "").status()).rejects.toMatchObject(failure("InvalidInput", "set both"))
+  },
+
+  "opens /metrics for both keys and for a user who may describe the cluster": async (node) => {
+    const keys = [METRICS_KEY, ADMIN_KEY, "wrong"].map((key) => node.adminWith(`Bearer ${key}`))
+    const responses = await Promise.all(
+      [...keys, ...["root", "guest"].map(node.adminAs)].map((one) => one.send("GET /metrics"))
+    )
+    expect(responses.map(({ status }) => status)).toEqual([200, 200, 401, 200, 403])
+  },
+
+  "hides the configs, sizes and offsets that Kafka's protocol hides": async (node) => {
+    const [f, guest] = [await prepare(node, ["topic", "record", "shareOffset"]), clientOf(node, "guest")]
+    const { topic, group } = f
+    await clientOf(node, "root").alterConfigs({ kind: "topic", name: topic, set: { "retention.ms": -1 } })
+    await grant(f, ["DESCRIBE group"])
+    expect((await guest.group({ group })).positions).toEqual([])
+    await grant(f, ["DESCRIBE topic"])
+    expect((await guest.group({ group })).positions).toMatchObject([{ topic }])
+    expect((await guest.topic({ topic })).configs).toEqual({})
+    expect(await guest.topics({ hideInternal: true })).toMatchObject({ topics: [{ topic, bytesHere: -1 }], hidden: 0 })
+    expect(await guest.cluster()).toMatchObject({ topics: 1, unchecked: [1] })
+    await expect(guest.jobs({ group })).rejects.toMatchObject(failure("Forbidden", 'The call needs "read"'))
+    await expect(guest.redrive({ group })).rejects.toMatchObject(failure("Forbidden", 'The call needs "read"'))
+  },
+
+  "applies the host of an ACL": async (node) => {
+    const f = await prepare(node, ["topic", "record"])
+    await grant(f, ["READ topic"], { host: "127.0.0.2" })
+    const from = (host: string) => statusOf(node, "guest", `/api/Producers?topic=${f.topic}&partition=0`, host)
+    expect([await from("127.0.0.1"), await from("127.0.0.2")]).toEqual([403, 200])
+  },
+
+  "names the user in the audit log": async (node) => {
+    const [f, guest] = [await prepare(node), clientOf(node, "guest")]
+    const audit = Context.get(node.services, AccessControl).audit!
+    using denials = vi.spyOn(audit, "logDenial")
+    using changes = vi.spyOn(audit, "logChange")
+    await expect(guest.createTopic({ topic: f.topic })).rejects.toMatchObject(
+      failure("Forbidden", '"create" on the topic')
+    )
+    await grant(f, ["CREATE topic"])
+    await guest.createTopic({ topic: f.topic })
+    const logged = [...denials.mock.calls, ...changes.mock.calls].map(([who, api]) => `${who.principal.name} ${api}`)
+    expect(logged).toEqual(["guest admin.CreateTopic", "guest CreateTopics"])
+  },
+
+  "ends a stream when its ACL or its user is removed": async (node) => {
+    const [f, root, user] = [await prepare(node, ["topic", "record"]), clientOf(node, "root"), "zoë"]
+    await root.setPassword({ user, password: "pässword:€", iterations: 4_096 })
+    const [client, principal] = [clientOf(node, user, "pässword:€"), `User:${user}`]
+    await grant(f, ["READ topic"], { principal })
+    const revoke = await grant(f, ["DESCRIBE cluster"], { principal })
+    const readUntil = async (stream: AsyncIterable<unknown>, change: () => Promise<unknown>) => {
+      const pending = [change]
+      for await (const _ of stream) await pending.pop()?.()
+    }
+    await expect(readUntil(client.events({ last: 1 }), revoke)).rejects.toMatchObject(
+      failure("Forbidden", '"describe" on the cluster')
+    )
+    const records = client.records({ topic: f.topic, from: "earliest", follow: true, search: SECRET })
+    await expect(readUntil(records, () => root.deleteUser({ user }))).rejects.toMatchObject(
+      failure("Unauthorized", "was removed")
+    )
+  },
+
+  "closes a user's connections after each call": async (node) => {
+    const before = node.listener.stats.connectionsOpen
+    await clientOf(node, "root").cluster()
+    await expect.poll(() => node.listener.stats.connectionsOpen).toBeLessThanOrEqual(before)
+  },
+
+  "limits each user, and still serves the others": async (node) => {
+    await clientOf(node, "root").setPassword({ user: "greedy", password: "greedy-secret", iterations: 4_096 })
+    await grant(await prepare(node), ["DESCRIBE cluster"], { principal: "User:greedy" })
+    for (let i = 0; i < 16; i++) expect(await statusOf(node, "greedy", "/api/Events?last=1")).toBe(200)
+    expect(await node.adminAs("greedy").send("GET /api/Status")).toEqual({
+      status: 503,
+      body: expect.stringContaining("per user")
+    })
+    expect(await statusOf(node, "guest", "/api/Status")).toBe(200)
+  },
+
+  "gives users only Kafka's calls if everything is allowed by default": async () => {
+    const user = { principal: userPrincipal("guest"), host: "127.0.0.1" }
+    for (const authorizer of [undefined, new Authorizer({ superUsers: new Set(), allowUnlisted: true })]) {
+      const tags = ["Users", "Traces", "Events", "Fibers", "Metrics", "InFlight", "DevOrder"] as const
+      expect(tags.filter((tag) => needsOf(tag, {}, user).every(allowsOf(authorizer, user)))).toEqual(["Users"])
+    }
+  }
+}
+
+export function adminUserCases(node: () => SecuredNode): void {
+  for (const [title, run] of Object.entries(CASES)) it(title, () => run(node()))
+}

@@ -1,0 +1,148 @@
+/** Browser tests for signing in and for accessibility. `console.test.ts` runs them in its browser. */
+import type { Browser, Page } from "playwright-core"
+import { afterAll, beforeAll, expect, it } from "vitest"
+import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { type Fixture, prepare, SECRET } from "../access/matrix/Fixture.ts"
+import { ADMIN_KEY, type SecuredNode, startSecuredNode } from "../access/matrix/SecuredNode.ts"
+import { isShortRun } from "../support/ShortRun.ts"
+import { expectAccessible, openPage } from "./Browser.ts"
+
+/** Each view with an element that shows that it has loaded, and the buttons of its dialogs. */
+const viewsOf = (f: Fixture): ReadonlyArray<readonly [route: string, loaded: string, ...dialogs: Array<string>]> => [
+  ["cluster", ".events li"],
+  ["topics", "tbody td", "New topic"],
+  [`topics/${f.topic}`, ".records li", "Produce", "Export", "Delete"],
+  [`topics/${f.topic}/consumers`, "tbody td"],
+  [`topics/${f.topic}/partitions`, ".track", "Add partitions", "Delete records"],
+  [`topics/${f.topic}/configs`, "td button", "Change"],
+  ["groups", "tbody td"],
+  [`groups/${f.group}`, "tbody td", "Reset", "Delete"],
+  ["requests", ".traces li"],
+  ["fibers", ".fiber"],
+  ["configs", "tbody td"],
+  ["schemas", "tbody td"],
+  [`schemas/subjects/${f.subject}`, "pre", "New version"],
+  [`schemas/ids/${f.schema.id}`, "pre"],
+  ["users", "tbody td", "New user", "Change password", "Delete"],
+  ["acls", "tbody td", "New ACL", "Delete"],
+  ["transactions", "tbody td"],
+  [`transactions/${f.transaction}`, "tbody td"]
+]
+
+let node: SecuredNode
+let page: Page
+let f: Fixture
+
+const click = (name: string) => page.getByRole("button", { name }).first().click()
+const open = (route: string) => page.goto(`${node.adminUrl}/#/${route}`)
+
+async function signIn(user: string, password: string): Promise<void> {
+  await page.getByLabel("User").fill(user)
+  await page.getByLabel("Password").fill(password)
+  await click("Sign in")
+}
+
+async function servesOneTopic(): Promise<void> {
+  await signIn("guest", "wrong")
+  await page.getByText("the user name or the password is wrong").waitFor()
+  await expectAccessible(page, true)
+  await signIn("guest", "guest-secret")
+  await page.locator("nav").getByText("User:guest").waitFor()
+  await page.getByText('lacks the permission "describe" on the cluster').waitFor()
+  await expectAccessible(page, true)
+  await open("topics")
+  await expect.poll(() => page.locator("tbody a").allTextContents()).toEqual([f.topic])
+  await open(`topics/${f.topic}`)
+  await page.getByText(SECRET).first().waitFor()
+  await click("Produce")
+  await click("Send")
+  await page.getByText('lacks the permission "write" on the topic').waitFor()
+  await expectAccessible(page, true)
+  await click("Close")
+  for (const route of isShortRun
+    ? []
+    : [
+        "topics/a",
+        "groups/a",
+        "requests",
+        "fibers",
+        "configs",
+        "users",
+        "acls",
+        "schemas/subjects/a",
+        "schemas/ids/1",
+        "transactions/a"
+      ]) {
+    await open(route)
+    await page.getByText("User:guest lacks the permission").first().waitFor()
+    await expectAccessible(page)
+  }
+  await click("sign out")
+  await page.getByLabel("Password").waitFor()
+  expect(await page.evaluate("sessionStorage.length + localStorage.length")).toBe(0)
+}
+
+async function servesReadOnlyUser(): Promise<void> {
+  await signIn("viewer", "viewer-secret")
+  await page.locator("nav").getByText("User:viewer").waitFor()
+  for (const [route, loaded, ...dialogs] of viewsOf(f)) {
+    await open(route)
+    await page.locator(`main ${loaded}`).first().waitFor()
+    if (loaded === ".records li" || loaded === ".traces li") await page.locator(`${loaded} > button`).first().click()
+    await expectAccessible(page)
+    expect.soft(await page.getByRole("alert").allTextContents(), route).toEqual([])
+    for (const name of dialogs) {
+      await click(name)
+      await page.locator("dialog[open]").waitFor()
+      await expectAccessible(page)
+      await click("Close")
+    }
+  }
+  await open("requests")
+  await click("shortcuts")
+  await page.getByLabel("Show").selectOption("in-flight")
+  await page.locator("main :is(tbody td, .empty:not(.waiting))").first().waitFor()
+  await expectAccessible(page)
+  await node.adminAs("root").call("POST /api/DeleteUser", { user: "viewer" })
+  await page.getByText("You were signed out").waitFor()
+}
+
+export function signInCases(browser: () => Browser): void {
+  beforeAll(async () => {
+    node = await startSecuredNode()
+    f = await prepare(node, ["topic", "record", "offset", "schema", "producer", "transaction"])
+    await prepare(node, ["topic"])
+    const admin = connectAdmin({ address: node.adminUrl, key: ADMIN_KEY })
+    await admin.setPassword({ user: "viewer", password: "viewer-secret", iterations: 4_096 })
+    // The read-only user of docs/console.md.
+    const readOnly = [
+      ["read", "topic"],
+      ["describe-configs", "topic"],
+      ["describe", "group"],
+      ["describe-configs", "group"],
+      ["describe", "cluster"],
+      ["describe-configs", "cluster"],
+      ["describe", "transactional-id"]
+    ] as const
+    const acls = readOnly.map(([operation, resourceType]) => ({
+      principal: "User:viewer",
+      operation,
+      resourceType,
+      resourceName: resourceType === "cluster" ? f.cluster : "*"
+    }))
+    await admin.createAcls({
+      acls: [...acls, { principal: "User:guest", operation: "read", resourceType: "topic", resourceName: f.topic }]
+    })
+    page = (await openPage(browser(), node.adminUrl)).page
+  })
+  afterAll(async () => {
+    await page?.close()
+    await node?.close()
+  })
+  it("shows a user with one topic that topic, explains each denial, and signs out", servesOneTopic)
+  it.skipIf(isShortRun)(
+    "shows a read-only user every view and dialog, without axe-core violations",
+    servesReadOnlyUser,
+    600_000
+  )
+}
