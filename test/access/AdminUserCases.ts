@@ -1,5 +1,8 @@
 /** Users at the admin port, beyond the permissions of single calls. `matrix.test.ts` runs them on its node. */
+import { mkdtempDisposableSync, writeFileSync } from "node:fs"
 import { get } from "node:http"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
 import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
@@ -7,6 +10,7 @@ import { allowsOf, needsOf } from "@chronik-effect/server/admin/users/Permission
 import { Context, Effect } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { type Fixture, prepare, SECRET } from "./matrix/Fixture.ts"
 import { aclOf, type Grant } from "./matrix/Grants.ts"
 import { ADMIN_KEY, METRICS_KEY, type SecuredNode } from "./matrix/SecuredNode.ts"
@@ -63,6 +67,19 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     expect(await guest.cluster()).toMatchObject({ topics: 1, unchecked: [1] })
     await expect(guest.jobs({ group })).rejects.toMatchObject(failure("Forbidden", 'The call needs "read"'))
     await expect(guest.redrive({ group })).rejects.toMatchObject(failure("Forbidden", 'The call needs "read"'))
+  },
+
+  "runs a command as the user of --user or CHRONIK_USER": async (node) => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-password-"))
+    const file = join(folder.path, "password")
+    writeFileSync(file, "guest-secret\n")
+    const fibers = (...flags: Array<string>) =>
+      commandLine("fibers", "--admin", node.adminUrl, "--password-file", file, ...flags)
+    const denied = { code: 1, stderr: expect.stringContaining('User:guest lacks the permission "describe"') }
+    expect(await fibers("--user", "guest")).toMatchObject(denied)
+    vi.stubEnv("CHRONIK_USER", "guest")
+    onTestFinished(() => void vi.unstubAllEnvs())
+    expect(await fibers()).toMatchObject(denied)
   },
 
   "applies the host of an ACL": async (node) => {

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "no
 import { delimiter, dirname, join } from "node:path"
 import { promisify } from "node:util"
 import { TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
-import { afterAll, expect, it, onTestFinished } from "vitest"
+import { afterAll, expect, it, onTestFinished, vi } from "vitest"
 import { renderBanner } from "../../packages/cli/src/render/banner.ts"
 import { connectBroker, startBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
@@ -69,11 +69,26 @@ it("serves them from startBroker only with remoteControl", async () => {
   await waiting
 })
 
+it("generates an admin key if the admin port listens beyond loopback", async () => {
+  const served = await serve("--testing", "--admin-host", "0.0.0.0")
+  onTestFinished(async () => void (await served.stop()))
+  const address = `127.0.0.1:${served.report.admin!.port}`
+  for (const path of ["metrics", "api/Topics"])
+    expect(await (await fetch(`http://${address}/${path}`)).text()).toContain("requires its admin key")
+  if (process.platform === "linux") expect((await commandLine("fibers", "--admin", address)).code).toBe(0)
+})
+
 it("requires the generated admin key if clients must authenticate, also after a reset", async () => {
   const served = await serve(
     "--testing",
     "--set",
-    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "--set",
+    "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+    "--set",
+    'sasl.jaas.config=user_root="secret"',
+    "--set",
+    "super.users=User:root"
   )
   onTestFinished(async () => void (await served.stop()))
   expect(renderBanner(served.report).join("\n")).toContain("FOR TESTS ONLY")
@@ -83,6 +98,12 @@ it("requires the generated admin key if clients must authenticate, also after a 
   expect((await served.post("Reset")).status).toBe(401)
   await expect(connectBroker(served.admin, { key: "wrong" })).rejects.toMatchObject({ _tag: "Unauthorized" })
   await (await connectBroker(served.admin)).restart()
+  expect(await served.post("Reset", {}, { authorization: `Basic ${btoa("root:secret")}` })).toMatchObject({
+    status: 403
+  })
+  // The local key takes precedence over this variable.
+  vi.stubEnv("CHRONIK_USER", "root")
+  onTestFinished(() => void vi.unstubAllEnvs())
   expect((await commandLine("testing", "reset", "--admin", served.admin)).code).toBe(0)
   expect(await served.stop()).toBe(0)
   expect(existsSync(keyFile)).toBe(false)

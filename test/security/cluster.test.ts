@@ -2,6 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { Readable } from "node:stream"
 import { connect as connectTls } from "node:tls"
 import { connect } from "@chronik-effect/client/Connection.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
@@ -131,7 +132,7 @@ it("applies a user's ACLs to the requests that the admin port sends to other nod
     const bob = as("bob", node)
     // Each node decides whether the user may read its health report.
     expect((await bob.cluster()).unchecked).toEqual([1, 2, 3])
-    await expect.poll(() => Array.fromAsync(bob.records({ topic: "t" }))).toHaveLength(3)
+    await expect.poll(() => Readable.from(bob.records({ topic: "t" })).toArray()).toHaveLength(3)
   }
 })
 

@@ -502,7 +502,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
         platform.interceptor ?? Layer.empty
       )
     ),
-    Layer.provide(layerSaslIfUsed(config))
+    Layer.provideMerge(layerSaslIfUsed(config))
   )
   return Layer.mergeAll(layerExposeToAdmin(nodeRef), layerExporters(config), ShareShutdown, layerLossWarnings).pipe(
     Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),
