@@ -148,7 +148,9 @@ describe("the admin API", () => {
       await runTrials(row, isShortRun ? basic : [...basic, ...single], async (f, { lacks }) => {
         const { status, body: text } = await node.adminAs("guest").send(`POST /api/${row.tag}`, row.input(f))
         const expected = lacks === undefined ? "allowed" : row.lists ? "hidden" : `denied on ${lacks}`
-        const named = /"Forbidden".*User:guest lacks the permission \S+ on the (transaction|\w+)/.exec(text)?.[1]
+        const named = /"Forbidden".*the permission (?:\S+ on the|to read one of its) (transaction|subject|\w+)/.exec(
+          text
+        )?.[1]
         if (status === 403 || named !== undefined) return { text, expected, actual: `denied on ${named}` }
         const isAllowed = row.allowed === undefined ? status === 200 : text.includes(row.allowed)
         const success = row.lists && !text.includes(row.lists(f)) ? "hidden" : "allowed"

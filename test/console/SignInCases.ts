@@ -74,7 +74,10 @@ async function servesOneTopic(): Promise<void> {
         "transactions/a"
       ]) {
     await open(route)
-    await page.getByText("User:guest lacks the permission").first().waitFor()
+    await page
+      .getByText(/(lacks|requires) the permission/)
+      .first()
+      .waitFor()
     await expectAccessible(page)
   }
   await click("sign out")
@@ -103,7 +106,7 @@ async function servesReadOnlyUser(): Promise<void> {
   await page.getByLabel("Show").selectOption("in-flight")
   await page.locator("main :is(tbody td, .empty:not(.waiting))").first().waitFor()
   await expectAccessible(page)
-  await node.adminAs("root").call("POST /api/DeleteUser", { user: "viewer" })
+  await node.adminAs("root").send("POST /api/DeleteUser", { user: "viewer" })
   await page.getByText("You were signed out").waitFor()
 }
 

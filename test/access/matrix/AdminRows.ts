@@ -47,7 +47,7 @@ const user = (f: Fixture) => ({ user: f.topic, password: "password", iterations:
 const asRoot =
   (tag: string, input: AdminRow["input"]): Step =>
   (f) =>
-    f.node.adminAs("root").call(`POST /api/${tag}`, input(f))
+    f.node.adminAs("root").send(`POST /api/${tag}`, input(f))
 
 const changes = { changes: true }
 const [DESCRIBE, ALTER] = [["DESCRIBE cluster"], ["ALTER cluster"]] as const
@@ -119,9 +119,10 @@ export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
   rows("SetReplicationFactor", [...ALTER, "DESCRIBE topic"], TOPIC, topic({ replicationFactor: 1 })),
   rows("ResetPartition", [...ALTER, "DESCRIBE topic"], TOPIC, topic({ partition: 0 }), { allowed: "Cannot reset" }),
   rows(["SpreadReplicas", "ElectPreferred"], ALTER),
-  rows("TransferLeadership", ALTER, [], () => ({ node: 9 })),
-  rows("ForgetNode", ALTER, [], () => ({ node: 9 })),
-  rows(["AddNode", "RemoveNode"], ["ALTER_CONFIGS cluster"], [], () => ({ node: 9 })),
+  rows("TransferLeadership", ALTER, [], () => ({ node: 9 }), { allowed: "not part of a cluster" }),
+  rows("ForgetNode", ALTER, [], () => ({ node: 9 }), { allowed: "not registered" }),
+  rows("RemoveNode", ["ALTER_CONFIGS cluster"], [], () => ({ node: 8 }), { allowed: "not a member" }),
+  rows("AddNode", ["ALTER_CONFIGS cluster"], [], () => ({ node: 9 })),
   rows("UpdateFeature", ALTER, [], () => ({ feature: "unknown", level: 1 }), { allowed: "INVALID_UPDATE_VERSION" }),
   rows("Quotas", ["DESCRIBE_CONFIGS cluster"]),
   rows(
@@ -156,7 +157,7 @@ export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
   rows("DeleteSubject", ["DELETE subject"], ["schema"], subject(), changes),
   rows("DeleteSchemaVersion", ["DELETE subject"], ["schema"], subject({ version: 1 }), changes),
   rows("SetCompatibility", ["ALTER_CONFIGS subject"], ["schema"], subject({ compatibility: "NONE" }), changes),
-  rows("SetCompatibility", ["ALTER_CONFIGS cluster"], [], () => ({ compatibility: "BACKWARD" })),
+  rows("SetCompatibility", ["ALTER_CONFIGS cluster"], [], () => ({ subject: null, compatibility: "BACKWARD" })),
 
   // Kafka's protocol has no equivalent of these.
   rows(["Traces", "ClusterTraces", "InFlight", "Fibers", "Metrics", "DevNodes"], DESCRIBE),

@@ -1,6 +1,10 @@
 /** The ways to authenticate a user at the admin port, on nodes without an authorizer. */
+
+import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { createServer } from "node:http"
 import { get } from "node:https"
+import type { AddressInfo } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { text } from "node:stream/consumers"
@@ -42,10 +46,12 @@ const start = async (config: Readonly<Record<string, string>>) => {
 }
 
 it("accepts a trusted client certificate, and ignores any other", async () => {
+  await using registry = createServer((_, response) => response.end("[]"))
+  await once(registry.listen(0, "127.0.0.1"), "listening")
   const call = await start({
     listeners: "SSL://127.0.0.1:0",
     "ssl.client.auth": "required",
-    "schema.registry.url": "unused"
+    "schema.registry.url": `http://127.0.0.1:${(registry.address() as AddressInfo).port}`
   })
   const [own, foreign] = [certificateIn(files), certificateIn(await signedCertificates(wanted, 1))]
   expect(await call("Status", own)).toContain('"principal":"User:CN=carol"')
