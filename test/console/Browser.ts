@@ -37,13 +37,16 @@ export async function openPage(browser: Browser, url: string): Promise<WatchedPa
   return { page, errors, requestedUrls }
 }
 
-/** Runs all of axe-core's rules, and then the color rules in the dark theme. The short run checks only `isCore` views. */
+/** Runs axe-core's default rules, and its color rules in the dark theme. The short run checks only `isCore` views. */
 export async function expectAccessible(page: Page, isCore = false): Promise<void> {
   if (isShortRun && !isCore) return
   if (await page.evaluate("typeof axe === 'undefined'")) await page.evaluate(axe.source)
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme })
-    const options = { resultTypes: ["violations"], ...(colorScheme === "dark" && { runOnly: ["cat.color"] }) }
+    const options = {
+      resultTypes: ["violations"],
+      ...(colorScheme === "dark" && { runOnly: ["color-contrast", "link-in-text-block"] })
+    }
     const violations = await page.evaluate<Array<axe.Result>>(
       `axe.run(${JSON.stringify(options)}).then((all) => all.violations)`
     )
