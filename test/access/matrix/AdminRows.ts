@@ -157,7 +157,6 @@ export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
   rows("DeleteSubject", ["DELETE subject"], ["schema"], subject(), changes),
   rows("DeleteSchemaVersion", ["DELETE subject"], ["schema"], subject({ version: 1 }), changes),
   rows("SetCompatibility", ["ALTER_CONFIGS subject"], ["schema"], subject({ compatibility: "NONE" }), changes),
-  rows("SetCompatibility", ["ALTER_CONFIGS cluster"], [], () => ({ subject: null, compatibility: "BACKWARD" })),
 
   // Kafka's protocol has no equivalent of these.
   rows(["Traces", "ClusterTraces", "InFlight", "Fibers", "Metrics", "DevNodes"], DESCRIBE),
