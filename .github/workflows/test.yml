@@ -1,0 +1,61 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  checks:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false, fetch-depth: 0 }
+      - uses: actions/setup-node@v6
+        with: { node-version: 26 }
+      - uses: actions/setup-python@v6
+        with: { python-version: "3.12" }
+      - name: Install the programs that some tests need
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes --no-install-recommends kcat prometheus
+          pip install pytest confluent-kafka
+      - run: .ci/run
+
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@v6
+        with: { node-version: 26 }
+      - run: npm ci --no-audit --no-fund
+      - run: npm run test:platforms
+      - if: matrix.os == 'ubuntu-24.04'
+        run: npm run test:platforms -- fallbacks bun deno
+
+  image:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@v6
+        with: { node-version: 26 }
+      - run: npm ci --no-audit --no-fund
+      - run: npm run test:image
