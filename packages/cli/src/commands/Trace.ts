@@ -56,7 +56,11 @@ async function* followCluster(admin: AdminApi, request: Filter): AsyncIterable<T
 type Filter = Pick<TracesAsked, "api" | "topic" | "clientId">
 
 /** Leaves out the client if the node rejects that field. The command then filters the results itself. */
-const supportedFilter = async (admin: AdminApi, filter: Filter, signal?: AbortSignal): Promise<Filter> => {
+export const supportedFilter = async (
+  admin: Pick<AdminApi, "traces">,
+  filter: Filter,
+  signal?: AbortSignal
+): Promise<Filter> => {
   const { clientId, ...others } = filter
   if (clientId === undefined) return filter
   return admin.traces({ clientId, limit: 0, signal }).then(

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, fetchRequest, produce } from "../../../../test/badinput/Requests.ts"
 import { connectAdmin } from "../../src/admin/promises.ts"
+import { supportedFilter } from "../../src/commands/Trace.ts"
 import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine } from "./CommandLine.ts"
 
@@ -84,6 +85,11 @@ describe("trace", () => {
     })
   })
 
+  it("leaves the client out for a node that rejects it", async () => {
+    const rejecting = { traces: () => connectAdmin({ address: broker.admin }).traces({ api: "Teleport" as "Fetch" }) }
+    expect(await supportedFilter(rejecting, { topic: "orders", clientId: "a" })).toEqual({ topic: "orders" })
+  })
+
   it.each([
     [["--in-flight", "--last"], 2, "Use only one of"],
     [["--in-flight", "--since", "1m"], 2, "--since cannot be used with --in-flight"],
@@ -117,4 +123,9 @@ it("the admin API takes the same units in configs as the commands", async () => 
   const [admin, topic] = [connectAdmin({ address: broker.admin }), { kind: "topic", name: "orders" } as const]
   await admin.alterConfigs({ ...topic, set: { "retention.ms": "2d" } })
   expect((await admin.configs(topic)).find(({ name }) => name === "retention.ms")?.value).toBe("172800000")
+})
+
+it("cluster status shows the disk use, and no file system for a node in memory", async () => {
+  const { stdout } = await commandLine("cluster", "status", "-b", broker.bootstrap)
+  expect(stdout).toMatch(/REPLICAS +DISK-USED +FREE +TOTAL\n.* [\d.]+[KM]iB +- +-\n/)
 })
