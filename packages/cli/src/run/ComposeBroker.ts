@@ -3,7 +3,7 @@
  * mounted files that settings name, and never a data directory.
  */
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
-import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
+import { JAAS_FILE, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
 import { readFile, type SourceInput } from "../settings/Environment.ts"
@@ -27,6 +27,7 @@ export interface ComposeBroker {
 /** The configs for a container's addresses, disks and connections to other containers. */
 const REPLACED =
   /^(listeners|advertised\..*|(host\.name|port)|listener\.security\.protocol\.map|(metadata\.)?log\.dirs?|zookeeper\..*|process\.roles|controller\.quorum\..*|inter\.broker\.listener\.name|security\.inter\.broker\.protocol|schema\.registry\.url|config\.providers.*|create\.topics.*)$/
+const ZOOKEEPER_AUTHORIZER = /^kafka\.security\.(auth\.Simple|authorizer\.)AclAuthorizer$/
 const REPLICA_COUNT =
   /^(default|offsets\.topic|transaction\.state\.log)\.replication\.factor$|^min\.insync|log\.min\.isr$/
 
@@ -66,21 +67,30 @@ function topicsOf({ env }: Service, nodes: number): ReadonlyArray<TopicOptions> 
   })
 }
 
-/** Gives a property that names a file the host's path. Drops it if no listener needs the file. */
+/** Returns a property as it applies on the host, or nothing if it has no effect there. */
 function onHost(
   property: KafkaProperty,
   service: Service,
-  listeners: ReadonlyArray<HostListener>
+  listeners: ReadonlyArray<HostListener>,
+  warnings: Array<string>
 ): Array<KafkaProperty> {
   const { name, value, where } = property
+  if (name === "authorizer.class.name" && ZOOKEEPER_AUTHORIZER.test(value)) return [{ ...property, value: "standard" }]
+  const verdict = verdictOf(name, value)
+  // `serve` rejects an unknown security setting. Tests should see what they saw with Kafka, which ignores it.
+  if (verdict.kind === "rejected" && verdict.message.includes("no such broker config")) {
+    warnings.push(`${where} has no effect, because there is no such broker config.`)
+    return []
+  }
   const neededBy = name === JAAS_FILE ? "SASL" : name.endsWith("store.location") ? "SSL" : undefined
   if (neededBy === undefined || value === "") return [property]
   if (!listeners.some(({ protocol }) => protocol.includes(neededBy))) return []
   const path = hostPath(service, value)
   if (path !== undefined) return [{ ...property, value: path }]
-  throw usage(
-    `${where} names ${value}, which the service ${service.name} does not mount from this host. Add it to "volumes".`
-  )
+  const problem = `${where} names ${value}, which the service ${service.name} does not mount from this host.`
+  if (neededBy === "SSL") throw usage(`${problem} Add it to "volumes".`)
+  warnings.push(`${problem} The users in that file cannot log in.`)
+  return []
 }
 
 function warningsOf(service: Service): ReadonlyArray<string> {
@@ -122,7 +132,9 @@ export function composeBroker(
     return { ...one, value: Result.getOrThrowWith(value, (reason) => usage(`In ${one.origin}: ${reason}`)) }
   })
   const listeners = hostListeners(service, byName(given), warnings)
-  const kept = given.filter(({ name }) => !REPLACED.test(name)).flatMap((one) => onHost(one, service, listeners))
+  const kept = given
+    .filter(({ name }) => !REPLACED.test(name))
+    .flatMap((one) => onHost(one, service, listeners, warnings))
   const lowered = kept.filter(({ name, value }) => REPLICA_COUNT.test(name) && Number(value) > nodes)
   if (lowered.length > 0)
     warnings.push(

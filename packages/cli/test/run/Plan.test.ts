@@ -165,6 +165,18 @@ describe("--compose", () => {
     ])
   })
 
+  it("accepts the security settings with which a ZooKeeper-based Kafka starts", async () => {
+    const planned = await compose(`kafka:
+    ports: [1:1]
+    environment:
+      - KAFKA_LISTENERS=SASL_PLAINTEXT://:1
+      - KAFKA_AUTHORIZER_CLASS_NAME=kafka.security.authorizer.AclAuthorizer
+      - KAFKA_SSL_ENABLED_MECHANISMS=PLAIN
+      - KAFKA_OPTS=-Djava.security.auth.login.config=/generated.conf`)
+    expect(configsOf(planned)).toEqual({ "authorizer.class.name": "standard" })
+    expect(planned.warnings.join()).toMatch(/KAFKA_SSL_ENABLED_MECHANISMS has no effect.*cannot log in/)
+  })
+
   it("starts all brokers of a cluster, or the named one", async () => {
     const services = `${member(1)}${member(2)}c: { image: a/kafka, environment: [KAFKA_PROCESS_ROLES=controller] }`
     expect(listenersOf(await compose(services, "--kafka-port 9"))).toBe("PLAINTEXT:9 PLAINTEXT:2")
