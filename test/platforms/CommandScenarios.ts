@@ -1,7 +1,7 @@
 /** The scenarios that run the command line. Each starts in an empty directory. */
 import assert from "node:assert/strict"
 import { createHash } from "node:crypto"
-import { existsSync, readFileSync } from "node:fs"
+import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 import { CompressionTypes } from "kafkajs"
 import { freePort, isFree, takePort } from "../support/Ports.ts"
@@ -39,7 +39,8 @@ export async function serve(): Promise<void> {
   const third = start(line, "smallHost.cjs")
   await third.prints(CLEAN)
   assert.ok((await run(`consume restored -b ${address}`)) === `${LARGE}\n`.repeat(1 + codecs.length), "Records differ.")
-  await run(`produce orders -b ${address} --compression zstd`, `${LARGE}\n`.repeat(60))
+  await run(`produce orders -b ${address}`, `${LARGE}\n`.repeat(4))
+  await third.prints(/heap has grown/)
   await third.interrupt()
   for (const { output } of [first, second, third]) assert.doesNotMatch(output, /ERROR|WARN.*thread/)
 }
@@ -84,6 +85,17 @@ export async function orphan(): Promise<void> {
   })
 }
 
+/** Runs a tool through a shim like the ones that npm installs. */
+export async function runCommand(): Promise<void> {
+  const tool = `"${process.execPath}"${"deno" in process.versions ? " run --allow-all" : ""} "${inProject("tool.mjs")}"`
+  if (IS_WINDOWS) writeFileSync("tool.cmd", `@${tool} %*\r\n`)
+  else writeFileSync("tool", `#!/bin/sh\nexec ${tool} "$@"\n`, { mode: 0o755 })
+  const words = ["two words", "a&b"]
+  const program = new Program([LAUNCHER, "run", "--", IS_WINDOWS ? "tool" : "./tool", ...words])
+  assert.equal(await program.ended, 7)
+  assert.deepEqual(JSON.parse(program.stdout), { offset: 0, words })
+}
+
 /** Returns the Kafka ports of three nodes whose peer and admin ports are free too. */
 async function clusterPorts(): Promise<ReadonlyArray<number>> {
   const first = await freePort()
@@ -102,6 +114,7 @@ export async function clusterDev(): Promise<void> {
   await run("cluster dev kill 1")
   await send(kafkaAt(addresses[1]!), { orders: "two" })
   await run("cluster dev restart 1")
+  assert.match(await http(`http://127.0.0.1:${ports[1]! + 2_000}/api/DevNodes`), /"node":3,"state":"ready"/)
   if (IS_WINDOWS) await start("cluster dev pause 3").fails(/Windows cannot pause/)
   else await run("cluster dev pause 3")
   await first.interrupt()

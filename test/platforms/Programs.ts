@@ -22,8 +22,8 @@ export class Program {
   readonly #changes = new EventEmitter()
   #hasEnded = false
 
-  constructor(args: ReadonlyArray<string>, env: NodeJS.ProcessEnv = {}) {
-    this.child = spawn(process.execPath, args, { env: { ...process.env, ...env } })
+  constructor(args: ReadonlyArray<string>) {
+    this.child = spawn(process.execPath, args)
     for (const stream of [this.child.stdout, this.child.stderr]) {
       stream.setEncoding("utf8").on("data", (text: string) => {
         if (stream === this.child.stdout) this.stdout += text
@@ -63,9 +63,9 @@ export class Program {
 }
 
 /** Starts a command line whose arguments contain no spaces. */
-export function start(line: string, ...preloads: ReadonlyArray<string>): Program {
-  const options = [...preloads, ...(IS_WINDOWS ? ["ctrlC.cjs"] : [])].flatMap((file) => ["--require", inProject(file)])
-  return new Program([...options, LAUNCHER, ...line.split(" ")])
+export function start(line: string, ...wrappers: ReadonlyArray<string>): Program {
+  const scripts = [...wrappers, ...(IS_WINDOWS ? ["ctrlC.cjs"] : [])].map(inProject)
+  return new Program([...scripts, LAUNCHER, ...line.split(" ")])
 }
 
 /** Runs a command line that must succeed, and returns its standard output. */

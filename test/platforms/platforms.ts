@@ -22,7 +22,9 @@ if (unknown !== undefined) {
 
 /** Creates a project with the package installed, and the suite as plain JavaScript. */
 async function install(project: string): Promise<void> {
-  execFileSync(process.execPath, [join(REPOSITORY, "packages/cli/build.ts"), "--if-changed"])
+  execFileSync(process.execPath, [join(REPOSITORY, "packages/cli/build.ts"), "--if-changed"], {
+    stdio: ["ignore", "ignore", "inherit"]
+  })
   for (const path of ["package.json", "packages/cli/bin", "packages/cli/dist"]) {
     cpSync(join(REPOSITORY, path), join(project, "node_modules/chronik-effect", path), { recursive: true })
   }

@@ -16,12 +16,19 @@ interface LinkRequest {
 
 type Reply = { readonly id: number; readonly answer: unknown } | { readonly isCut: boolean }
 
-/** The script that is preloaded in these nodes and in no other process. */
-const PRELOADED = /attached\.js$/
+/** The environment variable that marks these nodes. Process managers also give their children an IPC channel. */
+export const DEV_NODE_VARIABLE = "_CHRONIK_DEV_NODE"
 
-/** Returns the node's end of the link, or undefined in any other process. */
+/**
+ * Returns the node's end of the link, or undefined in any other process. The node shuts down gracefully when its parent
+ * disconnects, or exits for any reason.
+ */
 export function devLink(): DevCluster | undefined {
-  if (process.send === undefined || !process.execArgv.some((argument) => PRELOADED.test(argument))) return undefined
+  if (process.send === undefined || process.env[DEV_NODE_VARIABLE] === undefined) return undefined
+  // The handlers are called directly, because a real SIGTERM kills the process on Windows.
+  const stop = (): void => void process.emit("SIGTERM", "SIGTERM")
+  if (process.connected) process.once("disconnect", stop)
+  else setImmediate(stop)
   const waiting = new Map<number, (response: unknown) => void>()
   let isCut = false
   let next = 0
@@ -33,6 +40,8 @@ export function devLink(): DevCluster | undefined {
     waiting.get(reply.id)?.(reply.answer)
     waiting.delete(reply.id)
   })
+  // The channel must not keep the process alive.
+  process.channel?.unref()
   const send = <A>(request: Omit<LinkRequest, "id">): Promise<A> =>
     new Promise((resolve) => {
       const id = next++

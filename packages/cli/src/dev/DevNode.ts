@@ -6,9 +6,8 @@
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { appendFileSync, realpathSync } from "node:fs"
-import { dirname, join } from "node:path"
 import type { DevState } from "@chronik-effect/core/admin/DevRpcs.ts"
-import { type DevSupervisor, notifyCut, serveNode } from "./DevLink.ts"
+import { DEV_NODE_VARIABLE, type DevSupervisor, notifyCut, serveNode } from "./DevLink.ts"
 
 export type { DevState }
 
@@ -81,17 +80,16 @@ export class DevNode {
   /** Resolves with the startup time that the node printed. Rejects if the node exits before it is ready. */
   start(): Promise<string> {
     const program = realpathSync(process.argv[1]!)
-    const preloaded = join(dirname(program), "attached.js")
-    const child = spawn(
-      process.execPath,
-      [...process.execArgv, "--require", preloaded, program, "serve", ...this.#options.args],
-      {
-        detached: true,
-        windowsHide: true,
-        env: { ...Object.fromEntries(Object.entries(process.env).filter(isInherited)), NO_COLOR: "1" },
-        stdio: ["ignore", "pipe", "pipe", "ipc"]
-      }
-    )
+    const child = spawn(process.execPath, [...process.execArgv, program, "serve", ...this.#options.args], {
+      detached: true,
+      windowsHide: true,
+      env: {
+        ...Object.fromEntries(Object.entries(process.env).filter(isInherited)),
+        NO_COLOR: "1",
+        [DEV_NODE_VARIABLE]: "1"
+      },
+      stdio: ["ignore", "pipe", "pipe", "ipc"]
+    })
     this.#child = child
     serveNode(child, this.#options.terminal)
     this.#tail = ""
@@ -148,7 +146,7 @@ export class DevNode {
     this.#expected = true
     const limit = setTimeout(() => this.#child?.kill("SIGKILL"), STOP_MS_MAX)
     if (process.platform === "win32") {
-      // Every signal kills a process on Windows. The node also stops when its channel closes (`bin/attached.js`).
+      // Every signal kills a process on Windows. The node also stops when its channel closes (`DevLink.ts`).
       if (this.#child?.connected) this.#child.disconnect()
     } else {
       this.#child?.kill("SIGTERM")

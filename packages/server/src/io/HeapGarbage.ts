@@ -55,6 +55,9 @@ const usedBytes = (): number => {
 }
 
 const exposeCollector = (): Collect => {
+  // Bun does not run on V8.
+  const { Bun } = globalThis as { readonly Bun?: { readonly gc: (isFull: boolean) => void } }
+  if (Bun !== undefined) return (options) => Bun.gc(options === undefined)
   const { setFlagsFromString } = process.getBuiltinModule("node:v8")
   // Otherwise a thread frees the buffers some time after the collection.
   if (Number.isFinite(MEMORY.garbageBytes)) setFlagsFromString("--no-concurrent-array-buffer-sweeping")
