@@ -1,5 +1,5 @@
 /** Reads and words the entities and limits of the `quota` commands. */
-import { isIP, SocketAddress } from "node:net"
+import { isIP } from "node:net"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { QUOTA_KEYS, type QuotaEntity, type QuotaEntityType } from "@chronik-effect/core/metadata/ClientQuotas.ts"
@@ -44,6 +44,7 @@ export function requiredEntity(parsed: Parsed): QuotaEntity {
 export const canonicalName = (type: QuotaEntityType, name: string): string => {
   if (type === "user") return name.replace(/^User:/, "")
   if (type !== "ip" || isIP(name) !== 6) return name
+  const { SocketAddress } = process.getBuiltinModule("node:net")
   return new SocketAddress({ address: name, family: "ipv6" }).address.replace(/^::ffff:(?=.*\.)/, "")
 }
 

@@ -5,6 +5,7 @@ import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
 import { ShareGroups } from "../share/ShareGroups.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
 import { clusterHandlers } from "./ClusterHandlers.ts"
@@ -43,7 +44,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...clusterHandlers(kafka),
     ...(yield* topicHandlers(kafka, allows)),
     ...configHandlers(kafka),
-    ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows),
+    ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows, yield* NodeConfig),
     ...jobHandlers(kafka),
     ...memberHandlers(kafka),
     ...transactionHandlers(kafka, unrestricted, allows),

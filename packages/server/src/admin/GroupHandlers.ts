@@ -130,8 +130,12 @@ const deleteOffsets = Effect.fnUntraced(function* (
   })
 })
 
-export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: Allows) => {
-  const times = new LagTimes()
+/** The handlers of a node's users share what they have read. `withLagTimes` checks each user's permission. */
+const lagTimes = new WeakMap<object, LagTimes>()
+
+export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: Allows, node: object) => {
+  const times = lagTimes.get(node) ?? new LagTimes()
+  lagTimes.set(node, times)
   return {
     Groups: (request: Input<"Groups">) =>
       Effect.gen(function* () {
