@@ -77,6 +77,16 @@ async function repeat(step) {
   }
 }
 
+/** Reports only the errors of single configs, because the others depend on the nodes' remaining flags. */
+function rejectInvalidConfig() {
+  const flags = Object.entries(JSON.parse(process.env.CONFIG)).map(([key, value]) => `--set=${key}=${value}`)
+  const { stderr } = spawnSync("chronik-effect", ["config", "print", ...flags], { encoding: "utf8" })
+  const errors = stderr.match(/(?<=(?<!In )--set: ).*|--set would expose \S+/g)
+  if (errors === null) return
+  const secret = "$1 is secret. Set it under env, as a CHRONIK_BROKER_* variable from a Secret."
+  fail(errors.map((error) => `Invalid config: ${error.replace(/--set would expose (.*)/, secret)}`).join("\n"))
+}
+
 function rejectUnsafeChange(state) {
   const forgotten = "If you left out a value by mistake, pass all of your values again."
   for (const [key, value] of Object.entries(JSON.parse(state.fixed))) {
@@ -139,6 +149,7 @@ async function removeNextNode() {
 }
 
 async function before() {
+  rejectInvalidConfig()
   const state = (await kubernetes("GET", STATE, { tolerated: 404 }))?.data
   if (state !== undefined) rejectUnsafeChange(state)
   if (generatedSecret !== "") await generateSecret()

@@ -68,6 +68,7 @@ spec:
             - | {{- $.Files.Get "files/hook.mjs" | trim | nindent 14 }}
           env:
             - { name: RELEASE, value: {{ set $release "phase" $phase | toJson | quote }} }
+            - { name: CONFIG, value: {{ include "chronik.config" $ | fromYaml | toJson | replace "$" "$$" | quote }} }
             - { name: NODE_EXTRA_CA_CERTS, value: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt }
             - { name: CHRONIK_BOOTSTRAP_SERVER, value: {{ join "," $bootstrap | quote }} }
             {{- include "chronik.clientEnv" $ | indent 12 }}

@@ -87,6 +87,10 @@ export class Release {
     )
     assert.deepEqual([status.moves ?? [], status.fewReplicas], [[], []])
     await written
+    await this.readBack(step)
+  }
+
+  async readBack(step: string): Promise<void> {
     await retry(() => this.command("cluster status"))
     const expected = [...this.#acknowledged]
     const found = new Set((await this.command("consume orders --format %p:%o:%s\\n")).split("\n"))

@@ -96,6 +96,30 @@ async function interrupt(): Promise<void> {
   await release.check("a rollback in the middle of a move", 4)
 }
 
+async function repair(): Promise<void> {
+  await using release = new Release("repair", "")
+  await assert.rejects(release.upgrade("--set config.log.retension.ms=1"), /Did you mean .?log.retention.ms/)
+  await release.upgrade()
+  await release.check("a misspelled config, and a second installation", 3)
+  const variable = (name: string, value: string) => `--set env[0].name=CHRONIK_${name},env[0].value=${value}`
+  await assert.rejects(release.upgrade(`${variable("LOG_LEVEL", "loud")} --timeout 30s`), /post-upgrade hooks failed/)
+  await run("helm rollback repair")
+  await release.check("a pod that cannot start, and a rollback", 3)
+  await release.command("topic create single --partitions 3 --replication-factor 1")
+  await run("kubectl delete pvc/data-repair-1 pod/repair-1")
+  await retry(async () => assert.match(await run("kubectl logs repair-1"), /--accept-data-loss single/))
+  await release.upgrade(variable("ACCEPT_DATA_LOSS", "single"))
+  await release.command("topic delete single")
+  await release.check("a lost volume with the last copy of another topic", 3)
+  await release.uninstall()
+  await run("kubectl delete configmap repair-state")
+  await release.upgrade("--set auth.enabled=true")
+  await release.readBack("switch on authentication")
+  await release.uninstall()
+  const erased = await run("kubectl delete pvc,secret,configmap -l app.kubernetes.io/instance=repair -o name")
+  assert.equal(erased.trim().split("\n").length, 5, erased)
+}
+
 async function secured(): Promise<void> {
   await makeCertificate("tls", `DNS:secured.default.svc,DNS:*.secured-nodes.default.svc,IP:${HOST}`)
   setDefaultCACertificates([readFileSync("api.crt"), readFileSync("tls.crt")])
@@ -107,6 +131,7 @@ async function secured(): Promise<void> {
   await using release = new Release(
     "secured",
     "--set auth.enabled=true,tls.existingSecret=tls,existingSecret=own,schemaRegistry.enabled=true " +
+      "--set config.listener.name.external.sasl.enabled.mechanisms=SCRAM-SHA-512 " +
       `--set monitoring.dashboard=true,external.enabled=true,external.host=${HOST},external.firstPort=22100`,
     client
   )
@@ -164,6 +189,7 @@ export const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
   grow,
   mistakes,
   interrupt,
+  repair,
   secured,
   rendered
 }
