@@ -57,7 +57,8 @@ export class Program {
   /** Stops a program from `start` as Ctrl-C does. */
   async interrupt(): Promise<void> {
     if (IS_WINDOWS) this.child.stdin.end("\n")
-    else this.child.kill("SIGINT")
+    // After `child.kill`, Deno reports no exit code.
+    else process.kill(this.child.pid!, "SIGINT")
     assert.equal(await this.ended, 0)
   }
 }

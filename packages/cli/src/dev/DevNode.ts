@@ -133,6 +133,17 @@ export class DevNode {
     return message?.replace(/^error: /, "") ?? `${how} Its log is ${this.logFile}.`
   }
 
+  /** Deno's `child.kill` sends only a child's first signal, so it is kept for SIGKILL. */
+  #signal(signal: NodeJS.Signals): void {
+    const child = this.#child
+    if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
+    try {
+      process.kill(child.pid, signal)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error
+    }
+  }
+
   /** Kills the node like a crash: it writes nothing more. */
   async kill(): Promise<void> {
     this.#expected = true
@@ -149,15 +160,15 @@ export class DevNode {
       // Every signal kills a process on Windows. The node also stops when its channel closes (`DevLink.ts`).
       if (this.#child?.connected) this.#child.disconnect()
     } else {
-      this.#child?.kill("SIGTERM")
-      this.#child?.kill("SIGCONT")
+      this.#signal("SIGTERM")
+      this.#signal("SIGCONT")
     }
     await this.#exited
     clearTimeout(limit)
   }
 
   pause(): void {
-    this.#child?.kill("SIGSTOP")
+    this.#signal("SIGSTOP")
     this.#enter("paused")
   }
 
@@ -168,7 +179,7 @@ export class DevNode {
   }
 
   resume(): void {
-    this.#child?.kill("SIGCONT")
+    this.#signal("SIGCONT")
     this.#enter("ready")
   }
 }

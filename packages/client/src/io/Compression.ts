@@ -25,7 +25,7 @@ export const compress: Compressor = (codec, bytes, level) => {
       return lz4Compress(bytes)
     case Codec.ZSTD:
       return zstdCompressSync(bytes, {
-        params: { [constants.ZSTD_c_compressionLevel]: level ?? constants.ZSTD_CLEVEL_DEFAULT }
+        params: level === undefined ? {} : { [constants.ZSTD_c_compressionLevel]: level }
       })
   }
 }
