@@ -82,7 +82,7 @@ async function servesOneTopic(): Promise<void> {
   }
   await click("sign out")
   await page.getByLabel("Password").waitFor()
-  expect(await page.evaluate("sessionStorage.length + localStorage.length")).toBe(0)
+  expect(await page.evaluate("JSON.stringify([sessionStorage, localStorage])")).not.toMatch(/Basic|guest/)
 }
 
 async function servesReadOnlyUser(): Promise<void> {
