@@ -54,6 +54,24 @@ it("passes a signal once to a grandchild, which can still use the broker", async
   })
 })
 
+it.runIf(process.platform === "linux").each(["Ctrl-C", "kill"])("passes %s on once in a terminal", async (how) => {
+  const script = `process.on("SIGINT", () => console.log("signal")); process.stdin.on("data", () => process.exit(3))
+    fs.writeFileSync("/dev/tty", "pid " + process.ppid + " ")`
+  const line = `exec "${process.execPath}" "${LAUNCHER}" run "${process.execPath}" -e '${script}' 2>/dev/null`
+  const child = spawn("script", ["-qec", line, "/dev/null"])
+  onTestFinished(() => void child.kill("SIGKILL"))
+  let output = ""
+  child.stdout.on("data", (data) => {
+    output += data
+  })
+  await expect.poll(() => output).toMatch(/pid \d+\s/)
+  if (how === "kill") process.kill(Number(/pid (\d+)/.exec(output)![1]), "SIGINT")
+  else child.stdin.write("\x03")
+  await expect.poll(() => output).toContain("signal")
+  child.stdin.write("\n")
+  expect([(await once(child, "close"))[0], output.match(/signal/g)]).toEqual([3, ["signal"]])
+})
+
 it("starts the cluster of a Compose file, and leaves no process behind if it is killed", async () => {
   const ports = [await freePort(), await freePort()]
   const services = ports.map(

@@ -14,6 +14,7 @@ import { isatty } from "node:tty"
 import { CliFailure } from "../CliFailure.ts"
 import { watchParent } from "../commands/ParentWatch.ts"
 import { warn } from "../render/Output.ts"
+import { watchGroup } from "./GroupSignals.ts"
 import { spawnOnWindows } from "./WindowsCommand.ts"
 
 export interface Child {
@@ -24,8 +25,7 @@ export interface Child {
 }
 
 const IS_WINDOWS = process.platform === "win32"
-const KEYBOARD: ReadonlyArray<NodeJS.Signals> = ["SIGINT", IS_WINDOWS ? "SIGBREAK" : "SIGQUIT"]
-const SIGNALS: ReadonlyArray<NodeJS.Signals> = [...KEYBOARD, "SIGTERM", "SIGHUP"]
+const SIGNALS: ReadonlyArray<NodeJS.Signals> = ["SIGINT", IS_WINDOWS ? "SIGBREAK" : "SIGQUIT", "SIGTERM", "SIGHUP"]
 /** npx and `timeout` pass on a signal that this process has also received as a member of their group. */
 const REPEAT_MS = 500
 const STOP_MS_MAX = 5_000
@@ -81,14 +81,20 @@ export async function startChild(
   const targets = new Set<number>()
   let child: ChildProcess
   let last: { readonly signal: NodeJS.Signals; readonly atMs: number } | undefined
-  const forward = (signal: NodeJS.Signals): void => {
+  let groupWasSignaled = detached || IS_WINDOWS ? undefined : watchGroup()
+  const forward = async (signal: NodeJS.Signals): Promise<void> => {
     if (last?.signal === signal && performance.now() - last.atMs < REPEAT_MS) return
     last = { signal, atMs: performance.now() }
     const isRunning = child.exitCode === null && child.signalCode === null
-    if (!detached && !IS_WINDOWS && isRunning) for (const pid of treeOf(child.pid!)) targets.add(pid)
-    if (!detached && KEYBOARD.includes(signal)) return
+    if (groupWasSignaled !== undefined) {
+      if (isRunning) for (const pid of treeOf(child.pid!)) targets.add(pid)
+      const hasArrived = groupWasSignaled()
+      groupWasSignaled = watchGroup()
+      if (await hasArrived) return
+    }
     for (const pid of targets) send(pid, signal)
-    if (!IS_WINDOWS || !isRunning) return
+    // On Windows, the other signals come from the console, which sends them to all of its processes.
+    if (!IS_WINDOWS || !isRunning || signal !== "SIGTERM") return
     spawnSync("taskkill", ["/pid", `${child.pid}`, "/t", "/f"])
     child.kill()
   }
@@ -97,6 +103,7 @@ export async function startChild(
   const release = (): void => {
     for (const signal of SIGNALS) process.off(signal, forward)
     stopWatching()
+    void groupWasSignaled?.()
   }
   try {
     child = IS_WINDOWS ? spawnOnWindows(program, args, env) : spawn(program, args, { env, detached, stdio: "inherit" })
@@ -112,7 +119,7 @@ export async function startChild(
   )
   const stop = async (): Promise<void> => {
     // After a signal, npm exits while the tests are still cleaning up. They must not get a second one.
-    if (last === undefined || IS_WINDOWS) forward("SIGTERM")
+    if (last === undefined || IS_WINDOWS) await forward("SIGTERM")
     const deadline = performance.now() + STOP_MS_MAX
     // No event reports the exit of another process's child.
     while ([...targets].some((pid) => send(pid, 0)) && performance.now() < deadline) {
