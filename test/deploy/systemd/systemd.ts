@@ -50,8 +50,10 @@ const shells = await Promise.all(
 )
 const [first, second, third] = [shells[0]!, shells[1]!, shells[2]!]
 
+const onWorkstation = (script: string): Promise<string> =>
+  output(["env", `HOME=${network.folder}`, "bash", "-ec", script])
 const workstation = `scp() { cp "$1" "$2" "$HOME/$3"; }\n${step(1).replace("npm ci && ", "")}`
-await output(["env", `HOME=${network.folder}`, "bash", "-ec", workstation])
+await onWorkstation(workstation)
 for (const shell of shells) await shell(step(2))
 await first(step(3))
 match(await first(step(4) + step(5)), /\nhello$/)
@@ -67,3 +69,9 @@ await third(`systemctl stop chronik; chown -R root /var/lib/chronik/*; systemctl
 await first(`systemctl stop chronik; rm -r /var/lib/chronik; systemctl start chronik; ${CAUGHT_UP}`)
 deepStrictEqual(await first(`chronik-effect consume orders ${shop}`), "hello")
 console.log("ok  a node starts on root's files, and on an empty disk")
+
+const secrets = "cd ~/chronik-setup; sha256sum ca.* admin.* cluster.secret"
+const before = await onWorkstation(secrets)
+await onWorkstation(workstation.replace(/^npm pack.*/m, ""))
+deepStrictEqual(await onWorkstation(secrets), before)
+console.log("ok  repeating step 1 keeps the CA and the secrets")
