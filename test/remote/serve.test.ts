@@ -84,9 +84,7 @@ it("requires the generated admin key if clients must authenticate, also after a 
     "--set",
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "--set",
-    "listeners=SASL_PLAINTEXT://127.0.0.1:0",
-    "--set",
-    'sasl.jaas.config=user_root="secret"',
+    "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT",
     "--set",
     "super.users=User:root"
   )
@@ -98,6 +96,7 @@ it("requires the generated admin key if clients must authenticate, also after a 
   expect((await served.post("Reset")).status).toBe(401)
   await expect(connectBroker(served.admin, { key: "wrong" })).rejects.toMatchObject({ _tag: "Unauthorized" })
   await (await connectBroker(served.admin)).restart()
+  await served.post("SetPassword", { user: "root", password: "secret" }, { authorization })
   expect(await served.post("Reset", {}, { authorization: `Basic ${btoa("root:secret")}` })).toMatchObject({
     status: 403
   })
