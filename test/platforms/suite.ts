@@ -7,7 +7,7 @@ import * as library from "./LibraryScenarios.ts"
 import { started } from "./Programs.ts"
 
 /** This limit only catches hangs. */
-const SCENARIO_MS_MAX = Number(process.env.SCENARIO_MS_MAX ?? 600_000)
+const SCENARIO_MS_MAX = 600_000
 const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = { ...library, ...commands }
 
 const runtime = ["bun", "deno", "node"].find((name) => name in process.versions)!

@@ -75,8 +75,11 @@ export const STORAGE_FOLDERS: ReadonlyArray<string> = [
 export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
   `${SERVER}/client`,
   `${SERVER}/config`,
+  `${SERVER}/io/BusyFiles.ts`,
   `${SERVER}/io/Crc.ts`,
   `${SERVER}/io/DirectoryLock.ts`,
+  `${SERVER}/io/Host.ts`,
+  `${SERVER}/io/ShellWord.ts`,
   `${SERVER}/observe/MetricPage.ts`,
   `${SERVER}/observe/Observer.ts`,
   `${SERVER}/observe/StartReport.ts`
