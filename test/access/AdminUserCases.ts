@@ -3,6 +3,7 @@ import { mkdtempDisposableSync, writeFileSync } from "node:fs"
 import { get } from "node:http"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { Readable } from "node:stream"
 import { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
@@ -120,6 +121,27 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     await expect(readUntil(records, () => root.deleteUser({ user }))).rejects.toMatchObject(
       failure("Unauthorized", "was removed")
     )
+  },
+
+  "makes a user wait for its quota, and does not take a throttled fetch for the end of a topic": async (node) => {
+    const [f, root, slow] = [await prepare(node, ["topic"]), clientOf(node, "root"), clientOf(node, "slow")]
+    const { topic } = f
+    await root.setPassword({ user: "slow", password: "slow-secret", iterations: 4_096 })
+    await root.alterQuotas({ entity: { user: "slow" }, set: { producer_byte_rate: 10, consumer_byte_rate: 10 } })
+    await grant(f, ["ALL topic"], { principal: "User:slow" })
+    const isWaiting = () => node.listener.waiting().some((one) => /_byte_rate/.test(JSON.stringify(one)))
+    const read = (signal: AbortSignal) => Readable.from(slow.records({ topic, signal })).toArray()
+    for (const call of [
+      (signal: AbortSignal) => slow.produce({ topic, records: [{ value: "x".repeat(10_000) }], signal }),
+      (signal: AbortSignal) => Promise.all([read(signal), read(signal)])
+    ]) {
+      const controller = new AbortController()
+      const outcome = call(controller.signal).catch(String)
+      await expect.poll(isWaiting).toBe(true)
+      controller.abort("still waiting")
+      expect(await outcome).toBe("still waiting")
+      await expect.poll(isWaiting).toBe(false)
+    }
   },
 
   "closes a user's connections after each call": async (node) => {

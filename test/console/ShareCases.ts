@@ -3,7 +3,7 @@
 import { expect, it } from "vitest"
 import { connectQueue, RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { REJECT, RELEASE, shareMember } from "../testkit/ShareWire.ts"
-import { MARKUP, type Session } from "./Browser.ts"
+import { expectAccessible, MARKUP, type Session } from "./Browser.ts"
 
 export function shareCases(sessionOf: () => Session): void {
   it("shows a share group's deliveries and configs", async () => {
@@ -54,6 +54,8 @@ export function shareCases(sessionOf: () => Session): void {
     await session.expectTexts('[aria-label="Dead jobs"] .name', ['"a"', MARKUP, '"c"', MARKUP])
     await session.expectNoMarkup()
     await page.getByRole("button", { name: "Retry all" }).click()
+    await page.locator("dialog[open]").waitFor()
+    await expectAccessible(page)
     await page.getByRole("dialog").getByRole("button", { name: "Retry" }).click()
     await page.getByText("2 jobs will run again.").waitFor()
     await page.getByRole("heading", { name: "0 dead jobs" }).waitFor()

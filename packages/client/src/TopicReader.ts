@@ -65,6 +65,8 @@ export class TopicReader {
   readonly #topic: string
   /** The next offset of each partition that is read. */
   readonly positions: Map<number, number>
+  /** Whether a quota may have withheld records in the last round. */
+  wasThrottled = false
   #stale = false
 
   constructor(client: KafkaClient, topic: string, positions: Map<number, number>) {
@@ -78,6 +80,7 @@ export class TopicReader {
     return Effect.gen({ self: this }, function* (this: TopicReader) {
       const { topicId, partitions: known } = yield* this.#client.placement(this.#topic, this.#stale)
       this.#stale = false
+      this.wasThrottled = false
       const leaders = Map.groupBy(
         partitions,
         (partition) => known.find((one) => one.partitionIndex === partition)?.leaderId
@@ -119,6 +122,7 @@ export class TopicReader {
       }
       const response = yield* connection.request(FetchApi, request, maxWaitMs)
       if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Fetch")
+      this.wasThrottled ||= response.throttleTimeMs > 0
       const found: Array<FoundRecord> = []
       for (const partition of response.responses[0]?.partitions ?? []) {
         const { partitionIndex, errorCode, records } = partition

@@ -40,6 +40,7 @@ export interface InternalClient {
    * connection in order.
    */
   readonly dedicated: Effect.Effect<KafkaClient, never, Scope.Scope>
+  readonly isUser: boolean
 }
 
 /** Creates a user's client, or the node's. It connects on the first call, and its connections close with the scope. */
@@ -60,7 +61,13 @@ export const makeInternalClient = Effect.fnUntraced(function* (user?: Requester)
     )
   const atThisNode: InternalClient["atThisNode"] = (call) => (own) =>
     Effect.scoped(Effect.flatMap(own.dedicated(thisNode), call))
-  const internal: InternalClient = Object.assign(onResource, { request, describe, atThisNode, dedicated })
+  const internal: InternalClient = Object.assign(onResource, {
+    request,
+    describe,
+    atThisNode,
+    dedicated,
+    isUser: user !== undefined
+  })
   return internal
 })
 

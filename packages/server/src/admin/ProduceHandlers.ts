@@ -1,5 +1,6 @@
 /** Admin handlers that write records, as they are or encoded with a schema. */
 
+import { LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
 import { decodeBase64 } from "@chronik-effect/client/Base64.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
@@ -69,12 +70,25 @@ const send = Effect.fnUntraced(function* (client: KafkaClient, topic: string, re
   return offsets
 })
 
+const THROTTLE_MS_MAX = 15_000
+
+/** A quota delays the next request of a connection. A user's connections end with the call, so the call sends that request. */
+const awaitThrottle = (client: KafkaClient, topic: string, written: ReadonlyArray<{ readonly partition: number }>) =>
+  Effect.forEach(new Set(written.map(({ partition }) => partition)), (one) =>
+    listOffset(client, topic, one, LATEST)
+  ).pipe(
+    Effect.timeout(THROTTLE_MS_MAX),
+    Effect.catch((error) => Effect.logDebug("Stopped waiting for a user's quota.", error))
+  )
+
 /** Checks the partitions first, so that one that does not exist leaves no records in the others. */
 const write = Effect.fnUntraced(function* (kafka: InternalClient, topic: string, records: ReadonlyArray<Outgoing>) {
   const named = new Set(records.flatMap(({ partition }) => partition ?? []))
   // This also refreshes the partition count, which decides where a key belongs.
   yield* partitionsOf(kafka, topic, [...named])
-  return yield* kafka((client) => send(client, topic, records))
+  const written = yield* kafka((client) => send(client, topic, records))
+  if (kafka.isUser) yield* kafka((client) => awaitThrottle(client, topic, written))
+  return written
 })
 
 const ENCODED =

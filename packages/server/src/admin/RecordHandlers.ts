@@ -167,7 +167,7 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
         const wanted = found.filter((record) => record.offset < endOf(record.partition))
         // Without `follow`, stop when a read makes no progress, instead of waiting for records that an open transaction
         // holds back.
-        const isOver = !follow && [...reader.positions.values()].join() === before
+        const isOver = !follow && !reader.wasThrottled && [...reader.positions.values()].join() === before
         return [wanted, isOver ? Option.none() : Option.some(open.filter(isOpen))] satisfies Page as Page
       })
     )

@@ -103,6 +103,11 @@ describe("the admin port", () => {
     })
   })
 
+  it("serves the console's script and unbuffered streams to a proxy", async () => {
+    expect((await ask(node, "/console/console.js", { headers: { origin: "http://proxy.example" } })).status).toBe(200)
+    expect((await ask(node, "/api/Events?follow=false")).headers["x-accel-buffering"]).toBe("no")
+  })
+
   it("serves a same-origin request", async () => {
     const host = `localhost:${node.report.admin!.port}`
     const headers = { host, origin: `http://${host}`, "sec-fetch-site": "same-origin" }
