@@ -20,6 +20,15 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
     "KAFKA_* KAFKA_CFG_*",
     "Broker configs in the form that Kafka's container images use. Applied only with `--kafka-env`."
   ],
+  ["COMPOSE_PROFILES", "The profiles whose services `run --compose` prefers."],
+  [
+    "KAFKA_CREATE_TOPICS CREATE_TOPICS",
+    "In a broker service of `run --compose`: topics to create, as `NAME:PARTITIONS:REPLICAS[:POLICY]`."
+  ],
+  [
+    "SCHEMA_REGISTRY_LISTENERS SCHEMA_REGISTRY_PORT KARAPACE_PORT",
+    "In a registry service of `run --compose`: its port inside the container."
+  ],
   ["OTEL_EXPORTER_OTLP_ENDPOINT", "The URL of an OpenTelemetry collector. `--otlp-url` overrides it."],
   ["OTEL_EXPORTER_OTLP_HEADERS", "HTTP headers for the collector, as `key=value,key=value`."],
   ["OTEL_EXPORTER_OTLP_PROTOCOL", "`http/json` (the default) or `http/protobuf`. gRPC is not supported."],

@@ -62,6 +62,9 @@ export class Output {
 export const stdout: Output = new Output(() => process.stdout)
 export const stderr: Output = new Output(() => process.stderr)
 
+/** Unlike `process.stdin.isTTY`, this leaves stdin unopened, for a child process to use. */
+export const hasTerminalInput = (): boolean => process.getBuiltinModule("node:tty").isatty(0)
+
 export const print = (text: Text): void => stdout.print(text)
 
 export const warn = (message: string): void => stderr.print(`warning: ${message}`)

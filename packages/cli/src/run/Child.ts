@@ -10,10 +10,9 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { existsSync, readFileSync } from "node:fs"
 import { constants } from "node:os"
-import { isatty } from "node:tty"
 import { CliFailure } from "../CliFailure.ts"
 import { watchParent } from "../commands/ParentWatch.ts"
-import { warn } from "../render/Output.ts"
+import { hasTerminalInput, warn } from "../render/Output.ts"
 import { watchGroup } from "./GroupSignals.ts"
 import { spawnOnWindows } from "./WindowsCommand.ts"
 
@@ -77,7 +76,7 @@ export async function startChild(
   [program = "", ...args]: ReadonlyArray<string>,
   env: NodeJS.ProcessEnv
 ): Promise<Child> {
-  const detached = !IS_WINDOWS && !isatty(0)
+  const detached = !IS_WINDOWS && !hasTerminalInput()
   const targets = new Set<number>()
   let child: ChildProcess
   let last: { readonly signal: NodeJS.Signals; readonly atMs: number } | undefined

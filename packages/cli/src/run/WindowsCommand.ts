@@ -26,7 +26,7 @@ export function spawnOnWindows(program: string, args: ReadonlyArray<string>, env
   if (!/\.(bat|cmd)$/i.test(file)) return spawn(file, args, { env, stdio: "inherit" })
   // A missing batch file must fail with ENOENT, like any other program.
   statSync(file)
-  // cmd.exe expands variables only once, so a "%" within this one remains text.
+  // cmd.exe expands variables only once, so a "%" within this one remains text. Wine's cmd.exe expands it again.
   return spawn(process.env.ComSpec ?? "cmd.exe", ["/d", "/v:off", "/s", "/c", '"%CHRONIK_RUN_COMMAND%"'], {
     env: { ...env, CHRONIK_RUN_COMMAND: [file, ...args].map(batchWord).join(" ") },
     stdio: "inherit",

@@ -1,14 +1,12 @@
 /** Starts the test broker of `run`, or a test cluster if a Compose file has several brokers. */
 import { randomBytes } from "node:crypto"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
-import { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
-import { explained } from "../embedding/Started.ts"
 import type { Plan } from "../run/Plan.ts"
 import type { Addresses } from "../run/Variables.ts"
 import { restrictsClients } from "../settings/Protection.ts"
 import { startNode } from "./Broker.ts"
-import { applyKitOptions } from "./KitOptions.ts"
 
 export interface RunBroker extends Addresses {
   /** Resolves with the reason if a node cannot continue. */
@@ -17,20 +15,9 @@ export interface RunBroker extends Addresses {
   readonly close: () => Promise<void>
 }
 
-/** A test cluster has higher defaults than Kafka. */
-const KAFKA_DEFAULTS = Object.entries({ "default.replication.factor": "1", "min.insync.replicas": "1" })
-
-async function startHarness(first: NodeConfigValues, { nodes, options }: Plan): Promise<Harness> {
-  if (nodes.length === 1) return (await startNode(first, options)).harness
-  const { TestCluster } = await import("@chronik-effect/server/testing/cluster/TestCluster.ts")
-  const { harness } = new TestCluster(new Harness(), nodes.length, { ...first, broker: new Map(KAFKA_DEFAULTS) })
-  for (const [i, node] of harness.nodes.entries()) {
-    const { listeners, broker } = nodes[i]!
-    node.values = { ...node.values, listeners, broker: new Map([...node.values.broker, ...broker]) }
-  }
-  applyKitOptions(harness, options)
-  await explained(harness.start(), { ...first, listeners: nodes.flatMap(({ listeners = [] }) => listeners) })
-  return harness
+async function startHarness(first: NodeConfigValues, plan: Plan): Promise<Harness> {
+  if (plan.nodes.length === 1) return (await startNode(first, plan.options)).harness
+  return (await import("./RunCluster.ts")).startRunCluster(first, plan)
 }
 
 /** Protects the admin port of a broker that restricts its clients. */
