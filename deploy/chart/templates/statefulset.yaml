@@ -73,9 +73,6 @@ spec:
             - { name: CHRONIK_METRICS_KEY_FILE, value: /etc/chronik/keys/metrics-key }
             - { name: CHRONIK_BOOTSTRAP_SERVER, value: "{{ $host }}:9092" }
             {{- include "chronik.clientEnv" . | indent 12 }}
-            {{- if .Values.schemaRegistry.enabled }}
-            - { name: CHRONIK_SCHEMA_REGISTRY_URL, value: "http{{ if .Values.tls.existingSecret }}s{{ end }}://{{ $host }}:8081" }
-            {{- end }}
             {{- if .Values.external.enabled }}
             - name: EXTERNAL_LISTENER
               value: external=0.0.0.0:9094,protocol={{ include "chronik.protocol" . }},advertised={{ .Values.external.host }}

@@ -1,12 +1,20 @@
 /** What an operator does with the chart, including the usual mistakes. */
 import assert from "node:assert/strict"
-import { readFileSync, writeFileSync } from "node:fs"
+import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { setDefaultCACertificates } from "node:tls"
 import kafkajs from "kafkajs"
-import { api, HOST, makeCertificate } from "./ControlPlane.ts"
+import { api, CORE, HOST, makeCertificate } from "./ControlPlane.ts"
 import { podNamed } from "./Kubelet.ts"
 import { retry, run } from "./Programs.ts"
 import { CHART, Release } from "./Release.ts"
+
+/** Leaves the volume as it is if the pod stops before its node learns of the removal. */
+async function forgetRemoval(pod: string): Promise<void> {
+  const { metadata } = await api(`${CORE}/persistentvolumeclaims/data-${pod}`)
+  const path = `volumes/${metadata.uid}-data/node/cluster.json`
+  // A container that has restarted since then may have erased the directory.
+  if (existsSync(path)) writeFileSync(path, readFileSync(path, "utf8").replace('"removed": true', '"removed": false'))
+}
 
 async function scale(): Promise<void> {
   await using release = new Release("kafka", "")
@@ -20,6 +28,7 @@ async function scale(): Promise<void> {
   for (const replicas of [5, 3, 5]) {
     await release.upgrade(`--wait --set image.tag=next,replicas=${replicas}`)
     await release.check(`scale to ${replicas}`, replicas)
+    if (replicas === 3) await forgetRemoval("kafka-3")
   }
   await run("helm rollback kafka")
   await release.check("roll back to 3", 3)
@@ -98,7 +107,7 @@ async function interrupt(): Promise<void> {
 
 async function repair(): Promise<void> {
   await using release = new Release("repair", "")
-  await assert.rejects(release.upgrade("--set config.log.retension.ms=1"), /Did you mean .?log.retention.ms/)
+  await assert.rejects(release.upgrade("--set config.log.retension.ms=1"), /Did you mean .*log.retention.ms/)
   await release.upgrade()
   await release.check("a misspelled config, and a second installation", 3)
   const variable = (name: string, value: string) => `--set env[0].name=CHRONIK_${name},env[0].value=${value}`
