@@ -129,7 +129,7 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     await root.setPassword({ user: "slow", password: "slow-secret", iterations: 4_096 })
     await root.alterQuotas({ entity: { user: "slow" }, set: { producer_byte_rate: 10, consumer_byte_rate: 10 } })
     await grant(f, ["ALL topic"], { principal: "User:slow" })
-    const isWaiting = () => node.listener.waiting().some((one) => /_byte_rate/.test(JSON.stringify(one)))
+    const isWaiting = () => node.listener.waiting().some((one) => one.wait().stage === "throttle")
     const read = (signal: AbortSignal) => Readable.from(slow.records({ topic, signal })).toArray()
     for (const call of [
       (signal: AbortSignal) => slow.produce({ topic, records: [{ value: "x".repeat(10_000) }], signal }),
