@@ -11,7 +11,7 @@ import ClosingLine from "./test/support/closingLine.ts"
 const UNIT = [
   "packages/{core,schemas}/test/**/*.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,storage}/**/*.test.ts",
-  "packages/cli/test/{args,render,settings}/**/*.test.ts",
+  "packages/cli/test/{args,render,run,settings}/**/*.test.ts",
   "test/tidy/**/*.test.ts"
 ]
 /** Unit tests that need their own modules: the first expects unused CRC memory, and the others call `vi.mock`. */

@@ -88,7 +88,8 @@ test("skips compacted records", async () => {
     "max.compaction.lag.ms": "1",
     "segment.ms": "1"
   })
-  await write(topic, [5, 4, 3])
+  // The second batch starts a new segment only if its timestamp is later.
+  await write(topic, [5, 4, 3.01])
   await write(topic, [3])
   await commit(topic, 0)
   await expect.poll(async () => (await cli("group describe compacted")).stdout).toContain(" 3d0h")
