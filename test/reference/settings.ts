@@ -175,13 +175,13 @@ export const settingsPage = (): string =>
     "### Secrets in files and variables",
     "A broker also accepts Kafka's `config.providers` keys. With them, a config value can be a placeholder that " +
       "is filled from an environment variable, a file or a directory. To use a JAAS file, set " +
-      "`java.security.auth.login.config` to its path. See [Coming from Kafka](../coming-from-kafka.md).",
+      "`java.security.auth.login.config` to its path. See [Listeners](../listeners.md).",
     "## Topic configs",
     "All topic configs are dynamic. Set them when you create a topic, or later with `config alter`. If a topic " +
       "does not set a config, the value comes from the broker config in the same row. Where a row lists several " +
       "broker configs, earlier ones take precedence.",
     ...configs(TOPIC_CONFIGS, "Broker config", brokerDefaults),
     "## Group configs",
-    "Group configs apply to groups that use the consumer protocol (KIP-848). All of them are dynamic: set them with `config alter`. If a group does not set a config, the broker config in its row supplies the value.",
+    "The `consumer.*` configs apply to groups that use the consumer protocol (KIP-848), and the others to share groups. All of them are dynamic: set them with `config alter`. If a group does not set a config, the broker config in its row supplies the value.",
     ...configs(GROUP_CONFIGS, "Broker config", brokerDefaults)
   )
