@@ -48,7 +48,8 @@ describe("the documentation", () => {
   })
 
   it("has every page that the code or the monitoring files point to", () => {
-    const files = [...listFiles("packages", "test"), "monitoring/alerts.yml", "monitoring/grafana.json", "Dockerfile"]
+    const shipped = ["monitoring/alerts.yml", "monitoring/grafana.json", "Dockerfile", "deploy/chronik.service"]
+    const files = [...listFiles("packages", "test"), ...shipped]
     const broken = files.flatMap((file) =>
       [...read(file).matchAll(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g)]
         .flatMap(([target]) => brokenLinks("README.md", `[page](${target})`))
