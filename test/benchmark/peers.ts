@@ -11,7 +11,7 @@
  *   --warm-up 30          seconds of warm-up for Kafka    --without kafka,baseline         candidates to leave out
  *   --dir FOLDER          where the servers store data    --out FILE         raw results (default: in .cache/bench)
  *   --before CHECKOUT     also measures the bundle that was built in another checkout, to show the effect of a change
- *   --cores 8             makes chronik-effect start its threads as on a host with that many cores. Compare the main thread
+ *   --cores 8             makes chronik-effect size its codec pool as on a host with that many cores. Compare the main thread
  *   --together            loads the candidates at the same time. Only their CPU times are meaningful then, but noise cancels
  *
  * Exit codes: 0 on success, 1 if a request failed, 2 if an option is invalid or a program is missing.
