@@ -1,8 +1,9 @@
 /** Three nodes with TLS between nodes and SASL_SSL for clients, and the admin port, which queries all nodes. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { get } from "node:http"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { Readable } from "node:stream"
+import { text } from "node:stream/consumers"
 import { connect as connectTls } from "node:tls"
 import { connect } from "@chronik-effect/client/Connection.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
@@ -124,16 +125,33 @@ it("applies a user's ACLs to the requests that the admin port sends to other nod
   const as = (user: string, { report }: RunningNode) =>
     connectAdmin({ address: `127.0.0.1:${report.admin!.port}`, user, password: "secret" })
   const alice = as("alice", nodes[0]!)
+  // By default, macOS has only one loopback address.
+  const host = process.platform === "darwin" ? "127.0.0.1" : "127.0.0.2"
+  const recordsAt = ({ report }: RunningNode) =>
+    new Promise<string>((resolve, reject) => {
+      const url = `http://127.0.0.1:${report.admin!.port}/api/Records?topic=t`
+      get(url, { auth: "bob:secret", agent: false, localAddress: host }, (body) => resolve(text(body))).on(
+        "error",
+        reject
+      )
+    })
   await alice.createAcls({
-    acls: [{ principal: "User:bob", operation: "read", resourceType: "topic", resourceName: "t" }]
+    acls: [{ principal: "User:bob", host, operation: "read", resourceType: "topic", resourceName: "t" }]
   })
   expect((await alice.cluster()).unchecked).toBeUndefined()
   for (const node of nodes) {
     const bob = as("bob", node)
     // Each node decides whether the user may read its health report.
-    expect((await bob.cluster()).unchecked).toEqual([1, 2, 3])
-    await expect.poll(() => Readable.from(bob.records({ topic: "t" })).toArray()).toHaveLength(3)
+    await expect.poll(() => bob.cluster()).toMatchObject({ unchecked: [1, 2, 3] })
+    await expect.poll(async () => (await recordsAt(node)).match(/"v\d"/g)).toHaveLength(3)
   }
+})
+
+it("exports the expiry of the certificates on every port", async () => {
+  const admin = connectAdmin({ address: `127.0.0.1:${nodes[0]!.report.admin!.port}` })
+  const { samples } = (await admin.metrics({ search: "certificate" })).metrics[0]!
+  const served = samples.filter(({ labels }) => labels.use === "served").map(({ labels }) => labels.listener)
+  expect(new Set(served)).toEqual(new Set(["CLIENTS", "admin", "peer"]))
 })
 
 /** Resolves when the node presents a certificate signed by the current CA. */

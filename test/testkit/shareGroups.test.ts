@@ -112,12 +112,15 @@ describe("views", () => {
     expect(metrics).toContain('deleted_records_total{group="workers",topic="jobs"} 7\n')
   })
 
-  test("the metrics cover at most 200 pairs, and keep a group with pending dead letters", async () => {
+  test.each([
+    ["dead_letters_pending", { [DEAD_LETTERS]: "dlq.jobs" }],
+    ["discarded_records_total", undefined]
+  ])("the metrics cover at most 200 pairs, and keep a group with %s", async (metric, set) => {
     const topics = Array.from({ length: 20 }, (_, index) => ({ topic: `t${index}` }))
     const { broker, admin, member } = await start({ adminPort: 0 })
     for (const { topic } of topics) await broker.produce(topic, { value: "a" })
     for (let index = 0; index < 10; index++) await admin.resetGroup({ ...FROM_START, group: `g${index}`, topics })
-    await admin.alterConfigs({ kind: "group", name: "workers", set: { [DEAD_LETTERS]: "dlq.jobs" } })
+    if (set) await admin.alterConfigs({ kind: "group", name: "workers", set })
     await admin.resetGroup(FROM_START)
     await broker.produce("jobs", { value: "a" })
     const worker = await member()
@@ -125,7 +128,7 @@ describe("views", () => {
     await worker.acknowledge({ 0: REJECT })
     const metrics = await (await fetch(`http://${broker.admin}/metrics`)).text()
     expect(metrics.match(/^chronik_share_group_dead_letters_pending/gm)).toHaveLength(200)
-    expect(metrics).toContain('pending{group="workers",topic="jobs"} 1\n')
+    expect(metrics).toContain(`${metric}{group="workers",topic="jobs"} 1\n`)
     expect(metrics).toContain("chronik_share_groups_unnamed 1\n")
   })
 

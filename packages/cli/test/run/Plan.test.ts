@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest"
 import { parse } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
-import { interpolate } from "../../src/run/Interpolation.ts"
+import { interpolate, parseEnvFile } from "../../src/run/Interpolation.ts"
 import { type Plan, planOf } from "../../src/run/Plan.ts"
 import { commandEnv } from "../../src/run/Variables.ts"
 import { batchWord } from "../../src/run/WindowsCommand.ts"
@@ -80,6 +80,10 @@ it("interpolates as Compose does", () => {
   const text = "$A ${A}b $$A ${E:-d} ${E-d} ${U:-${V:-$A}} ${A:+y} ${E:+y} $U 5$"
   expect(interpolate(text, { A: "$E", E: "" }, unset)).toBe("$E $Eb $A d  $E y   5$")
   expect([...unset]).toEqual(["U"])
+})
+
+it("prefers the shell's variables to the earlier lines of a file", () => {
+  expect(parseEnvFile("A=file\nB=file\nC=$A $B", { A: "shell" }, new Set()).C).toBe("shell file")
 })
 
 describe("--compose", () => {

@@ -1,4 +1,4 @@
-/** The ways to authenticate a user at the admin port, on nodes without an authorizer. */
+/** The ways to authenticate a user at the admin port, and what it may do at an external registry. */
 
 import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -11,6 +11,7 @@ import { text } from "node:stream/consumers"
 import { pathToFileURL } from "node:url"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
+import { connectAdmin } from "../../../cli/src/admin/promises.ts"
 import { signedCertificates } from "../../../cli/src/commands/Cert.ts"
 import { ANY_PORT, startNode } from "./Node.ts"
 
@@ -77,4 +78,37 @@ it("accepts a password or a token, with a certificate if the listener requires o
   expect(await call("Status", { ...own, auth: "alice:secret" })).toContain('"principal":"User:alice"')
   expect(await call("Status", { auth: "alice:secret" })).toContain("also need a client certificate")
   expect(await call("Status", own)).toContain("identifies no user")
+})
+
+it("changes an external registry only for a user who may alter the cluster", async () => {
+  const methods: Array<string | undefined> = []
+  await using registry = createServer(({ method }, response) => {
+    methods.push(method)
+    response.end("[]")
+  })
+  await once(registry.listen(0, "127.0.0.1"), "listening")
+  const config = {
+    listeners: "SASL_PLAINTEXT://127.0.0.1:0",
+    "sasl.jaas.config": 'user_alice="secret"',
+    "authorizer.class.name": "standard",
+    "schema.registry.url": `http://127.0.0.1:${(registry.address() as AddressInfo).port}`
+  }
+  const node = await startNode({
+    admin: { ...ANY_PORT, key: Buffer.from("key") },
+    broker: new Map(Object.entries(config))
+  })
+  onTestFinished(() => node.close())
+  const address = `127.0.0.1:${node.report.admin!.port}`
+  const alice = connectAdmin({ address, user: "alice", password: "secret" })
+  const grant = (operation: "describe" | "alter") =>
+    connectAdmin({ address, key: "key" }).createAcls({
+      acls: [{ principal: "User:alice", operation, resourceType: "cluster", resourceName: "kafka-cluster" }]
+    })
+  await grant("describe")
+  await alice.subjects()
+  await expect(alice.deleteSubject({ subject: "s" })).rejects.toThrow('"alter" on the cluster')
+  expect(methods).not.toContain("DELETE")
+  await grant("alter")
+  await alice.deleteSubject({ subject: "s" })
+  expect(methods).toContain("DELETE")
 })

@@ -1,12 +1,15 @@
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import * as fs from "node:fs"
-import * as os from "node:os"
+import { syncBuiltinESMExports } from "node:module"
+import os from "node:os"
 import * as path from "node:path"
 import { fileURLToPath } from "node:url"
 import { lockAt, lockDirectory } from "@chronik-effect/server/io/DirectoryLock.ts"
+import { temporarySocketPath } from "@chronik-effect/server/io/LockSocket.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Exit } from "effect"
+import { onTestFinished, vi } from "vitest"
 
 const LOCK = fileURLToPath(new URL("../../src/io/DirectoryLock.ts", import.meta.url))
 
@@ -85,3 +88,13 @@ it.live("if the lock is a file, exactly one contender takes over a dead process'
     expect(outcomes.filter(Exit.isSuccess).length).toBe(1)
   })
 )
+
+it.each([
+  ["/short", "/short/lock.sock"],
+  [`/${"ü".repeat(48)}`, "/tmp/lock.sock"]
+])("a socket's path fits its address if the temporary directory is %s", (temporary, expected) => {
+  using _ = vi.spyOn(os, "tmpdir").mockReturnValue(temporary)
+  syncBuiltinESMExports()
+  onTestFinished(syncBuiltinESMExports)
+  expect(temporarySocketPath("lock.sock")).toBe(expected)
+})
