@@ -9,7 +9,7 @@ image:
   # Names of Secrets.
   pullSecrets: []
 
-# Each node's volume. Kubernetes rejects a later change: to enlarge the volumes, edit their claims.
+# Each node's volume. A later change needs manual steps, which the rejected upgrade prints.
 storage:
   size: 10Gi
   className: ""
@@ -64,7 +64,9 @@ monitoring:
   # The labels by which Prometheus and Grafana select these objects.
   labels: {}
 
+# For the pods of the nodes and of the hooks.
 podAnnotations: {}
+# On OpenShift, which assigns the IDs, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000

@@ -7,7 +7,8 @@ import { randomBytes } from "node:crypto"
 import { readFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 
-const { phase, name, namespace, labels, replicas, fixed, retention, generatedSecret } = JSON.parse(process.env.RELEASE)
+const { phase, name, helmName, namespace, labels, kept, replicas, fixed, retention, storage, generatedSecret } =
+  JSON.parse(process.env.RELEASE)
 const CORE = `/api/v1/namespaces/${namespace}`
 const STATE = `${CORE}/configmaps/${name}-state`
 const STATEFUL_SET = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${name}`
@@ -77,14 +78,40 @@ async function repeat(step) {
   }
 }
 
+function printConfig(config, ...flags) {
+  const settings = Object.entries(config).map(([key, value]) => `--set=${key}=${value}`)
+  return spawnSync("chronik-effect", ["config", "print", ...flags, ...settings], { encoding: "utf8" })
+}
+
 /** Reports only the errors of single configs, because the others depend on the nodes' remaining flags. */
 function rejectInvalidConfig() {
-  const flags = Object.entries(JSON.parse(process.env.CONFIG)).map(([key, value]) => `--set=${key}=${value}`)
-  const { stderr } = spawnSync("chronik-effect", ["config", "print", ...flags], { encoding: "utf8" })
+  const { stderr } = printConfig(JSON.parse(process.env.CONFIG))
   const errors = stderr.match(/(?<=(?<!In )--set: ).*|--set would expose \S+/g)
   if (errors === null) return
   const secret = "$1 is secret. Set it under env, as a CHRONIK_BROKER_* variable from a Secret."
   fail(errors.map((error) => `Invalid config: ${error.replace(/--set would expose (.*)/, secret)}`).join("\n"))
+}
+
+/** Resolves defaults, units and precedence. */
+function effectiveRetention(config) {
+  const { stdout, stderr } = printConfig(config, "--all", "--json")
+  if (!stdout) fail(stderr)
+  const values = new Map(JSON.parse(stdout).map(({ name, value }) => [name, value]))
+  const limit = (key, unit = 1) => (values.get(key) < 0 ? Infinity : values.get(key) * unit)
+  const time = (unit, ms) => (`log.retention.${unit}` in config ? limit(`log.retention.${unit}`, ms) : undefined)
+  const limits = {
+    "log.retention.ms": time("ms", 1) ?? time("minutes", 60_000) ?? limit("log.retention.hours", 3_600_000),
+    "log.retention.bytes": limit("log.retention.bytes"),
+    "offsets.retention.minutes": limit("offsets.retention.minutes")
+  }
+  return { limits, policies: values.get("log.cleanup.policy").match(/\w+/g) ?? [] }
+}
+
+/** Returns the configs with which the release would delete data that the cluster now keeps. */
+function tightenedRetention(state) {
+  const [current, next] = [JSON.parse(state.retention), retention].map(effectiveRetention)
+  const lowered = Object.keys(next.limits).filter((key) => next.limits[key] < current.limits[key])
+  return next.policies.every((one) => current.policies.includes(one)) ? lowered : [...lowered, "log.cleanup.policy"]
 }
 
 function rejectUnsafeChange(state) {
@@ -97,17 +124,43 @@ function rejectUnsafeChange(state) {
         `with replicas=${state.replicas}. The volumes keep the records.`
     )
   }
-  const withoutUnit = (key) => key.replace(/\.(ms|minutes|hours)$/, "")
-  const dropped = JSON.parse(state.retention).find((key) => !retention.map(withoutUnit).includes(withoutUnit(key)))
+  const isSet = (config) =>
+    Object.keys(retention).some((key) => key.replace(/(?<=^log.*)(minutes|hours)$/, "ms") === config)
+  const dropped = tightenedRetention(state).find((config) => !isSet(config))
   if (dropped !== undefined) {
-    fail(`config no longer sets ${dropped}, and its default may delete data. ${forgotten} Otherwise set a new value.`)
+    fail(
+      `config no longer sets ${dropped} or an equivalent, and its default may delete data. ${forgotten} Otherwise set a new value.`
+    )
   }
+}
+
+/** Kubernetes would reject the change too, but only after a resize has removed nodes. */
+function rejectStorageChange({ metadata }) {
+  const current = metadata.annotations?.["chronik-effect/storage"] ?? storage
+  if (current === storage) return
+  fail(
+    `storage cannot change from ${current} to ${storage} while the StatefulSet exists. To change it for new volumes, ` +
+      `run "kubectl -n ${namespace} delete statefulset ${name} --cascade=orphan", which keeps the pods, and upgrade ` +
+      "without changing replicas. To enlarge the existing volumes, edit their claims."
+  )
+}
+
+/** An upgrade may lower a retention, because its values state that. A rollback would do so unnoticed. */
+async function beforeRollback() {
+  const state = (await kubernetes("GET", STATE, { tolerated: 404 }))?.data
+  const configs = state === undefined ? [] : tightenedRetention(state)
+  if (configs.length === 0) return
+  fail(
+    `This rollback may delete data, because it restores an earlier ${configs.join(" and ")}. ` +
+      `Cancel it with "kubectl -n ${namespace} delete secret -l owner=helm,name=${helmName},status=pending-rollback". ` +
+      'Then run "helm upgrade" with the earlier values and the retention that you want.'
+  )
 }
 
 function generateSecret() {
   const keys = ["cluster-secret", "admin-key", "metrics-key", "admin-password"]
   const stringData = Object.fromEntries(keys.map((key) => [key, randomBytes(24).toString("hex")]))
-  const body = { metadata: { name: generatedSecret, labels }, stringData }
+  const body = { metadata: { name: generatedSecret, labels, annotations: kept }, stringData }
   return kubernetes("POST", `${CORE}/secrets`, { body, tolerated: 409 })
 }
 
@@ -155,7 +208,9 @@ async function before() {
   if (generatedSecret !== "") await generateSecret()
   if (state === undefined) return
   try {
-    if (!(await kubernetes("GET", STATEFUL_SET, { tolerated: 404 }))) throw new Error("The release was uninstalled.")
+    const statefulSet = await kubernetes("GET", STATEFUL_SET, { tolerated: 404 })
+    if (statefulSet === undefined) throw new Error("The StatefulSet does not exist.")
+    rejectStorageChange(statefulSet)
     status()
   } catch (error) {
     // This upgrade may be the one that repairs the cluster.
@@ -202,4 +257,4 @@ async function after() {
   await annotate({ [REPLICATED]: "true", [SPREAD_OVER]: String(replicas) })
 }
 
-await (phase === "pre" ? before() : after())
+await { rollback: beforeRollback, pre: before, post: after }[phase]()

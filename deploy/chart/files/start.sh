@@ -20,8 +20,14 @@ if [ -n "${CHRONIK_USER:-}" ] && [ ! -e "$CHRONIK_DATA_DIR.has-user" ]; then
   touch "$CHRONIK_DATA_DIR.has-user"
 fi
 
+# An IPv6 socket also accepts IPv4, but a host without IPv6 cannot open one.
+case $POD_IPS in
+  *:*) host=:: address='[::]' ;;
+  *) host=0.0.0.0 address=0.0.0.0 ;;
+esac
+set -- "$@" "--admin-host=$host" "--listener=internal=$address:9092,${INTERNAL_LISTENER:?}"
 if [ -n "${EXTERNAL_LISTENER:-}" ]; then
-  set -- "$@" "--listener=$(echo "$EXTERNAL_LISTENER" | sed "s/{node}/$node/g"):$((EXTERNAL_FIRST_PORT + node))"
+  set -- "$@" "--listener=external=$address:9094,$(echo "$EXTERNAL_LISTENER" | sed "s/{node}/$node/g"):$((EXTERNAL_FIRST_PORT + node))"
 fi
 # These variables are for the commands that "kubectl exec" runs.
 unset CHRONIK_USER CHRONIK_PASSWORD_FILE CHRONIK_TLS_CA

@@ -44,7 +44,8 @@ labels: {{- include "chronik.labels" (first .) | nindent 2 }}
 {{- else if or (kindIs "string" $value) (kindIs "slice" $value) }}
 {{ first $ }}{{ $key }}: {{ join "," $value | quote }}
 {{- else if not (kindIs "invalid" $value) }}
-{{ first $ }}{{ $key }}: {{ toJson $value | quote }}
+{{- /* Helm reads numbers as floats, which rounds the largest long up. */}}
+{{ first $ }}{{ $key }}: {{ toJson $value | replace "9223372036854776000" "9223372036854775807" | quote }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -56,13 +57,23 @@ fixed:
   auth.enabled: {{ .Values.auth.enabled | default false }}
   The use of tls.existingSecret: {{ not (empty .Values.tls.existingSecret) }}
   existingSecret: {{ include "chronik.secret" . | quote }}
-{{- $retention := list }}
-{{- range $key, $_ := include "chronik.config" . | fromYaml }}
-{{- if regexMatch "^((log|offsets)\\.retention\\.(ms|minutes|hours)|log\\.cleanup\\.policy)$" $key }}
-{{- $retention = append $retention $key }}
+{{- $retention := dict }}
+{{- range $key, $value := include "chronik.config" . | fromYaml }}
+{{- if regexMatch "^((log|offsets)\\.retention\\.(ms|minutes|hours|bytes)|log\\.cleanup\\.policy)$" $key }}
+{{- $_ := set $retention $key $value }}
 {{- end }}
 {{- end }}
 retention: {{ toJson $retention }}
+{{- end }}
+
+{{/* Annotations for objects that have the release's labels but are not in its manifest, which Argo CD would prune. */}}
+{{- define "chronik.kept" -}}
+argocd.argoproj.io/compare-options: IgnoreExtraneous
+argocd.argoproj.io/sync-options: Prune=false,Delete=false
+{{- end }}
+
+{{- define "chronik.storage" -}}
+{{ .Values.storage.size }}{{ with .Values.storage.className }} of class {{ . }}{{ end }}
 {{- end }}
 
 {{- define "chronik.pod" -}}

@@ -1,6 +1,9 @@
 {{- /* Rejects values that the schema allows, but that would not work. */}}
-{{- if not (regexMatch "^[a-z][a-z0-9-]{0,49}$" (include "chronik.name" .)) }}
-{{- fail "The release name becomes a host name. Start it with a letter, and use at most 50 letters, digits and hyphens." }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,48}$" (include "chronik.name" .)) }}
+{{- fail "The release name becomes a host name. Start it with a letter, and use at most 49 letters, digits and hyphens." }}
+{{- end }}
+{{- if eq (toJson .Values.enabled) "false" }}
+{{- fail "enabled=false works only as the condition of a dependency. Add that condition to the parent chart, or remove the value." }}
 {{- end }}
 {{- if eq (int .Values.replicas) 2 }}
 {{- fail "Two nodes reject writes while either one is down. Set replicas to 1, or to at least 3." }}

@@ -3,7 +3,11 @@
 {{- $phase := index . 1 -}}
 {{ include "chronik.metadata" (list (first .) (printf "-%s-hook" $phase)) }}
 annotations:
+  {{- if eq $phase "rollback" }}
+  helm.sh/hook: pre-rollback
+  {{- else }}
   helm.sh/hook: {{ $phase }}-install,{{ $phase }}-upgrade,{{ $phase }}-rollback
+  {{- end }}
   helm.sh/hook-weight: {{ last . | quote }}
   helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
@@ -15,10 +19,13 @@ annotations:
 {{- end }}
 {{- $release := include "chronik.guarded" . | fromYaml }}
 {{- $_ := set $release "name" $name }}
+{{- $_ = set $release "helmName" .Release.Name }}
 {{- $_ = set $release "namespace" .Release.Namespace }}
 {{- $_ = set $release "labels" (include "chronik.labels" . | fromYaml) }}
 {{- $_ = set $release "generatedSecret" (empty .Values.existingSecret | ternary (include "chronik.secret" .) "") }}
-{{- range $phase := list "pre" "post" }}
+{{- $_ = set $release "kept" (include "chronik.kept" . | fromYaml) }}
+{{- $_ = set $release "storage" (include "chronik.storage" .) }}
+{{- range $order, $phase := list "rollback" "pre" "post" }}
 {{- $hook := printf "%s-%s-hook" $name $phase }}
 ---
 apiVersion: v1
@@ -44,7 +51,7 @@ subjects: [{ kind: ServiceAccount, name: {{ $hook }}, namespace: {{ quote $.Rele
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "chronik.hookMetadata" (list $ $phase 2) | nindent 2 }}
+  {{- include "chronik.hookMetadata" (list $ $phase (add 2 $order)) | nindent 2 }}
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
@@ -52,6 +59,9 @@ spec:
   template:
     metadata:
       labels: {{- include "chronik.labels" $ | nindent 8 }}
+      {{- with $.Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       {{- include "chronik.pod" $ | nindent 6 }}
       serviceAccountName: {{ $hook }}
@@ -73,5 +83,5 @@ spec:
             - { name: CHRONIK_BOOTSTRAP_SERVER, value: {{ join "," $bootstrap | quote }} }
             {{- include "chronik.clientEnv" $ | indent 12 }}
           resources: { requests: { cpu: 50m, memory: 128Mi }, limits: { memory: 512Mi } }
-      volumes: {{- include "chronik.volumes" (list $ (eq $phase "pre")) | nindent 8 }}
+      volumes: {{- include "chronik.volumes" (list $ (ne $phase "post")) | nindent 8 }}
 {{- end }}

@@ -7,7 +7,9 @@
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {{- include "chronik.metadata" (list . "") | nindent 2 }}
+metadata:
+  {{- include "chronik.metadata" (list . "") | nindent 2 }}
+  annotations: { chronik-effect/storage: {{ include "chronik.storage" . | quote }} }
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
@@ -48,9 +50,7 @@ spec:
             - | {{- .Files.Get "files/start.sh" | trim | nindent 14 }}
             - start.sh
           args:
-            - --listener=internal=0.0.0.0:9092,protocol={{ include "chronik.protocol" . }},advertised={{ $host }}:9092
             - --cluster-secret-file=/etc/chronik/keys/cluster-secret
-            - --admin-host=0.0.0.0
             - --admin-port=9644
             {{- if .Values.tls.existingSecret }}
             - --tls-cert=/etc/chronik/tls/tls.crt
@@ -66,6 +66,8 @@ spec:
             {{- end }}
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: POD_IPS, valueFrom: { fieldRef: { fieldPath: status.podIPs } } }
+            - { name: INTERNAL_LISTENER, value: "protocol={{ include "chronik.protocol" . }},advertised={{ $host }}:9092" }
             - { name: REPLICAS, valueFrom: { configMapKeyRef: { name: {{ $name }}-state, key: replicas } } }
             - { name: CHRONIK_PEER, valueFrom: { configMapKeyRef: { name: {{ $name }}-state, key: peers } } }
             - { name: CHRONIK_DATA_DIR, value: /var/lib/kafka/data/node }
@@ -75,7 +77,7 @@ spec:
             {{- include "chronik.clientEnv" . | indent 12 }}
             {{- if .Values.external.enabled }}
             - name: EXTERNAL_LISTENER
-              value: external=0.0.0.0:9094,protocol={{ include "chronik.protocol" . }},advertised={{ .Values.external.host }}
+              value: protocol={{ include "chronik.protocol" . }},advertised={{ .Values.external.host }}
             - { name: EXTERNAL_FIRST_PORT, value: {{ quote .Values.external.firstPort }} }
             {{- end }}
             {{- range .Values.env }}
@@ -95,7 +97,9 @@ spec:
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
-      metadata: { name: data }
+      metadata:
+        name: data
+        annotations: {{- include "chronik.kept" . | nindent 10 }}
       spec:
         accessModes: [ReadWriteOnce]
         resources: { requests: { storage: {{ .Values.storage.size }} } }

@@ -39,6 +39,7 @@ async function prepareVolume(pod: ApiObject, name: string): Promise<string> {
   const owner = claim === undefined ? pod : await api(`${CORE}/persistentvolumeclaims/${claim}`)
   const folder = `volumes/${owner.metadata.uid}-${name}`
   if (mkdirSync(folder, { recursive: true }) === undefined) return folder
+  if (claim !== undefined) mkdirSync(join(folder, "lost+found"), 0o700)
   for (const [file, text] of Object.entries(await retry(() => filesOf(pod, volume)))) {
     writeFileSync(join(folder, file), text, { mode: volume.secret?.defaultMode })
   }
@@ -49,12 +50,13 @@ async function prepareVolume(pod: ApiObject, name: string): Promise<string> {
 const expand = (text: string, variables: ReadonlyMap<string, string>): string =>
   text.replace(/\$\$|\$\(([^)]*)\)/g, (all, name) => (all === "$$" ? "$" : (variables.get(name) ?? all)))
 
-async function variablesOf(pod: ApiObject): Promise<ReadonlyMap<string, string>> {
+async function variablesOf(pod: ApiObject, address: string): Promise<ReadonlyMap<string, string>> {
   if (pod.spec.enableServiceLinks) throw new Error("Service links are not implemented.")
   const variables = new Map<string, string>()
   for (const { name, value = "", valueFrom: { fieldRef, configMapKeyRef: from } = {} as ApiObject } of pod.spec
     .containers[0].env) {
-    if (fieldRef !== undefined) variables.set(name, pod.metadata[fieldRef.fieldPath.replace("metadata.", "")])
+    if (fieldRef?.fieldPath === "status.podIPs") variables.set(name, address)
+    else if (fieldRef !== undefined) variables.set(name, pod.metadata[fieldRef.fieldPath.replace("metadata.", "")])
     else if (from !== undefined) variables.set(name, (await api(`${CORE}/configmaps/${from.name}`)).data[from.key])
     else variables.set(name, expand(value, variables))
   }
@@ -79,7 +81,7 @@ export async function containerArguments(
   }
   const user = `--reuid=${runAsUser} --regid=${runAsGroup} --groups=${fsGroup} --no-new-privs --bounding-set=-all`
   script.push(`exec chroot image setpriv ${user} env -i PATH=/opt/bin:/usr/bin HOME=/home/node "$@"`)
-  const variables = await variablesOf(pod)
+  const variables = await variablesOf(pod, address)
   return [
     ...`--net=/run/netns/${address} unshare --mount --pid --fork sh -ec`.split(" "),
     script.join("\n"),

@@ -12,7 +12,7 @@ import type { ApiObject } from "./ControlPlane.ts"
 
 const CHART = resolve(import.meta.dirname, "../../../deploy/chart")
 const EVERYTHING =
-  "auth.enabled=true,tls.existingSecret=tls,schemaRegistry.enabled=true,external.enabled=true," +
+  "enabled=true,auth.enabled=true,tls.existingSecret=tls,schemaRegistry.enabled=true,external.enabled=true," +
   "external.host=kafka-{node}.example.com,config.super.users=User:ops,config.log.retention.ms=604800000," +
   "monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true,monitoring.labels.release=prometheus"
 const withHelm = it.skipIf(spawnSync("helm", ["version"]).error !== undefined)
@@ -27,7 +27,7 @@ function render(values: string): (kind: string, name?: string) => ApiObject {
 }
 
 /** Runs the pod's start script with a program that prints its flags, and resolves them as `serve` does. */
-function settingsOf(find: ReturnType<typeof render>, pod: string) {
+function settingsOf(find: ReturnType<typeof render>, pod: string, addresses = "192.0.2.1") {
   const folder = mkdtempSync(join(tmpdir(), "chronik-chart-"))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   writeFileSync(join(folder, "chronik-effect"), '#!/bin/sh\necho "$@"', { mode: 0o755 })
@@ -35,11 +35,12 @@ function settingsOf(find: ReturnType<typeof render>, pod: string) {
   const { data } = find("ConfigMap", "kafka-state")
   const env: Record<string, string> = { PATH: `${folder}:${process.env.PATH}` }
   for (const { name, value, valueFrom } of container.env)
-    env[name] = value ?? data[valueFrom.configMapKeyRef?.key] ?? pod
+    env[name] = value?.replace("$(POD_NAME)", pod) ?? data[valueFrom.configMapKeyRef?.key] ?? pod
+  env.POD_IPS = addresses
   env.CHRONIK_DATA_DIR = join(folder, "node")
   delete env.CHRONIK_USER
   delete env.CHRONIK_TLS_CA
-  const [program, ...args] = [...container.command, ...container.args].map((one) => one.replace("$(POD_NAME)", pod))
+  const [program, ...args] = [...container.command, ...container.args]
   const words = execFileSync(program, args, { env, encoding: "utf8", stdio: "pipe" }).trim().split(" ")
   return resolveSettings({ flags: parseCommand(ROOT, words).flags, env, readFile: (path) => path })
 }
@@ -86,6 +87,29 @@ withHelm("renders secured settings that the broker accepts, and the files of mon
 })
 
 withHelm.each([
+  ["192.0.2.1", "0.0.0.0"],
+  ["2001:db8::1", "::"]
+])("a pod with the address %s listens on %s", (address, host) => {
+  const { values } = settingsOf(render(EVERYTHING), "kafka-0", address)
+  expect(values).toMatchObject({ listeners: [{ host }, { host }], peerHost: host, admin: { host } })
+})
+
+withHelm("keeps the large numbers that Helm reads as floats", () => {
+  const find = render(
+    "replicas=1 --set-json config.log.retention.ms=9223372036854775807,config.message.max.bytes=1000000"
+  )
+  expect([...settingsOf(find, "kafka-0").values.broker.values()]).toEqual(["9223372036854775807", "1000000"])
+})
+
+withHelm("annotates the hooks' pods, and checks a rollback before it resizes", () => {
+  const find = render("podAnnotations.mesh=off")
+  const jobs = ["rollback", "pre", "post"].map((phase) => find("Job", `kafka-${phase}-hook`))
+  for (const { spec } of jobs) expect(spec.template.metadata.annotations).toEqual({ mesh: "off" })
+  expect(jobs.map(({ metadata }) => metadata.annotations["helm.sh/hook-weight"])).toEqual(["2", "3", "4"])
+})
+
+withHelm.each([
+  ["enabled=false", "only as the condition of a dependency"],
   ["replicaCount=5", /replicaCount.* not allowed/],
   ["auth.enable=true", /enable.* not allowed/],
   ["replicas=2", "Two nodes reject writes"],

@@ -76,6 +76,36 @@ async function mistakes(): Promise<void> {
   await release.check("kubectl scale", 5)
 }
 
+async function keep(): Promise<void> {
+  const user = "podSecurityContext.runAsUser=1000670000,podSecurityContext.fsGroup=1000670000"
+  await using release = new Release("keep", `--set replicas=1,${user}`)
+  await release.upgrade(
+    "--set config.log.retention.ms=2d,config.log.retention.bytes=1GB,config.offsets.retention.minutes=60"
+  )
+  await release.check("install with an arbitrary user ID", 1)
+  for (const path of ["secrets/keep-keys", "persistentvolumeclaims/data-keep-0"]) {
+    assert.match((await api(`${CORE}/${path}`)).metadata.annotations["argocd.argoproj.io/sync-options"], /Prune=false/)
+  }
+  await release.upgrade("--set config.log.retention.hours=720,config.log.cleanup.policy=")
+  await assert.rejects(
+    run("helm rollback keep 1"),
+    /earlier log.retention.ms and log.retention.bytes and offsets.retention.minutes and log.cleanup.policy/
+  )
+  await run("kubectl delete secret -l owner=helm,name=keep,status=pending-rollback")
+  await assert.rejects(release.upgrade(), /no longer sets log.retention.ms/)
+  const shorter = "--set config.log.retention.minutes=600,config.log.cleanup.policy=delete"
+  await release.upgrade(shorter)
+  await run("helm rollback keep 2")
+  await release.check("an upgrade to a shorter retention, and a rollback to a longer one", 1)
+  const pod = podNamed("keep-0")
+  const larger = "--set config.log.retention.hours=720,config.log.cleanup.policy=,storage.size=20Gi"
+  await assert.rejects(release.upgrade(larger), /from 10Gi to 20Gi.*delete statefulset keep --cascade=orphan/)
+  await run("kubectl delete statefulset keep --cascade=orphan")
+  await release.upgrade(larger)
+  await release.check("a new storage size", 1)
+  assert.equal(podNamed("keep-0"), pod)
+}
+
 async function interrupt(): Promise<void> {
   await using release = new Release("interrupt", "")
   const throttle = "leader.replication.throttled.rate"
@@ -185,8 +215,8 @@ async function rendered(): Promise<void> {
   const apply = async () => {
     writeFileSync("rendered.yaml", await run("helm template rendered --set config.num.partitions=6", CHART))
     await run("kubectl apply -f rendered.yaml")
-    await run("kubectl wait --for=condition=Complete --timeout=3m job/rendered-pre-hook job/rendered-post-hook")
-    await run("kubectl delete job rendered-pre-hook rendered-post-hook")
+    await run("kubectl wait --for=condition=Complete --timeout=3m job -l app.kubernetes.io/instance=rendered")
+    await run("kubectl delete job -l app.kubernetes.io/instance=rendered")
     await release.check("helm template and kubectl apply", 3)
     return release.keys()
   }
@@ -197,6 +227,7 @@ export const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
   scale,
   grow,
   mistakes,
+  keep,
   interrupt,
   repair,
   secured,
