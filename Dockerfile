@@ -3,7 +3,8 @@ FROM --platform=${BUILDPLATFORM:-linux/amd64} node:26-slim AS build
 WORKDIR /src
 COPY . .
 RUN npm ci --no-audit --no-fund && npm pack --ignore-scripts --pack-destination /tmp
-RUN npm install --global --prefix /out --offline --no-audit --no-fund /tmp/chronik-effect-*.tgz && mkdir /empty
+RUN npm install --global --prefix /out --offline --no-audit --no-fund /tmp/chronik-effect-*.tgz
+RUN mkdir -p -m 775 /volumes/kafka/data /volumes/bitnami/kafka
 
 # This stage runs no command, so building it for another architecture needs no emulator.
 FROM node:26-slim
@@ -11,9 +12,10 @@ LABEL org.opencontainers.image.title="chronik-effect" \
   org.opencontainers.image.description="A Kafka-compatible broker" \
   org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /out /usr/local
-# The data directories of Kafka's images. A new volume inherits its owner from its mount point.
-COPY --from=build --chown=1000:1000 /empty /var/lib/kafka/data
-COPY --from=build --chown=1000:1000 /empty /bitnami/kafka
+# The data directories of Kafka's images. A new volume inherits its owner and mode from its mount point.
+# An arbitrary user ID, as OpenShift assigns, is in group 0.
+COPY --from=build --chown=1000:0 /volumes/kafka /var/lib/kafka
+COPY --from=build --chown=1000:0 /volumes/bitnami /bitnami
 # Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 1000:1000
 VOLUME /var/lib/kafka/data

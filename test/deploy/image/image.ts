@@ -32,7 +32,7 @@ async function alone(project: Project): Promise<void> {
   const shell = (script: string): Promise<string> => project.exec("kafka", ["sh", "-c", script])
   match(await shell("cat /proc/1/cmdline"), /^node\0\S+chronik-effect\0serve\0/, "the broker is process 1")
   match(await shell("cat /proc/1/status"), /^Uid:(\s+1000){4}$/m)
-  deepStrictEqual(await shell("stat -c %u /bitnami/kafka"), "1000")
+  deepStrictEqual(await shell("stat -c %u:%g:%a /var/lib/kafka/data /bitnami/kafka"), "1000:0:775\n1000:0:775")
   await rejects(shell("touch /tmp/file"), /Read-only file system/)
   await shell("chronik-effect topic create orders && echo one | chronik-effect produce orders")
   deepStrictEqual(await project.remove("kafka", "SIGTERM"), 0, "the exit code of a graceful shutdown")
