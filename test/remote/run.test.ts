@@ -41,6 +41,15 @@ it("gives the command a broker, stdin and stdout, and returns its exit code", as
   expect(await ended).toEqual({ code: 7, stdout: `${first}\ninput`, stderr: expect.not.stringContaining("warning") })
 })
 
+it("requires a key at an admin port beyond loopback, and gives it to the command", async () => {
+  const config = join(folder, "open.toml")
+  writeFileSync(config, 'admin-host = "0.0.0.0"')
+  const { first } = await start("echo $CHRONIK_ADMIN $CHRONIK_ADMIN_KEY; cat", "--config", config)
+  const [admin, key] = first.replace("0.0.0.0", "127.0.0.1").split(" ")
+  await expect(connectBroker(admin)).rejects.toThrow("requires its admin key")
+  await connectBroker(admin, { key })
+})
+
 it("passes a signal once to a grandchild, which can still use the broker", async () => {
   const script = `process.on("SIGTERM", async () => {
     console.log("signal"); console.log((await fetch("http://" + process.env.CHRONIK_ADMIN + "/health")).status); process.exit()

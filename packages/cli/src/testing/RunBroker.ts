@@ -5,6 +5,7 @@ import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
 import type { Plan } from "../run/Plan.ts"
 import type { Addresses } from "../run/Variables.ts"
+import { LOOPBACK } from "../settings/PeerChecks.ts"
 import { restrictsClients } from "../settings/Protection.ts"
 import { startNode } from "./Broker.ts"
 
@@ -20,10 +21,11 @@ async function startHarness(first: NodeConfigValues, plan: Plan): Promise<Harnes
   return (await import("./RunCluster.ts")).startRunCluster(first, plan)
 }
 
-/** Protects the admin port of a broker that restricts its clients. */
+/** Protects the admin port of a broker that restricts its clients, or that other hosts can reach. */
 function withAdminKey(values: NodeConfigValues): NodeConfigValues {
   const { admin } = values
-  if (typeof admin !== "object" || admin.key !== undefined || !restrictsClients(values)) return values
+  if (typeof admin !== "object" || admin.key !== undefined) return values
+  if (LOOPBACK.test(admin.host) && !restrictsClients(values)) return values
   return { ...values, admin: { ...admin, key: Buffer.from(randomBytes(32).toString("base64url")) } }
 }
 
