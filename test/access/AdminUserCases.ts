@@ -81,6 +81,8 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     vi.stubEnv("CHRONIK_USER", "guest")
     onTestFinished(() => void vi.unstubAllEnvs())
     expect(await fibers()).toMatchObject(denied)
+    vi.stubEnv("CHRONIK_ADMIN_KEY", "outdated")
+    expect((await fibers()).stderr).toContain("not the admin key")
   },
 
   "applies the host of an ACL": async (node) => {

@@ -38,7 +38,7 @@ async function loginOf(parsed: Parsed, address: string, withoutUser: AdminApi): 
   if (user === undefined && parsed.flags.has("password-file")) throw usage("--password-file needs --user.")
   if (user === undefined) return undefined
   if (!parsed.flags.has("user")) {
-    if (textOf(parsed, "admin-key-file", "CHRONIK_ADMIN_KEY_FILE") !== undefined) return undefined
+    if (textOf(parsed, "admin-key-file", "CHRONIK_ADMIN_KEY_FILE") || process.env.CHRONIK_ADMIN_KEY) return undefined
     if (!isAdminError(await withoutUser.status().catch((error: unknown) => error), "Unauthorized")) return undefined
   }
   if (parsed.flags.has("admin-key-file")) throw usage("Pass either --user or --admin-key-file, not both.")
