@@ -91,7 +91,7 @@ class Redrive {
         if (!this.#retryTopics.has(topic)) this.#retryTopics.set(topic, yield* this.#prepare(topic))
         const whole = this.#retryTopics.get(topic)
           ? yield* this.#originals.complete(record, letter)
-          : `The group does not read the job's topic, ${topic}. Start a worker for it.`
+          : `The group does not read the job's topic, ${topic}, or ACLs hide it. Start a worker for it, or get Read on it.`
         letters.set(record.offset, whole)
         if (typeof whole !== "string") bytes += sizeOf(whole.content)
       }
