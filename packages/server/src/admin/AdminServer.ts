@@ -53,6 +53,8 @@ const STARTING = fault(503, "Unavailable", "The node is starting or stopping. Tr
 const KEY_ONLY = fault(403, "Forbidden", "No permission gives a user the testing calls. Use the admin key.")
 const DEFECT = fault(500, "Defect", "Internal error. See the node's log for details.")
 
+const PROXY_HEADERS = ["forwarded", "via", "x-forwarded-for", "x-real-ip"]
+
 /** A path has one spelling, apart from a trailing slash. */
 const ROUTER_CONFIG = {
   caseSensitive: true,
@@ -133,9 +135,10 @@ const makeGuarded = (keys: AdminKeys, nodeRef: NodeRef, places: RequestPlaces) =
     if (rejection !== undefined && (rejection.status !== 401 || claim === undefined))
       return yield* Effect.fail(rejection)
     if (claim === undefined) return undefined
-    // A port without a key also applies a user's ACLs. If the node has no users, the password is meant for a proxy.
+    // A port without a key also applies a user's ACLs, unless the password is meant for a proxy.
     const hasUsers = node !== undefined && saslListenerOf(Context.get(node, NodeConfig)) !== undefined
-    if (rejection === undefined && !(exposure === "private" && "password" in claim && hasUsers)) return undefined
+    const isForNode = hasUsers && !PROXY_HEADERS.some((name) => name in request.headers)
+    if (rejection === undefined && !(exposure === "private" && "password" in claim && isForNode)) return undefined
     if (node === undefined) return yield* Effect.fail(STARTING)
     // A failed login is slow, so the logins of each host count like the requests of one user.
     const user = yield* Effect.scoped(

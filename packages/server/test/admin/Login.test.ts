@@ -13,7 +13,7 @@ import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { connectAdmin } from "../../../cli/src/admin/promises.ts"
 import { signedCertificates } from "../../../cli/src/commands/Cert.ts"
-import { ANY_PORT, startNode } from "./Node.ts"
+import { ANY_PORT, ask, startNode } from "./Node.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-login-"))
 const wanted = [{ file: "own.pem", subject: "CN=carol", names: ["127.0.0.1"] }]
@@ -78,6 +78,12 @@ it("accepts a password or a token, with a certificate if the listener requires o
   expect(await call("Status", { ...own, auth: "alice:secret" })).toContain('"principal":"User:alice"')
   expect(await call("Status", { auth: "alice:secret" })).toContain("also need a client certificate")
   expect(await call("Status", own)).toContain("identifies no user")
+  const post = { method: "POST", headers: { "content-type": "application/json" } }
+  await call("CreateTopic?topic=t", { ...own, ...post, auth: "alice:secret" })
+  const expiring = bearer(await token.setExpirationTime(Date.now() / 1_000 + 0.5).sign(privateKey))
+  expect(await call("Records?topic=t&follow=true", { ...own, ...expiring })).toContain("expired token")
+  const proxied = { ...own, auth: "alice:wrong", headers: { via: "1.1 proxy" } }
+  expect(await call("Status", proxied)).toContain("password is wrong")
 })
 
 it("changes an external registry only for a user who may alter the cluster", async () => {
@@ -111,4 +117,15 @@ it("changes an external registry only for a user who may alter the cluster", asy
   await grant("alter")
   await alice.deleteSubject({ subject: "s" })
   expect(methods).toContain("DELETE")
+})
+
+it("checks a password at a port without a key, unless a proxy has passed it on", async () => {
+  const config = { listeners: "SASL_PLAINTEXT://127.0.0.1:0", "sasl.jaas.config": 'user_alice="secret"' }
+  const node = await startNode({ admin: ANY_PORT, broker: new Map(Object.entries(config)) })
+  onTestFinished(() => node.close())
+  const status = async (login: string, more = {}) =>
+    (await ask(node, "/api/Status", { headers: { authorization: `Basic ${btoa(login)}`, ...more } })).text
+  expect(await status("alice:secret")).toContain('"principal":"User:alice"')
+  expect(await status("web:other")).toContain("password is wrong")
+  expect(await status("web:other", { "x-forwarded-for": "192.0.2.1" })).toContain('"clusterId"')
 })
