@@ -19,11 +19,13 @@ import { ADMIN_KEY, METRICS_KEY, type SecuredNode } from "./matrix/SecuredNode.t
 const clientOf = ({ adminUrl: address }: SecuredNode, user: string, password = `${user}-secret`) =>
   connectAdmin({ address, user, password })
 
-/** Returns the function that revokes the grants. */
+/** The grants last until the test ends, or until the returned function is called. */
 const grant = async (f: Fixture, grants: ReadonlyArray<Grant>, fields = {}) => {
   const acls = grants.map((one) => ({ ...aclOf(one, f), ...fields }))
   await Effect.runPromise(f.node.metadata.propose({ _tag: "CreateAcls", acls }))
-  return () => Effect.runPromise(f.node.metadata.propose({ _tag: "DeleteAcls", acls }))
+  const revoke = async () => void (await Effect.runPromise(f.node.metadata.propose({ _tag: "DeleteAcls", acls })))
+  onTestFinished(revoke)
+  return revoke
 }
 
 const failure = (_tag: string, text: string) => ({ _tag, message: expect.stringContaining(text) })

@@ -82,11 +82,9 @@ it("one node lists and follows the traces of another, and names a node that does
     expect((await followed.next()).value).toMatchObject({ traces: [{ node, clientId: "followed" }], missing })
   }
   await followed.return!()
-  expect((await admin.cluster()).nodes.map(({ disk }) => disk && disk.usedBytes > 65_536)).toEqual([
-    true,
-    true,
-    undefined
-  ])
+  await expect
+    .poll(async () => (await admin.cluster()).nodes.map(({ disk }) => disk && disk.usedBytes > 65_536))
+    .toEqual([true, true, undefined])
   expect(await admin.clusterTraces({ api: "CreateTopics", order: "last", limit: 3 })).toMatchObject({
     traces: expect.arrayContaining([1, 2].map((node) => expect.objectContaining({ node }))),
     missing

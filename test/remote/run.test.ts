@@ -20,7 +20,9 @@ const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ ad
 
 /** Starts a script and waits for its first output. `ended` waits until no process holds the pipes. */
 async function start(script: string, ...flags: ReadonlyArray<string>) {
-  const child = spawn(process.execPath, [LAUNCHER, "run", ...flags, "--", "sh", "-c", script], { detached: true })
+  // An inherited variable such as KAFKA_BROKERS would cause a warning.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/KAFKA|BROKER|REGISTRY/.test(name)))
+  const child = spawn(process.execPath, [LAUNCHER, "run", ...flags, "--", "sh", "-c", script], { detached: true, env })
   onTestFinished(() => void child.kill("SIGKILL"))
   const stderr = text(child.stderr)
   let stdout = ""
@@ -51,9 +53,10 @@ it("requires a key at an admin port beyond loopback, and gives it to the command
 })
 
 it("passes a signal once to a grandchild, which can still use the broker", async () => {
-  const script = `process.on("SIGTERM", async () => {
-    console.log("signal"); console.log((await fetch("http://" + process.env.CHRONIK_ADMIN + "/health")).status); process.exit()
-  }); console.log("ready"); setInterval(() => {}, 1e6)`
+  // The first request loads code on both sides, which must not count against the five seconds for cleanup.
+  const script = `const health = () => fetch("http://" + process.env.CHRONIK_ADMIN + "/health")
+    process.on("SIGTERM", async () => { console.log("signal"); console.log("" + (await health()).status); process.exit() })
+    health().then(() => console.log("ready")); setInterval(() => {}, 1e6)`
   const { child, ended } = await start(`"${process.execPath}" -e '${script}'; true`)
   process.kill(-child.pid!, "SIGTERM")
   expect(await ended).toEqual({

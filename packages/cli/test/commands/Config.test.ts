@@ -39,6 +39,7 @@ describe("config", () => {
     expect(set.stdout).not.toContain("50000000")
     const shown = await commandLine("config", "describe", ...resource.split(" "), ...at)
     expect(rowsOf(shown.stdout)[1]?.slice(0, 2)).toEqual([name, "16711680"])
+    await commandLine("config", "alter", ...resource.split(" "), "--unset", name, ...at)
   })
 
   it("shows all effective configs, with their documentation in JSON", async () => {

@@ -77,7 +77,8 @@ describe("trace", () => {
   })
 
   it("filters the traces of a node that ignores the client, and says if some were not searched", async () => {
-    const all = await connectAdmin({ address: broker.admin }).traces({ order: "last", limit: 200 })
+    const [last] = await connectAdmin({ address: broker.admin }).traces({ order: "last", limit: 1 })
+    const all = Array.from({ length: 200 }, () => last!)
     const older = (() => Effect.succeed(all.with(150, { ...all[150]!, clientId: "rare" }))) as CallNode
     expect(Effect.runSync(tracesOfNode(older, 1, { clientId: "rare", limit: 2 }))).toMatchObject({
       traces: [{ clientId: "rare" }],

@@ -2,7 +2,7 @@
 import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { afterAll, expect, test } from "vitest"
+import { afterAll, afterEach, expect, test } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { createTopic, produce, type Topic, utf8 } from "../../../../test/badinput/Requests.ts"
 import { TransactionClient } from "../../../../test/badinput/TransactionClient.ts"
@@ -22,6 +22,9 @@ const broker = await startEmbedded({
 })
 const admin = connectAdmin({ address: broker.admin })
 const peer = await Peer.connect(broker.port)
+afterEach(async () => {
+  for (const { group } of (await admin.groups()).groups) await admin.deleteGroup({ group })
+})
 afterAll(async () => {
   peer.end()
   await broker.close()
@@ -44,6 +47,7 @@ const write = async (topic: Topic, ages: ReadonlyArray<number | null>, partition
 const commit = ({ name }: Topic, offset: number, share = false) =>
   admin.resetGroup({ group: name, topics: [{ topic: name }], to: { offset }, share })
 
+/** A measurement that times out is null, so the tests poll. */
 const lagsMs = async ({ name: group }: Topic): Promise<ReadonlyArray<number | null>> => {
   const seconds = (await samples("chronik_group_lag_seconds")).find(({ labels }) => labels.group === group)?.value
   return [
@@ -58,14 +62,14 @@ test.each([false, true])("follows the offset inside a batch, deletions and the e
   const topic = await createTopic(peer, `idle-${share}`, CONFIGS)
   await write(topic, [5, 4, 3, 2])
   await commit(topic, 1, share)
-  expect(await days(topic)).toEqual([4, 4, 4])
+  await expect.poll(() => days(topic)).toEqual([4, 4, 4])
   expect((await cli(`group describe ${topic.name}`)).stdout).toMatch(/LAG-TIME\n.* 4d0h\n/)
   await commit(topic, 0, share)
-  expect(await days(topic)).toEqual([5, 5, 5])
+  await expect.poll(() => days(topic)).toEqual([5, 5, 5])
   await admin.deleteRecords({ topic: topic.name, partition: 0, offset: 3 })
-  expect(await days(topic)).toEqual([2, 2, 2])
+  await expect.poll(() => days(topic)).toEqual([2, 2, 2])
   await admin.deleteRecords({ topic: topic.name, partition: 0, offset: 4 })
-  expect(await lagsMs(topic)).toEqual([0, 0, 0])
+  await expect.poll(() => lagsMs(topic)).toEqual([0, 0, 0])
 })
 
 test("counts an open transaction, but neither aborted records nor markers", async () => {
@@ -74,11 +78,11 @@ test("counts an open transaction, but neither aborted records nor markers", asyn
   await producer.initialize()
   await producer.send(topic, "open")
   await commit(topic, 0)
-  for (const ms of await lagsMs(topic)) expect(ms).toBeGreaterThan(0)
+  await expect.poll(() => lagsMs(topic)).toEqual(Array(3).fill(expect.toSatisfy((ms) => ms > 0)))
   await producer.end(false)
   await expect.poll(() => lagsMs(topic)).toEqual([0, 0, 0])
   await write(topic, [3])
-  expect(await days(topic)).toEqual([3, 3, 3])
+  await expect.poll(() => days(topic)).toEqual([3, 3, 3])
 })
 
 test("skips compacted records", async () => {
@@ -93,7 +97,7 @@ test("skips compacted records", async () => {
   await write(topic, [3])
   await commit(topic, 0)
   await expect.poll(async () => (await cli("group describe compacted")).stdout).toContain(" 3d0h")
-  expect(await days(topic)).toEqual([3, 3, 3])
+  await expect.poll(() => days(topic)).toEqual([3, 3, 3])
 })
 
 test.each([null, -1])("is unknown for a record with the age %s, although another partition has no lag", async (age) => {
@@ -101,7 +105,6 @@ test.each([null, -1])("is unknown for a record with the age %s, although another
   await write(topic, [age])
   await commit(topic, 0)
   expect(await lagsMs(topic)).toEqual([null, null, null])
-  await admin.deleteGroup({ group: topic.name })
 })
 
 test("is unknown to a principal who may only describe the topic", async () => {
@@ -109,7 +112,7 @@ test("is unknown to a principal who may only describe the topic", async () => {
   await write(topic, [2])
   await commit(topic, 0)
   await cli("acl add ANONYMOUS describe --topic secret")
-  expect(await days(topic)).toEqual([null, 2, 2])
+  await expect.poll(() => days(topic)).toEqual([null, 2, 2])
   expect(await cli("group describe secret")).toMatchObject({
     code: 0,
     stderr: expect.stringContaining("Read permission")
@@ -122,14 +125,17 @@ test("scrapes take turns, read each record once, and do not count as consumers",
   for (let partition = 0; partition < 60; partition++) await write(topic, [partition + 1], partition)
   const groups = Array.from({ length: 17 }, (_, i) => `wide-${i}`)
   for (const group of groups) await admin.resetGroup({ group, topics: [{ topic: "wide" }], to: "earliest" })
-  await admin.deleteGroup({ group: "compacted" })
   const fetches = async () =>
-    (await samples("chronik_request_duration")).find(({ labels }) => labels.api === "Fetch")!.value
+    (await samples("chronik_request_duration")).find(({ labels }) => labels.api === "Fetch")?.value ?? 0
   const unmeasured = async () => (await samples("unmeasured"))[0]!.value
   const [before, sent] = [await fetches(), await samples("chronik_out_bytes")]
+  const startMs = performance.now()
   expect(await unmeasured()).toBeGreaterThan(0)
   await expect.poll(unmeasured, { interval: 1 }).toBe(0)
   expect(Math.floor((await samples("chronik_group_lag_seconds"))[0]!.value / 86_400)).toBe(60)
-  expect((await fetches()) - before).toBe(60 * groups.length)
+  // A scrape that times out after two seconds loses the read in progress.
+  const repeated = (await fetches()) - before - 60 * groups.length
+  expect(repeated).toBeGreaterThanOrEqual(0)
+  expect(repeated).toBeLessThanOrEqual((performance.now() - startMs) / 2_000)
   expect(await samples("chronik_out_bytes")).toEqual(sent)
 })

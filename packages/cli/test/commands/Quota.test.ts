@@ -1,4 +1,4 @@
-import { afterAll, expect, test } from "vitest"
+import { afterAll, expect, onTestFinished, test } from "vitest"
 import { quotaWarnings } from "../../src/commands/QuotaWarnings.ts"
 import { startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
@@ -25,7 +25,10 @@ test("quota set, list and delete agree with each other", async () => {
 })
 
 test("a quota without effect warns", async () => {
-  const warning = async (who: string) => (await quota(`set ${who} producer_byte_rate=1MB`)).stderr
+  const warning = async (who: string) => {
+    onTestFinished(async () => void (await quota(`delete ${who}`)))
+    return (await quota(`set ${who} producer_byte_rate=1MB`)).stderr
+  }
   expect(await warning("--for-user User:alice")).toContain(
     "user alice has no effect, because no listener authenticates"
   )
