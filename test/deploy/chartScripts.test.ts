@@ -14,7 +14,7 @@ it.each([undefined, false, true])("a pod erases its directory only after a remov
   mkdirSync(data)
   writeFileSync(join(data, "cluster.json"), JSON.stringify({ removed }, null, 2))
   writeFileSync(join(folder.path, "chronik-effect"), "#!/bin/sh", { mode: 0o755 })
-  const pod = { POD_NAME: "kafka-0", POD_IPS: "", INTERNAL_LISTENER: "", REPLICAS: "1", CHRONIK_DATA_DIR: data }
+  const pod = { POD_NAME: "kafka-0", POD_IPS: "", INTERNAL_LISTENER: "a", REPLICAS: "1", CHRONIK_DATA_DIR: data }
   execFileSync("sh", [join(FILES, "start.sh")], { env: { ...pod, PATH: `${folder.path}:${process.env.PATH}` } })
   expect(existsSync(data)).toBe(removed !== true)
 })
