@@ -286,6 +286,19 @@ describe("each problem is reported in one message", () => {
       "The variable CHRONIK_KAFKA_PROT is unknown and is ignored. Did you mean CHRONIK_KAFKA_PORT?"
     ])
   })
+
+  it("does not take the login variables of other commands for typos", () => {
+    const names = [
+      "USER",
+      "PASSWORD_FILE",
+      "TLS_CA",
+      "COMMAND_CONFIG",
+      "SCHEMA_REGISTRY_PASSWORD_FILE",
+      "SCHEMA_REGISTRY_TOKEN_FILE"
+    ]
+    const env = Object.fromEntries(names.map((name) => [`CHRONIK_${name}`, "x"]))
+    expect(resolveSettings(input({ env })).warnings).toEqual([])
+  })
 })
 
 describe("the admin port", () => {
