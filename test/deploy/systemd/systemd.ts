@@ -41,7 +41,7 @@ const shells = await Promise.all(
         [import.meta.dirname, "/usr/local/sbin"]
       ],
       user: "0:0",
-      variables: [PATH, "HOME=/root", "npm_config_offline=true"],
+      variables: [PATH, "HOME=/root"],
       command: ["cat"]
     })
     return (script: string): Promise<string> =>
@@ -70,7 +70,7 @@ await first(`systemctl stop chronik; rm -r /var/lib/chronik; systemctl start chr
 deepStrictEqual(await first(`chronik-effect consume orders ${shop}`), "hello")
 console.log("ok  a node starts on root's files, and on an empty disk")
 
-const secrets = "cd ~/chronik-setup; sha256sum ca.* admin.* cluster.secret"
+const secrets = "cd ~/chronik-setup; sha256sum ca.* admin.* metrics.key cluster.secret"
 const before = await onWorkstation(secrets)
 await onWorkstation(workstation.replace(/^npm pack.*/m, ""))
 deepStrictEqual(await onWorkstation(secrets), before)
