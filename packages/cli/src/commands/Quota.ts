@@ -31,8 +31,10 @@ const quotasOf = (client: KafkaClient): Effect.Effect<ReadonlyArray<ClientQuota>
       .sort((a, b) => (entityKey(a.entity) < entityKey(b.entity) ? -1 : 1))
   )
 
+/** Also finds an address that is stored in another spelling, such as Java's. */
 const find = (all: ReadonlyArray<ClientQuota>, entity: QuotaEntity): ClientQuota | undefined =>
-  all.find((one) => entityKey(one.entity) === entityKey(entity))
+  all.find((one) => entityKey(one.entity) === entityKey(entity)) ??
+  all.find((one) => one.entity[0]?.[0] === "ip" && entityKey(canonical(one.entity)) === entityKey(entity))
 
 const alter = (
   client: KafkaClient,
@@ -78,18 +80,25 @@ export async function list(parsed: Parsed): Promise<number> {
 }
 
 export async function set(parsed: Parsed): Promise<number> {
-  const entity = canonical(requiredEntity(parsed))
-  const change = { entity, values: limitsOf(parsed.arguments, entity) }
+  const wanted = canonical(requiredEntity(parsed))
+  const values = limitsOf(parsed.arguments, wanted)
+  const changeIn = (all: ReadonlyArray<ClientQuota>): ClientQuota => ({
+    entity: find(all, wanted)?.entity ?? wanted,
+    values
+  })
   // Apache Kafka applies a change asynchronously, so the result is computed from the state before it.
   const [before, logins] = await withClient(parsed, (client) =>
-    Effect.all([quotasOf(client), loginsOf(client), alter(client, change, false)])
+    Effect.tap(Effect.all([quotasOf(client), loginsOf(client)]), ([all]) => alter(client, changeIn(all), false))
   )
-  const previous = find(before, entity)
-  const result = { entity, values: new Map([...(previous?.values ?? []), ...change.values]) }
+  const [previous, change] = [find(before, wanted), changeIn(before)]
+  const result = { ...change, values: new Map([...(previous?.values ?? []), ...change.values]) }
   print((isSet(parsed, "json") ? jsonOf : tableOf)([result]))
   const others = before.filter((one) => one !== previous)
-  const known = new Set(quotaWarnings(others, before, logins))
-  for (const warning of quotaWarnings([change, ...others], [result, ...others], logins))
+  const after = [result, ...others]
+  // Comparing every other quota with every user would take quadratic time.
+  const withoutUsers = logins === "none" ? logins : "unknown"
+  const known = new Set(quotaWarnings(others, before, withoutUsers))
+  for (const warning of [...quotaWarnings([change], after, logins), ...quotaWarnings(others, after, withoutUsers)])
     if (!known.has(warning)) warn(warning)
   return 0
 }

@@ -24,8 +24,6 @@ export const typedEntity = (parsed: Parsed): QuotaEntity =>
     if (name === undefined) return isDefault ? [[type, null]] : []
     if (isDefault) throw usage(`Use only one of --${flag} and --default-${type}.`)
     if (name === "") throw usage(`--${flag} is empty. For the default, use --default-${type}.`)
-    if (type === "ip" && isIP(name) === 0)
-      throw usage(`--ip must be one IP address, but is "${name}". For every address, use --default-ip.`)
     return [[type, name]]
   })
 
@@ -69,6 +67,10 @@ export const limitText = (key: string, value: number): string =>
   `${isBytes(key) ? sizeText(value) : value}${unitOf(key)}`
 
 export function limitsOf(texts: ReadonlyArray<string>, entity: QuotaEntity): ReadonlyMap<string, number> {
+  // Apache Kafka also stores host names, so `list` and `delete` accept them.
+  const ip = new Map(entity).get("ip")
+  if (ip && isIP(ip) === 0)
+    throw usage(`--ip must be one IP address, but is "${ip}". For every address, use --default-ip.`)
   const limits = new Map<string, number>()
   for (const text of texts.flatMap((one) => one.split(/,(?=[a-z])/))) {
     const [, name, written = ""] = /^([^=]+)=(.*)$/.exec(text) ?? []
@@ -76,10 +78,11 @@ export function limitsOf(texts: ReadonlyArray<string>, entity: QuotaEntity): Rea
       throw usage(`A limit must be NAME=VALUE, such as producer_byte_rate=10MB, but is "${text}".`)
     const key = keyOf(name, entity)
     if (limits.has(key)) throw usage(`${key} is given twice.`)
-    const [, digits, size] = new RegExp(`^([\\d.]+) ?([a-z]+)?(?:${unitOf(key)})?$`, "i").exec(written) ?? []
+    const [, digits, size] =
+      new RegExp(`^([\\d.]+(?:e[+-]?\\d+)?) ?([a-z]+)?(?:${unitOf(key)})?$`, "i").exec(written) ?? []
     const factor = size === undefined ? 1 : isBytes(key) ? Number(toConfigUnit("bytes", `1${size}`)) : Number.NaN
     const value = isBytes(key) ? Math.round(Number(digits) * factor) : Number(digits) * factor
-    if (!(value > 0)) {
+    if (!(value > 0 && Number.isFinite(value))) {
       const wanted = isBytes(key) ? "a size above 0, such as 10MB" : "a number above 0"
       throw usage(`${key} must be ${wanted}, but is "${written}". To lift a limit, use "quota delete".`)
     }

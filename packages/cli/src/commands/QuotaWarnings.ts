@@ -34,7 +34,7 @@ const nameWarnings = ({ entity }: ClientQuota, logins: Logins): ReadonlyArray<st
     const start = `The quota of ${entityText(entity)}`
     if (/\*|^<default>$/.test(name) || (type === "ip" && ["0.0.0.0", "::"].includes(name)))
       return `${start} matches only "${name}" itself, because quotas have no wildcards. Use --default-${type}.`
-    if (name !== canonicalName(type, name))
+    if (type === "user" && name !== canonicalName(type, name))
       return `${start} does not match ${canonicalName(type, name)}. Delete it and set it again.`
     if (type !== "user" || name === anonymous.name || logins === "unknown") return []
     if (logins === "none")

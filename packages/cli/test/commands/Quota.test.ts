@@ -1,9 +1,10 @@
 import { afterAll, expect, onTestFinished, test } from "vitest"
+import { connectAdmin } from "../../src/admin/promises.ts"
 import { quotaWarnings } from "../../src/commands/QuotaWarnings.ts"
 import { startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
-const broker = await startEmbedded()
+const broker = await startEmbedded({ adminPort: 0 })
 afterAll(() => broker.close())
 const quota = (line: string) => commandLine("quota", ...line.split(" "), "-b", broker.bootstrap)
 
@@ -22,6 +23,18 @@ test("quota set, list and delete agree with each other", async () => {
   ])
   for (const who of ["--ip 10.0.0.1", "--client-id app", "--default-user --client-id app"]) await quota(`delete ${who}`)
   expect((await quota("list")).stdout).toBe("There are no quotas.\n")
+})
+
+test("accepts addresses and numbers as Kafka's tools write them", async () => {
+  const entity = { ip: "2001:db8:0:0:0:0:0:1" }
+  await connectAdmin({ address: broker.admin }).alterQuotas({ entity, set: { connection_creation_rate: 5 } })
+  expect(await quota(`set --ip ${entity.ip} connection_creation_rate=1.5E7`)).toMatchObject({ code: 0, stderr: "" })
+  await quota("set --client-id exempt producer_byte_rate=9223372036854775807")
+  expect(JSON.parse((await quota("list --json")).stdout)).toEqual([
+    { entity: { clientId: "exempt" }, values: { producer_byte_rate: 2 ** 63 } },
+    { entity, values: { connection_creation_rate: 15_000_000 } }
+  ])
+  for (const who of ["--ip 2001:db8::1", "--client-id exempt"]) expect((await quota(`delete ${who}`)).code).toBe(0)
 })
 
 test("a quota without effect warns", async () => {
@@ -49,6 +62,7 @@ test.each([
   ["set --client-id a produce_byte_rate=1", "Did you mean"],
   ["set --default-ip producer_byte_rate=1", "does not apply to the default IP address"],
   ["set --ip 10.0.0.0/8 connection_creation_rate=1", "must be one IP address"],
+  ["delete --ip localhost", "nothing was deleted"],
   ["delete --client-id nobody", "nothing was deleted"]
 ])("rejects %s", async (line, reason) => {
   const { code, stderr } = await quota(line)

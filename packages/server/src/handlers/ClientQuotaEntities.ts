@@ -25,7 +25,8 @@ export interface RequestedChange {
 }
 
 const INT_MAX = 2 ** 31 - 1
-const LONG_END = 2 ** 63
+/** Java's `Long.MAX_VALUE`, a common way to exempt a client, as the double that the request holds. */
+const LONG_MAX = 2 ** 63
 /** Kafka accepts a value this close to an integer as an integer. */
 const FRACTION_MAX = 1e-6
 
@@ -74,8 +75,7 @@ const valueProblem = (entity: QuotaEntity, key: string, value: number): string |
   if (!Number.isFinite(value)) return `The quota ${key} must be a finite number.`
   const type = QUOTA_KEYS[key]
   if (type === "double") return undefined
-  if (type === "int" ? value > INT_MAX : value >= LONG_END)
-    return `The value of ${key} is too large for its type, ${type}.`
+  if (value > (type === "int" ? INT_MAX : LONG_MAX)) return `The value of ${key} is too large for its type, ${type}.`
   return Math.abs(value - Math.round(value)) > FRACTION_MAX ? `The value of ${key} must be a whole number.` : undefined
 }
 

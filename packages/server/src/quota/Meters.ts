@@ -11,6 +11,7 @@
 import { type QuotaClient, type QuotaKey, quotaOf } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { TokenBucket } from "@chronik-effect/core/quota/TokenBucket.ts"
+import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
 import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts"
 import { HashMap } from "effect"
 
@@ -23,7 +24,10 @@ export interface Meter {
 }
 
 export class Meters {
-  active = false
+  /** Undefined after a change, so that thousands of changes in one request cost one scan of the quotas. */
+  #active: boolean | undefined
+  /** The names of the quotas for addresses, by name and by canonical address. */
+  readonly #addresses = new Map<string, string>()
   readonly #key: QuotaKey
   readonly #seconds: number
   /** The number of tokens per unit of the quota. */
@@ -40,17 +44,32 @@ export class Meters {
     this.#unit = unit
     this.#image = image
     this.#nowMs = nowMs
-    this.invalidate()
   }
 
   /** Clears the cache after quotas have changed. The buckets keep their usage. */
   invalidate(): void {
-    this.active = false
-    for (const { values } of HashMap.values(this.#image().clientQuotas)) {
-      if (values.has(this.#key)) this.active = true
-    }
+    this.#active = undefined
     this.#byClient.clear()
-    if (!this.active) this.#byBucket.clear()
+  }
+
+  /** Whether any entity has this kind of quota. */
+  get active(): boolean {
+    return this.#active ?? this.#scan()
+  }
+
+  #scan(): boolean {
+    this.#active = false
+    this.#addresses.clear()
+    for (const { entity, values } of HashMap.values(this.#image().clientQuotas)) {
+      if (!values.has(this.#key)) continue
+      this.#active = true
+      const [type, name] = entity[0]!
+      if (type !== "ip" || name === null) continue
+      this.#addresses.set(name, name)
+      if (!this.#addresses.has(canonicalHost(name))) this.#addresses.set(canonicalHost(name), name)
+    }
+    if (!this.#active) this.#byBucket.clear()
+    return this.#active
   }
 
   of({ type, name: user }: Principal, clientId: string): Meter | undefined {
@@ -63,9 +82,9 @@ export class Meters {
 
   /** Returns the meter that all connections from an address share. */
   ofAddress(ip: string): Meter | undefined {
-    return this.#byClient.has(ip)
-      ? this.#byClient.get(ip)
-      : this.#remember(ip, this.#resolve({ user: "", clientId: "", ip }))
+    if (!this.active || this.#byClient.has(ip)) return this.#byClient.get(ip)
+    const name = this.#addresses.get(ip) ?? this.#addresses.get(canonicalHost(ip)) ?? ip
+    return this.#remember(ip, this.#resolve({ user: "", clientId: "", ip: name }))
   }
 
   #remember(client: string, meter: Meter | undefined): Meter | undefined {

@@ -1,13 +1,16 @@
 import { entityKey, type QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { Connection } from "@chronik-effect/server/network/RequestHandler.ts"
 import { ClientQuotas } from "@chronik-effect/server/quota/ClientQuotas.ts"
+import { Meters } from "@chronik-effect/server/quota/Meters.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Layer, type Scope } from "effect"
 import { TestClock } from "effect/testing"
+import { vi } from "vitest"
 import { layerManual, ManualLog } from "../metadata/MetadataHarness.ts"
 
 /** A connection that only remembers whether it is muted. */
@@ -276,6 +279,23 @@ describe("ClientQuotas", () => {
       })
     )
   )
+
+  it.effect("connections: a quota applies however its address is written", () =>
+    onNode([quota("connection_creation_rate", 1, ["ip", "2001:DB8:0:0:0:0:0:1"])], (quotas) =>
+      Effect.sync(() => {
+        const admitted = Array.from({ length: 12 }, () => quotas.admit("2001:db8::1", () => {}))
+        expect(admitted.filter((yes) => yes)).toHaveLength(10)
+      })
+    )
+  )
+
+  it("many changes cost one scan of the quotas", () => {
+    const image = vi.fn(() => emptyImage("cluster"))
+    const meters = new Meters(PRODUCE, 1, 1, image, () => 0)
+    for (let i = 0; i < 10; i++) meters.invalidate()
+    expect([meters.active, meters.active]).toEqual([false, false])
+    expect(image).toHaveBeenCalledOnce()
+  })
 
   it.effect("thousands of clients under a default do not grow without bound", () =>
     onNode([quota(PRODUCE, 1000, ["client-id", null])], (quotas) =>
