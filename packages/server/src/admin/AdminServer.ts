@@ -140,9 +140,12 @@ const makeGuarded = (keys: AdminKeys, nodeRef: NodeRef, places: RequestPlaces) =
     const isForNode = hasUsers && !PROXY_HEADERS.some((name) => name in request.headers)
     if (rejection === undefined && !(exposure === "private" && "password" in claim && isForNode)) return undefined
     if (node === undefined) return yield* Effect.fail(STARTING)
-    // A failed login is slow, so the logins of each host count like the requests of one user.
+    const name = "user" in claim ? claim.user : "token" in claim ? claim.token : ""
     const user = yield* Effect.scoped(
-      Effect.andThen(places.assign(clientHostOf(request)), Effect.provideContext(logIn(request, claim), node))
+      Effect.andThen(
+        places.assignLogin(clientHostOf(request), name),
+        Effect.provideContext(logIn(request, claim), node)
+      )
     )
     yield* places.assign(principalText(user.principal))
     return user

@@ -14,6 +14,15 @@ export const OVERLOADED: Fault = fault(
 const PER_USER_MAX = 16
 /** The other places are reserved for the keys. */
 const ALL_USERS_MAX = REQUESTS_MAX - 16
+/** Above the limit per user, so that one client with an old password does not lock out the other users of a proxy. */
+const LOGINS_PER_HOST_MAX = 24
+
+const HOST_OVERLOADED: Fault = fault(
+  503,
+  "Unavailable",
+  `The admin port has reached its limit of ${LOGINS_PER_HOST_MAX} logins in progress per host. ` +
+    "Stop clients that send wrong passwords, or try again in a moment."
+)
 
 export const USER_OVERLOADED: Fault = fault(
   503,
@@ -22,10 +31,17 @@ export const USER_OVERLOADED: Fault = fault(
     "all users. Close streams that are no longer needed, or try again in a moment."
 )
 
+const add = (counts: Map<string, number>, key: string, change: number): void => {
+  const count = (counts.get(key) ?? 0) + change
+  if (count === 0) counts.delete(key)
+  else counts.set(key, count)
+}
+
 export class RequestPlaces {
   #further = 0
   #ofUsers = 0
   readonly #byUser = new Map<string, number>()
+  readonly #loginsByHost = new Map<string, number>()
 
   /** The number of free places. It is negative if the current request has none. */
   readonly free: Effect.Effect<number, never, RequestsInProgress> = RequestsInProgress.useSync(
@@ -59,6 +75,19 @@ export class RequestPlaces {
     )
   }
 
+  /** A failed login is slow, so the logins under one name from one host count like the requests of one user. */
+  assignLogin(host: string, name: string): Effect.Effect<void, Fault, Scope.Scope> {
+    const logins = this.#loginsByHost
+    return Effect.acquireRelease(
+      Effect.suspend(() =>
+        (logins.get(host) ?? 0) < LOGINS_PER_HOST_MAX
+          ? Effect.succeed(add(logins, host, 1))
+          : Effect.fail(HOST_OVERLOADED)
+      ),
+      () => Effect.sync(() => add(logins, host, -1))
+    ).pipe(Effect.andThen(this.assign(`${host} ${name}`)))
+  }
+
   #freeFor(user: string | undefined): number {
     if (user === undefined) return Number.POSITIVE_INFINITY
     return Math.min(PER_USER_MAX - (this.#byUser.get(user) ?? 0), ALL_USERS_MAX - this.#ofUsers)
@@ -67,8 +96,6 @@ export class RequestPlaces {
   #count(user: string | undefined, change: number): void {
     if (user === undefined) return
     this.#ofUsers += change
-    const held = (this.#byUser.get(user) ?? 0) + change
-    if (held === 0) this.#byUser.delete(user)
-    else this.#byUser.set(user, held)
+    add(this.#byUser, user, change)
   }
 }
