@@ -3,8 +3,9 @@
  * Transaction markers and aborted records do not count. Records of an open transaction do.
  *
  * **Bounds** Kafka's protocol returns an offset's timestamp only with the whole batch. A timestamp is therefore
- * remembered until the group's offset moves, and one measurement makes a limited number of reads. The partitions take
- * turns, so repeated measurements find every partition in which a group is stuck.
+ * remembered until the group's offset moves, and one measurement makes a limited number of reads. Pairs of a group
+ * and a topic take turns, and so do the partitions of a pair. Each pair therefore gets a value early, and repeated
+ * measurements find every partition in which a group is stuck.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -62,11 +63,49 @@ interface Search {
   readonly isInOpenTransaction: boolean
 }
 
-const keyOf = ({ group, topicId, topic, partition }: LagPlace): string => `${topicId} ${topic} ${partition} ${group}`
+/** A place during one measurement. */
+interface Reading {
+  readonly place: LagPlace
+  readonly end: number
+  search: Search
+}
+
+const pairOf = ({ group, topicId, topic }: LagPlace): string => `${topicId} ${topic} ${group}`
+
+/** Returns what still holds of the last search. An open transaction may have been aborted since. */
+const resume = (last: Search | undefined, { offset: from, leaderEpoch }: LagPlace, start: number): Search => {
+  if (last?.from === from && last.leaderEpoch === leaderEpoch && last.offset >= start)
+    return last.isInOpenTransaction ? { ...last, timestamp: undefined } : last
+  const offset = Math.max(from, start)
+  return { from, leaderEpoch, atMs: last?.atMs ?? 0, offset, timestamp: undefined, isInOpenTransaction: false }
+}
+
+/** Least recently read first, and then the largest lag. */
+const byUrgency = (a: Reading, b: Reading): number =>
+  a.search.atMs - b.search.atMs || b.end - b.search.offset - (a.end - a.search.offset)
+
+/** Yields what needs a read, one of each pair per round. The rechecks count as one more pair. */
+function* inTurns(pairs: ReadonlyArray<ReadonlyArray<Reading>>, nowMs: number): Generator<Reading> {
+  const isStale = ({ place, search }: Reading): boolean =>
+    place.mayCompact && search.timestamp !== undefined && nowMs - search.atMs >= RECHECK_AFTER_MS
+  const stale = pairs.flatMap((pair) => pair.filter(isStale)).sort(byUrgency)
+  let queues = pairs.map((pair) => ({
+    atMs: pair.reduce((latest, { search }) => Math.max(latest, search.atMs), 0),
+    due: pair.filter(({ search, end }) => search.timestamp === undefined && search.offset < end)
+  }))
+  queues.push({ atMs: stale[0]?.search.atMs ?? 0, due: stale.slice(0, RECHECKS_MAX) })
+  queues.sort((a, b) => a.atMs - b.atMs)
+  for (let round = 0; queues.length > 0; round++) {
+    queues = queues.filter(({ due }) => round < due.length)
+    for (const { due } of queues) yield (round === 0 ? due.sort(byUrgency) : due)[round]!
+  }
+}
 
 const boundsAt = Effect.fnUntraced(function* (connection: Connection, places: ReadonlyArray<LagPlace>) {
-  const distinct = [...new Map(places.map((one) => [`${one.topic} ${one.partition}`, one])).values()]
-  const offsets = new Map<string, number>()
+  const distinct = [...Map.groupBy(places, ({ topic }) => topic).values()].flatMap((all) => [
+    ...new Map(all.map((one) => [one.partition, one])).values()
+  ])
+  const logs = new Map(distinct.map(({ topic }) => [topic, { starts: [] as Array<number>, ends: [] as Array<number> }]))
   for (let at = 0; at < distinct.length; at += OFFSETS_PER_REQUEST) {
     const byTopic = Map.groupBy(distinct.slice(at, at + OFFSETS_PER_REQUEST), ({ topic }) => topic)
     for (const timestamp of [EARLIEST, LATEST]) {
@@ -75,13 +114,16 @@ const boundsAt = Effect.fnUntraced(function* (connection: Connection, places: Re
         partitions: all.map(({ partition }) => ({ partitionIndex: partition, timestamp }))
       }))
       const response = yield* connection.request(ListOffsetsApi, { replicaId: -1, topics })
-      for (const { name, partitions } of response.topics)
+      for (const { name, partitions } of response.topics) {
+        const offsets = logs.get(name)?.[timestamp === EARLIEST ? "starts" : "ends"] ?? []
         for (const { partitionIndex, errorCode, offset } of partitions)
-          if (errorCode === ErrorCode.NONE) offsets.set(`${name} ${partitionIndex} ${timestamp}`, offset)
+          if (errorCode === ErrorCode.NONE) offsets[partitionIndex] = offset
+      }
     }
   }
   return ({ topic, partition }: LagPlace): Bounds | undefined => {
-    const [start, end] = [EARLIEST, LATEST].map((timestamp) => offsets.get(`${topic} ${partition} ${timestamp}`))
+    const { starts, ends } = logs.get(topic)!
+    const [start, end] = [starts[partition], ends[partition]]
     return start === undefined || end === undefined ? undefined : { start, end }
   }
 })
@@ -114,8 +156,9 @@ const readOnce = Effect.fnUntraced(function* (
 })
 
 export class LagTimes {
-  /** Least recently read first. */
-  readonly #searches = new Map<string, Search>()
+  /** By pair, least recently read first, and then by partition. */
+  readonly #searches = new Map<string, Map<number, Search>>()
+  #remembered = 0
 
   /** Returns each place's lag in milliseconds. A place is missing if its lag is unknown. */
   measure(
@@ -124,12 +167,11 @@ export class LagTimes {
     { readsPerLeader, timeoutMs }: LagLimits
   ): Effect.Effect<ReadonlyMap<LagPlace, number>> {
     return Effect.gen({ self: this }, function* () {
-      const bounds = new Map<LagPlace, Bounds>()
-      const startMs = yield* Clock.currentTimeMillis
+      const pairs: Array<ReadonlyArray<Reading>> = []
       yield* Effect.forEach(
         Map.groupBy(places, ({ leader }) => leader.nodeId),
         ([node, led]) =>
-          this.#askLeader(client, led, bounds, readsPerLeader).pipe(
+          this.#askLeader(client, led, pairs, readsPerLeader).pipe(
             Effect.timeout(timeoutMs),
             Effect.scoped,
             Effect.catch((error) => Effect.logDebug(`Cannot measure the lag on node ${node}.`, error))
@@ -138,36 +180,35 @@ export class LagTimes {
       )
       const nowMs = yield* Clock.currentTimeMillis
       const lags = new Map<LagPlace, number>()
-      for (const [place, log] of bounds) {
-        const { offset, timestamp = -1 } = this.#known(place, log, startMs)
-        if (offset >= log.end) lags.set(place, 0)
-        else if (timestamp >= 0 && timestamp <= nowMs + CLOCK_SKEW_MS_MAX)
-          lags.set(place, Math.max(0, nowMs - timestamp))
-      }
+      for (const pair of pairs)
+        for (const { place, search, end } of pair) {
+          const { offset, timestamp = -1 } = search
+          if (offset >= end) lags.set(place, 0)
+          else if (timestamp >= 0 && timestamp <= nowMs + CLOCK_SKEW_MS_MAX)
+            lags.set(place, Math.max(0, nowMs - timestamp))
+        }
       return lags
     })
   }
 
-  /** Returns what still holds of the last search. An open transaction counts only if it was seen since `sinceMs`. */
-  #known(place: LagPlace, { start }: Bounds, sinceMs = Number.POSITIVE_INFINITY): Search {
-    const last = this.#searches.get(keyOf(place))
-    const { offset: from, leaderEpoch } = place
-    if (last?.from === from && last.leaderEpoch === leaderEpoch && last.offset >= start)
-      return last.isInOpenTransaction && last.atMs < sinceMs ? { ...last, timestamp: undefined } : last
-    const offset = Math.max(from, start)
-    return { from, leaderEpoch, atMs: last?.atMs ?? 0, offset, timestamp: undefined, isInOpenTransaction: false }
+  #remember(reading: Reading, search: Search): void {
+    reading.search = search
+    const key = pairOf(reading.place)
+    const searches = this.#searches.get(key) ?? new Map<number, Search>()
+    if (!searches.has(reading.place.partition)) this.#remembered++
+    this.#searches.delete(key)
+    this.#searches.set(key, searches.set(reading.place.partition, search))
+    if (this.#remembered <= REMEMBERED_MAX) return
+    const [oldest, { size }] = this.#searches.entries().next().value!
+    this.#searches.delete(oldest)
+    this.#remembered -= size
   }
 
-  #remember(place: LagPlace, search: Search): void {
-    this.#searches.delete(keyOf(place))
-    this.#searches.set(keyOf(place), search)
-    if (this.#searches.size > REMEMBERED_MAX) this.#searches.delete(this.#searches.keys().next().value!)
-  }
-
+  /** Adds to `results` before it reads, so that they outlast a timeout. */
   #askLeader(
     client: KafkaClient,
     places: ReadonlyArray<LagPlace>,
-    bounds: Map<LagPlace, Bounds>,
+    results: Array<ReadonlyArray<Reading>>,
     readsMax: number
   ): Effect.Effect<void, ClientError, Scope.Scope> {
     return Effect.gen({ self: this }, function* () {
@@ -175,22 +216,25 @@ export class LagTimes {
       const connect = yield* Effect.cached(client.dedicated(client.reach(places[0]!.leader)))
       const unbounded = places.filter((place) => place.bounds === undefined)
       const listed = unbounded.length === 0 ? undefined : yield* boundsAt(yield* connect, unbounded)
-      const lagging = places.flatMap((place) => {
-        const log = place.bounds ?? listed?.(place)
-        if (log === undefined) return []
-        bounds.set(place, log)
-        const known = this.#known(place, log)
-        return known.offset < log.end ? [{ place, known, end: log.end, lag: log.end - known.offset }] : []
-      })
-      lagging.sort((a, b) => a.known.atMs - b.known.atMs || b.lag - a.lag)
+      const pairs = [...Map.groupBy(places, ({ group }) => group).values()]
+        .flatMap((ofGroup) => [...Map.groupBy(ofGroup, ({ topic }) => topic).values()])
+        .map((pair) => {
+          const searches = this.#searches.get(pairOf(pair[0]!))
+          return pair
+            .map((place) => {
+              const log = place.bounds ?? listed?.(place)
+              return log && { place, end: log.end, search: resume(searches?.get(place.partition), place, log.start) }
+            })
+            .filter((reading) => reading !== undefined)
+        })
+      for (const pair of pairs) results.push(pair)
       const atMs = yield* Clock.currentTimeMillis
-      let [reads, rechecks] = [0, 0]
-      for (const { place, known, end } of lagging) {
+      let reads = 0
+      for (const reading of inTurns(pairs, atMs)) {
         if (reads >= readsMax) return
-        const isStale = place.mayCompact && atMs - known.atMs >= RECHECK_AFTER_MS
-        if (known.timestamp !== undefined && !(isStale && rechecks++ < RECHECKS_MAX)) continue
+        const { place, search: known, end } = reading
         // A read that fails or hangs has had its turn too.
-        this.#remember(place, { ...known, atMs })
+        this.#remember(reading, { ...known, atMs })
         // The first batch usually has the record, and is returned whole.
         for (let { offset } = known, maxBytes = 1; offset < end && reads < readsMax; maxBytes = READ_BYTES) {
           const read = yield* Effect.catch(readOnce(yield* connect, place, offset, maxBytes), (error) =>
@@ -198,7 +242,7 @@ export class LagTimes {
           )
           reads += read?.reads ?? 1
           if (read === undefined) break
-          this.#remember(place, { ...known, ...read.found, atMs })
+          this.#remember(reading, { ...known, ...read.found, atMs })
           if (read.found.timestamp !== undefined || read.found.offset === offset) break
           offset = read.found.offset
         }

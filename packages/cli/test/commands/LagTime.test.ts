@@ -130,7 +130,10 @@ test("scrapes take turns, read each record once, and do not count as consumers",
   const unmeasured = async () => (await samples("unmeasured"))[0]!.value
   const [before, sent] = [await fetches(), await samples("chronik_out_bytes")]
   const startMs = performance.now()
-  expect(await unmeasured()).toBeGreaterThan(0)
+  const [first, left] = (await admin.metrics({ search: "chronik_group_lag" })).metrics.slice(-2)
+  expect(first!.samples.filter(({ labels }) => labels.topic === "wide")).toHaveLength(groups.length)
+  expect(left!.samples[0]!.value).toBeGreaterThan(0)
+  await Promise.all([unmeasured(), unmeasured(), unmeasured()])
   await expect.poll(unmeasured, { interval: 1 }).toBe(0)
   expect(Math.floor((await samples("chronik_group_lag_seconds"))[0]!.value / 86_400)).toBe(60)
   // A scrape that times out after two seconds loses the read in progress.
