@@ -30,6 +30,7 @@ const OURS: Readonly<Record<Kind, ReadonlyMap<string, ConfigDefinition>>> = {
 const DIFFERENT: Readonly<Record<string, string>> = {
   "broker.heartbeat.interval.ms": "failover should take less than a second, so nodes send heartbeats more often",
   "broker.session.timeout.ms": "failover should take less than a second, so an unresponsive node is fenced sooner",
+  "fetch.max.bytes": "a response holds at most 16 MiB",
   "group.coordinator.rebalance.protocols": "lists only the supported protocols",
   "leader.imbalance.check.interval.seconds": "leadership transfers are cheap, so preferred leaders are restored sooner",
   "listener.security.protocol.map": "lists the protocols of this node's own listeners, and is read-only",

@@ -27,7 +27,10 @@ export const CONFIG_TYPES = [
 
 const Scalar = Schema.Union([Schema.String, Schema.Finite, Schema.Boolean])
 
-/** Config values by name. Numbers and booleans mean the same as their text. */
+/**
+ * Config values by name. Numbers and booleans mean the same as their text. A batch size above the broker's limit is
+ * lowered to it, with a warning in the node's log.
+ */
 export const ConfigsAsked = Schema.Record(
   Schema.String,
   // A client sends text, which nodes of every release accept.

@@ -153,9 +153,9 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
   define(
     "fetch.max.bytes",
     "int",
-    55 * MIB,
-    "The maximum number of bytes in a Fetch response. Values above 16 MiB, including the default, are treated as " +
-      "16 MiB. One whole batch is returned even if it is larger.",
+    16 * MIB,
+    "The maximum number of bytes in a Fetch response. A value above 16 MiB is lowered to that. " +
+      "One whole batch is returned even if it is larger.",
     { min: 1024 }
   ),
   define(
