@@ -7,11 +7,13 @@ if [ "$node" -ge "$REPLICAS" ]; then
   exit 1
 fi
 
-# A removal ends only when the node has no replica left. The node can return only with an empty directory.
+# A removed node can return only with an empty directory.
 if grep -qs '"removed": *true' "$CHRONIK_DATA_DIR/cluster.json"; then
-  mv "$CHRONIK_DATA_DIR" "$CHRONIK_DATA_DIR.removed"
+  aside=$(mktemp -d "$CHRONIK_DATA_DIR.removed.XXXXXX")
+  mv "$CHRONIK_DATA_DIR" "$aside"
+  echo "Node $node was removed, so its data was moved to $aside. If the node was down at its removal, that folder may" \
+    "hold a last copy. Otherwise delete it." >&2
 fi
-rm -rf "$CHRONIK_DATA_DIR.removed"
 
 # Once per volume, because setting a password closes the user's connections.
 if [ -n "${CHRONIK_USER:-}" ] && [ ! -e "$CHRONIK_DATA_DIR.has-user" ]; then

@@ -12,7 +12,7 @@ import { CHART, Release } from "./Release.ts"
 async function forgetRemoval(pod: string): Promise<void> {
   const { metadata } = await api(`${CORE}/persistentvolumeclaims/data-${pod}`)
   const path = `volumes/${metadata.uid}-data/node/cluster.json`
-  // A container that has restarted since then may have erased the directory.
+  // A container that has restarted since then may have moved the directory.
   if (existsSync(path)) writeFileSync(path, readFileSync(path, "utf8").replace('"removed": true', '"removed": false'))
 }
 
