@@ -25,5 +25,6 @@ it("a consumer group reads what kafkajs produced before the broker was killed", 
   await consumer.run({ eachMessage: async ({ message }) => void consumed.push(String(message.value)) })
   await expect.poll(() => consumed).toEqual(values)
   await consumer.disconnect()
-  expect(await broker.end("SIGTERM")).toBe(0)
+  // On Windows, every signal kills the process.
+  expect(await broker.end("SIGTERM")).toBe(process.platform === "win32" ? null : 0)
 })

@@ -1,6 +1,6 @@
 /** Finds the links, paths and commands in a Markdown page, and reports those that are broken. */
 import { existsSync, readFileSync } from "node:fs"
-import { dirname, join, resolve } from "node:path"
+import { join, posix, resolve } from "node:path"
 import { commandsOf, parse } from "../../packages/cli/src/args/Command.ts"
 import { CliFailure } from "../../packages/cli/src/CliFailure.ts"
 import { ROOT as CLI } from "../../packages/cli/src/Commands.ts"
@@ -31,7 +31,7 @@ export const linksOf = (page: string, text: string): ReadonlyArray<string> =>
   [...withoutBlocks(text).matchAll(/\]\(([^)\s]+)\)/g)]
     .map(([, target]) => target!)
     .filter((target) => !/^https?:/.test(target))
-    .map((target) => (target.startsWith("#") ? page + target : join(dirname(page), target)))
+    .map((target) => (target.startsWith("#") ? page + target : posix.join(posix.dirname(page), target)))
 
 export const brokenLinks = (page: string, text: string): ReadonlyArray<string> =>
   linksOf(page, text).filter((link) => {

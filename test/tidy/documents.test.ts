@@ -17,7 +17,7 @@ import { listFiles } from "./Source.ts"
 const markdownIn = (folder: string, recursive: boolean) =>
   readdirSync(join(REPOSITORY, folder), { recursive, encoding: "utf8" })
     .filter((name) => name.endsWith(".md"))
-    .map((name) => join(folder, name))
+    .map((name) => join(folder, name).replaceAll("\\", "/"))
 
 const PAGES = [...markdownIn(".", false), ...markdownIn("docs", true), "examples/README.md"]
 /** The pages for contributors, and the one on benchmarks, also name the flags of development scripts. */

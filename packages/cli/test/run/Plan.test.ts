@@ -1,4 +1,5 @@
 /** biome-ignore-all lint/suspicious/noTemplateCurlyInString: Compose has the same syntax. */
+import { resolve } from "node:path"
 import { describe, expect, it } from "vitest"
 import { parse } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
@@ -11,7 +12,7 @@ type Texts = Readonly<Record<string, string>>
 
 const plan = (flags: string, files: Texts = {}, env: Texts = {}): Promise<Plan> =>
   planOf(parse(ROOT, `run ${flags} true`.split(/ +/)), env, (path) => {
-    if (Object.hasOwn(files, path)) return files[path]!
+    for (const [name, text] of Object.entries(files)) if (resolve(name) === resolve(path)) return text
     throw Object.assign(new Error(path), { code: "ENOENT" })
   })
 
@@ -157,7 +158,7 @@ describe("--compose", () => {
     const planned = await compose(services, "--topic c", { "/p/secrets/password": "secret\n" })
     expect(listenersOf(planned)).toBe("SASL_SSL:1,REGISTRY:0")
     expect(configsOf(planned)).toMatchObject({
-      "ssl.keystore.location": "/p/secrets/k.jks",
+      "ssl.keystore.location": resolve("/p/secrets/k.jks"),
       "ssl.keystore.password": "secret",
       "schema.registry.port": "8982"
     })
@@ -195,7 +196,7 @@ describe("--compose", () => {
     ["k: [", "", "not valid YAML"],
     ["k: { extends: k }", "", "extends itself"],
     ["k: { image: kafka, ports: ['${P:?}:1'] }", "", "The variable P must be set"],
-    ["k: { image: kafka, env_file: e }", "", "/p/e: no such file"],
+    ["k: { image: kafka, env_file: e }", "", `${resolve("/p/e")}: no such file`],
     ["k: { environment: [KAFKA_LISTENERS=9092] }", "", "NAME://HOST:PORT"],
     ["k: { environment: [KAFKA_LISTENERS=SSL://:1, KAFKA_SSL_KEYSTORE_LOCATION=/k] }", "", "does not mount"]
   ])("rejects %s %s", (services, flags, message) => expect(compose(services, flags)).rejects.toThrow(message))
