@@ -133,11 +133,11 @@ const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect
       client.atBroker(node, (connection) => connection.request(DescribeLogDirsApi, { topics: null }))
     ),
     (responses) =>
-      responses.flatMap(({ results }) =>
+      responses.flatMap(({ results }, i) =>
         results.flatMap(({ logDir, totalBytes, usableBytes }) => {
           // Kafka brokers before 3.3 do not report disk sizes.
           if (!(totalBytes > 0)) return []
-          const free = `${gigabytes(usableBytes)} of ${gigabytes(totalBytes)} are free for ${logDir}`
+          const free = `${gigabytes(usableBytes)} of ${gigabytes(totalBytes)} are free for ${logDir} on node ${nodes[i]}`
           return usableBytes / totalBytes < FREE_SHARE_MIN
             ? [
                 warning(
