@@ -22,7 +22,11 @@ const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ ad
 async function start(script: string, ...flags: ReadonlyArray<string>) {
   // An inherited variable such as KAFKA_BROKERS would cause a warning.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/KAFKA|BROKER|REGISTRY/.test(name)))
-  const child = spawn(process.execPath, [LAUNCHER, "run", ...flags, "--", "sh", "-c", script], { detached: true, env })
+  const child = spawn(process.execPath, [LAUNCHER, "run", ...flags, "--", "sh", "-c", script], {
+    detached: true,
+    cwd: folder,
+    env
+  })
   onTestFinished(() => void child.kill("SIGKILL"))
   const stderr = text(child.stderr)
   let stdout = ""
@@ -82,6 +86,27 @@ it.runIf(process.platform === "linux").each(["Ctrl-C", "kill"])("passes %s on on
   await expect.poll(() => output).toContain("signal")
   child.stdin.write("\n")
   expect([(await once(child, "close"))[0], output.match(/signal/g)]).toEqual([3, ["signal"]])
+})
+
+it.runIf(process.platform === "linux")("ends a shell script on Ctrl-C", async () => {
+  const line = `"${process.execPath}" "${LAUNCHER}" run sh -c 'echo ready; exec cat'; echo continued`
+  const child = spawn("script", ["-qec", line, "/dev/null"], { env: { ...process.env, SHELL: "/bin/bash" } })
+  onTestFinished(() => void child.kill("SIGKILL"))
+  let output = ""
+  child.stdout.on("data", (data) => {
+    output += data
+  })
+  await expect.poll(() => output).toContain("ready")
+  child.stdin.write("\x03")
+  expect([(await once(child, "close"))[0], output]).toEqual([130, expect.not.stringContaining("continued")])
+})
+
+it("warns if .env names another broker, and if no client used a fixed port", async () => {
+  writeFileSync(join(folder, ".env"), "KAFKA_BROKERS=other:1\r\nexport APP_KAFKA_URL='other:1'\r\n")
+  onTestFinished(() => rmSync(join(folder, ".env")))
+  const { stderr } = await (await start("true", "--kafka-port", `${await freePort()}`)).ended
+  expect(stderr).toContain("another broker or registry: APP_KAFKA_URL in .env.")
+  expect(stderr).toContain("No Kafka client used")
 })
 
 it("starts the cluster of a Compose file, and leaves no process behind if it is killed", async () => {

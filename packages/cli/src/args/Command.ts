@@ -69,6 +69,10 @@ export interface Parsed {
   readonly help: boolean
 }
 
+/** `true` is also a program, which would ignore the intended command and succeed. */
+const startsWithBoolean = (words: ReadonlyArray<string>): boolean =>
+  words.length > 1 && /^(true|false)$/i.test(words[0]!)
+
 export const HELP: Flag = { name: "help", alias: "h", doc: "Show this help" }
 
 /** Yields `command` and every command below it, each with its path. */
@@ -164,7 +168,7 @@ export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
         throw usage(`The flag "--${flag.name}" needs a value: --${flag.name} <${flag.value}>.`)
       }
       value = flag.value === "DIR" ? localPath(next, `--${flag.name}`) : next
-    } else if (equals >= 0) {
+    } else if (equals >= 0 || (command.wrapsCommand === true && startsWithBoolean(rest.slice(i + 1)))) {
       const written = word.slice(equals + 1)
       if (written !== "true" && written !== "false") {
         throw usage(`The flag "--${flag.name}" is a switch. Use it without a value, or with =true or =false.`)

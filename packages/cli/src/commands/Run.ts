@@ -5,7 +5,7 @@ import { stderr, warn } from "../render/Output.ts"
 import { startChild } from "../run/Child.ts"
 import { planOf } from "../run/Plan.ts"
 import { Relays } from "../run/Relays.ts"
-import { commandEnv } from "../run/Variables.ts"
+import { commandEnv, readEnvFiles } from "../run/Variables.ts"
 import { type RunBroker, startRunBroker } from "../testing/RunBroker.ts"
 
 export async function run(parsed: Parsed): Promise<number> {
@@ -17,13 +17,17 @@ export async function run(parsed: Parsed): Promise<number> {
   const relays = new Relays()
   try {
     await relays.open(plan.fixedPorts)
-    const { env, warnings } = commandEnv(process.env, broker, [...plan.fixedPorts.keys()])
+    const { env, warnings } = commandEnv(process.env, broker, [...plan.fixedPorts.keys()], readEnvFiles())
     warnings.forEach(warn)
     const registry = broker.registry === undefined ? "" : `, schema registry on ${broker.registry}`
     stderr.print(`chronik-effect: Kafka on ${broker.brokers.join()}${registry}, console on http://${broker.admin}/`)
     const code = await runCommand(parsed.arguments, env, broker.failed)
-    if (plan.fixedPorts.size === 0 && !broker.hadClients()) {
-      warn("No Kafka client used the broker. If the command expects a fixed port, pass --kafka-port or --compose.")
+    if (!broker.hadClients()) {
+      const advice =
+        plan.fixedPorts.size === 0
+          ? "If the command expects a fixed port, pass --kafka-port or --compose."
+          : "Check which address the command connects to."
+      warn(`No Kafka client used the broker. ${advice}`)
     }
     return code
   } finally {

@@ -126,8 +126,10 @@ export async function startChild(
     }
     for (const pid of targets) send(pid, "SIGKILL")
     guard?.kill("SIGKILL")
-    await exited
+    const wasInterrupted = (await exited) === 128 + constants.signals.SIGINT
     release()
+    // After Ctrl-C, a shell continues its script or loop unless the signal itself has ended this process.
+    if (wasInterrupted && groupWasSignaled !== undefined) process.once("exit", () => send(process.pid, "SIGINT"))
   }
   return { exited, stop }
 }

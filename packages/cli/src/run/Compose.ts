@@ -1,6 +1,6 @@
 /** `run --compose`: chooses the services that the test broker replaces. */
 import { usage } from "../CliFailure.ts"
-import type { SourceInput } from "../settings/Environment.ts"
+import { exists, type SourceInput } from "../settings/Environment.ts"
 import { propertyOf } from "../settings/ImageVariables.ts"
 import { type ComposeBroker, composeBroker } from "./ComposeBroker.ts"
 import { publishedPorts, readServices, type Service } from "./ComposeFile.ts"
@@ -101,10 +101,19 @@ function withRegistry(broker: ComposeBroker, port: number): ComposeBroker {
   }
 }
 
+/** A plain `docker compose up` also reads the override file. */
+function overrideWarnings(input: SourceInput): Array<string> {
+  const [first = "", ...others] = input.flags.get("compose")!
+  return ["yml", "yaml"]
+    .map((extension) => `${first.replace(/\.ya?ml$/, "")}.override.${extension}`)
+    .filter((path) => others.length === 0 && exists(path, input))
+    .map((path) => `The override file is not read. To apply it, add --compose ${path}.`)
+}
+
 export function readCompose(input: SourceInput): Compose {
   const services = readServices(input.flags.get("compose")!, input)
   const chosen = chooseBrokers(services, input)
-  const warnings: Array<string> = []
+  const warnings = overrideWarnings(input)
   const brokers = chosen.map((service) => composeBroker(service, chosen.length, input, warnings))
   const wantsRegistry = input.flags.get("schema-registry")?.[0] !== "false"
   const [registry] = prefer(

@@ -50,7 +50,8 @@ function parseFile(path: string, input: SourceInput, depth: number): Mapping {
   if (depth > NESTING_MAX) throw usage(`The Compose file ${path} includes or extends itself. Remove the cycle.`)
   // This schema keeps numbers as they are written.
   const options = { schema: "failsafe", customTags: ["null" as const], merge: true, uniqueKeys: false }
-  const document = parseDocument(readFile(path, input, "Compose", true), { ...options, logLevel: "error" })
+  const text = readFile(path, input, "Compose", true).replace(/\r\n?/g, "\n")
+  const document = parseDocument(text, { ...options, logLevel: "error" })
   visit(document, {
     Pair: (_, pair) => {
       const tag = isNode(pair.value) ? pair.value.tag : undefined

@@ -8,7 +8,7 @@ import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
 import type { Env, SourceInput } from "../settings/Environment.ts"
 import { listenerText } from "../settings/ListenerText.ts"
-import { readInt } from "../settings/Setting.ts"
+import { readInt, variableOf } from "../settings/Setting.ts"
 import { type ResolvedSettings, resolveSettings } from "../settings/Sources.ts"
 import type { BrokerOptions } from "../testing/Options.ts"
 import { checkSettings, testingOptions } from "../testing/ServeTesting.ts"
@@ -88,10 +88,14 @@ export async function planOf(
   }
   const options = testingOptions(parsed)
   const topics = [...(compose?.brokers.flatMap((one) => one.topics) ?? []), ...options.topics]
+  const ignored = parsed.command.flags
+    .map(({ name }) => [variableOf(name), name] as const)
+    .filter(([variable, flag]) => env[variable] && !(variable in input.env) && !flags.has(flag))
+    .map(([variable, flag]) => `${variable} has no effect on "run". Use --${flag}.`)
   return {
     nodes,
     options: { ...options, topics: [...new Map(topics.map((topic) => [topic.name, topic])).values()] },
     fixedPorts,
-    warnings: [...new Set([...(compose?.warnings ?? []), ...settings.flatMap((one) => one.warnings)])]
+    warnings: [...new Set([...ignored, ...(compose?.warnings ?? []), ...settings.flatMap((one) => one.warnings)])]
   }
 }

@@ -1,4 +1,6 @@
 /** The environment in which `run` starts its command. */
+import { readFileSync, statSync } from "node:fs"
+import { parseEnv } from "node:util"
 import type { Env } from "../settings/Environment.ts"
 
 export interface Addresses {
@@ -27,11 +29,26 @@ const NO_ADDRESS = /^(\d*|true|false|yes|no|on|off)$/i
 
 const portOf = (address: string): string => address.slice(address.lastIndexOf(":") + 1)
 
+type EnvFile = readonly [path: string, variables: Env]
+
+/** Reads the files from which test runners and frameworks load further variables. */
+export const readEnvFiles = (): ReadonlyArray<EnvFile> =>
+  [".env", ".env.local", ".env.test", ".env.test.local"].flatMap((path): Array<EnvFile> => {
+    try {
+      // A password manager may provide a named pipe, which only the command should read.
+      return statSync(path).isFile() ? [[path, parseEnv(readFileSync(path, "utf8").trimStart())]] : []
+    } catch {
+      // The command cannot read the file either.
+      return []
+    }
+  })
+
 /** Returns the variables, and warnings about inherited ones. The warnings show no values, which may hold passwords. */
 export function commandEnv(
   inherited: Env,
   { brokers, admin, adminKey, registry }: Addresses,
-  fixedPorts: ReadonlyArray<number>
+  fixedPorts: ReadonlyArray<number>,
+  files: ReadonlyArray<EnvFile> = []
 ): { readonly env: NodeJS.ProcessEnv; readonly warnings: ReadonlyArray<string> } {
   const first = brokers[0]!
   const own: NodeJS.ProcessEnv = {
@@ -49,14 +66,19 @@ export function commandEnv(
   }
   const isOurs = (address: string): boolean =>
     fixedPorts.includes(Number(/^(?:\w+:\/\/)?(?:localhost|127\.0\.0\.1):(\d+)\/?$/.exec(address.trim())?.[1]))
-  const differing = Object.keys(inherited).filter(
-    (name) => inherited[name] && inherited[name] !== own[name] && !inherited[name].split(",").every(isOurs)
-  )
-  const replaced = differing.filter((name) => name in own)
-  const kept = differing.filter(
-    (name) =>
-      !(name in own) && !name.startsWith("npm_") && ADDRESS_NAME.test(name) && !NO_ADDRESS.test(inherited[name]!)
-  )
+  const differing = (env: Env): ReadonlyArray<string> =>
+    Object.keys(env).filter((name) => env[name] && env[name] !== own[name] && !env[name].split(",").every(isOurs))
+  const addressesIn = (env: Env): ReadonlyArray<string> =>
+    differing(env).filter(
+      (name) => !(name in own) && !name.startsWith("npm_") && ADDRESS_NAME.test(name) && !NO_ADDRESS.test(env[name]!)
+    )
+  const replaced = differing(inherited).filter((name) => name in own)
+  const kept = [
+    ...addressesIn(inherited),
+    ...files.flatMap(([path, env]) =>
+      addressesIn(env).flatMap((name) => (name in inherited ? [] : `${name} in ${path}`))
+    )
+  ]
   const warnings: Array<string> = []
   if (replaced.length > 0) warnings.push(`These variables are replaced for the command: ${replaced.join(", ")}.`)
   if (kept.length > 0) {

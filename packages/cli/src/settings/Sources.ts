@@ -167,7 +167,7 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
       continue
     }
     // Only a warning, because other programs may use variables with the same prefix.
-    const suggestion = nearest(name, known)
+    const suggestion = known.find((one) => one === `${name}_FILE`) ?? nearest(name, known)
     if (suggestion !== undefined) {
       resolution.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${suggestion}?`)
     }

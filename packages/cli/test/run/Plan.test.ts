@@ -31,6 +31,18 @@ it.each(["--strict -- npm test -- --help", "--strict npm test -- --help"])("find
   })
 })
 
+it.each(["--strict true -- npm test", "--schema-registry false npm test"])("does not run the value in %s", (line) => {
+  expect(() => parse(ROOT, ["run", ...line.split(" ")])).toThrow("is a switch")
+})
+
+it("names an override file that is not read, and accepts any line ending", async () => {
+  const files = { "/p/c.override.yml": "services:\r  k:\r    ports: [2:9092]" }
+  const warningsOf = async (flags: string) =>
+    (await compose("k: { image: kafka, ports: [1:9092] }", flags, files)).warnings
+  expect(await warningsOf("")).toEqual([expect.stringContaining("add --compose /p/c.override.yml")])
+  expect(await warningsOf("--compose /p/c.override.yml")).toEqual([])
+})
+
 it("uses free ports on loopback, whatever is set for serve", async () => {
   const env = {
     CHRONIK_KAFKA_PORT: "9092",
@@ -43,6 +55,7 @@ it("uses free ports on loopback, whatever is set for serve", async () => {
     { host: "127.0.0.1", kafkaPort: 0, admin: { port: 0 }, durability: "ephemeral" }
   ])
   expect(configsOf(planned)).toMatchObject({ "schema.registry.port": "0", "num.partitions": "2" })
+  expect(planned.warnings).toEqual(['CHRONIK_KAFKA_PORT has no effect on "run". Use --kafka-port.'])
   expect([...(await plan("--kafka-port 1 --schema-registry-port 2")).fixedPorts.keys()]).toEqual([1, 2])
 })
 

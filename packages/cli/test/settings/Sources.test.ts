@@ -280,10 +280,11 @@ describe("each problem is reported in one message", () => {
 
   it("warns of a variable that looks like a typo, and ignores others", () => {
     const { warnings } = resolveSettings(
-      input({ env: { CHRONIK_KAFKA_PROT: "1", CHRONIK_SERVICE_HOST: "10.0.0.1", PATH: "x" } })
+      input({ env: { CHRONIK_KAFKA_PROT: "1", CHRONIK_METRICS_KEY: "k", CHRONIK_SERVICE_HOST: "10.0.0.1", PATH: "x" } })
     )
     expect(warnings).toEqual([
-      "The variable CHRONIK_KAFKA_PROT is unknown and is ignored. Did you mean CHRONIK_KAFKA_PORT?"
+      "The variable CHRONIK_KAFKA_PROT is unknown and is ignored. Did you mean CHRONIK_KAFKA_PORT?",
+      "The variable CHRONIK_METRICS_KEY is unknown and is ignored. Did you mean CHRONIK_METRICS_KEY_FILE?"
     ])
   })
 
