@@ -32,10 +32,12 @@ const nameWarnings = ({ entity }: ClientQuota, logins: Logins): ReadonlyArray<st
   entity.flatMap(([type, name]) => {
     if (name === null) return []
     const start = `The quota of ${entityText(entity)}`
-    if (/\*|^<default>$/.test(name) || (type === "ip" && ["0.0.0.0", "::"].includes(name)))
+    if (/\*|^(<default>|default)$/.test(name) || (type === "ip" && ["0.0.0.0", "::"].includes(name)))
       return `${start} matches only "${name}" itself, because quotas have no wildcards. Use --default-${type}.`
     if (type === "user" && name !== canonicalName(type, name))
       return `${start} does not match ${canonicalName(type, name)}. Delete it and set it again.`
+    if (type === "client-id" && name.includes(","))
+      return `${start} matches only "${name}" itself. Set one quota per client ID.`
     if (type !== "user" || name === anonymous.name || logins === "unknown") return []
     if (logins === "none")
       return `${start} has no effect, because no listener authenticates its clients. Use only --client-id.`

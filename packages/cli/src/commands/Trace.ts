@@ -15,6 +15,7 @@ import { countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 const ORDERS = ["slowest", "last", "failed"] as const
 const MODES = [...ORDERS, "follow", "in-flight"]
 const IN_FLIGHT_SHOWN = 20
+const CLIENTS_SHOWN = 10
 const NODE_TIMEOUT_MS = 1_000
 /** The time that the queried node gets in addition to the time that it waits for the other nodes. */
 const OWN_TIMEOUT_MS = 3_000
@@ -105,6 +106,13 @@ const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Pr
   })
 }
 
+async function suggestClients(admin: AdminApi, wanted: string): Promise<void> {
+  const recent = await admin.traces({ order: "last", limit: TRACES_MAX })
+  const ids = [...new Set(recent.map(({ clientId }) => JSON.stringify(clientId ?? "")))].slice(0, CLIENTS_SHOWN)
+  if (ids.length > 0 && ofClient(wanted, recent).length === 0)
+    warn(`--client takes an exact client ID. This node's recent clients include ${ids.join(", ")}.`)
+}
+
 const checkFlags = (parsed: Parsed): void => {
   if (MODES.filter((mode) => isSet(parsed, mode)).length > 1) {
     throw usage("Use only one of --slowest, --last, --failed, --follow and --in-flight.")
@@ -151,6 +159,8 @@ export async function trace(parsed: Parsed): Promise<number> {
     found.sort(order === "slowest" ? (a, b) => latencyMs(b) - latencyMs(a) : (a, b) => b.atMs - a.atMs)
     const shown = folds ? foldSameWaits(found) : found.map((one) => ({ trace: one, others: 0 }))
     for (const { trace: one, others } of shown.slice(0, limit)) show(one, others)
-    if (found.length === 0 && !isJson) print("No requests match.")
+    if (found.length > 0 || isJson) return
+    print("No requests match.")
+    if (clientId !== undefined) await suggestClients(admin, clientId)
   })
 }

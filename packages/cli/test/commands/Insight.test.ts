@@ -67,6 +67,7 @@ describe("trace", () => {
       const { stdout } = await commandLine("trace", order, "--client", "quiet", "--json", ...at)
       expect(JSON.parse(stdout).clientId).toBe("quiet")
     }
+    expect((await commandLine("trace", "--client", "nois*", ...at)).stderr).toMatch(/exact client ID.*"noisy"/)
     for (peer.clientId of ["noisy", "quiet"])
       peer.sendRequest(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 600_000, minBytes: 1 << 20 }))
     await expect

@@ -46,6 +46,8 @@ test("a quota without effect warns", async () => {
     "user alice has no effect, because no listener authenticates"
   )
   expect(await warning("--client-id app-*")).toContain("no wildcards")
+  expect(await warning("--client-id default")).toContain("Use --default-client-id")
+  expect(await warning("--client-id a,b")).toContain("one quota per client ID")
   expect(await warning("--client-id first")).toBe("")
   expect(await warning("--default-user")).toContain("client ID first has no effect, because that of the default user")
   expect(await warning("--client-id second")).toContain("client ID second has no effect")
