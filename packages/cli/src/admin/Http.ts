@@ -3,7 +3,9 @@
  *
  * Each call has its own request, so closing the request is how the node learns that the call was interrupted.
  */
+
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
 import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
 import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import * as Effect from "effect/Effect"
@@ -177,7 +179,8 @@ export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClie
         key !== undefined ? { url, key: key.trim() } : isUser(options) ? undefined : yield* provenKey(http, url)
       const client = HttpClient.mapRequest(http, (request) => {
         const located = HttpClientRequest.setUrl(request, `${target?.url ?? url}/rpc`)
-        if (isUser(options)) return HttpClientRequest.setHeader(located, "authorization", basicOf(options))
+        if (isUser(options))
+          return HttpClientRequest.setHeaders(located, { authorization: basicOf(options), [LOGIN_HEADER]: "1" })
         return target === undefined ? located : HttpClientRequest.bearerToken(located, target.key)
       })
       return yield* RpcClient.makeProtocolHttp(

@@ -1,12 +1,19 @@
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine } from "./CommandLine.ts"
 
+const dataDir = mkdtempSync(join(tmpdir(), "chronik-doctor-"))
 let broker: EmbeddedBroker
 beforeAll(async () => {
-  broker = await startEmbedded({ partitions: 2 })
+  broker = await startEmbedded({ partitions: 2, dataDir })
 })
-afterAll(() => broker.close())
+afterAll(async () => {
+  await broker.close()
+  rmSync(dataDir, { recursive: true })
+})
 
 describe("doctor", () => {
   it("finds nothing wrong with a healthy broker, writes and cleans up", async () => {
@@ -15,6 +22,7 @@ describe("doctor", () => {
     expect(code).toBe(0)
     expect(findings.filter(({ level }) => level === "problem")).toEqual([])
     expect(findings.map(({ text }) => text).join()).toContain("A record was written in")
+    expect(stdout).toMatch(/are free for \S+ on node 1/)
     const { stdout: topics } = await commandLine("topic", "list", "--json", "-b", broker.bootstrap)
     expect(JSON.parse(topics)).toEqual([])
   })

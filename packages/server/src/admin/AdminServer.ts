@@ -12,7 +12,9 @@
  * Until then, and at the limit of requests, the server responds only to the probes. The exception is
  * `moreCalls`: those calls do not belong to a run of the node, and the test kit restarts the node with them.
  */
+
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Cause, Context, Effect, Fiber, type Scope } from "effect"
 import * as HttpMiddleware from "effect/http/HttpMiddleware"
@@ -52,8 +54,6 @@ type Handler = (
 const STARTING = fault(503, "Unavailable", "The node is starting or stopping. Try again in a moment.")
 const KEY_ONLY = fault(403, "Forbidden", "No permission gives a user the testing calls. Use the admin key.")
 const DEFECT = fault(500, "Defect", "Internal error. See the node's log for details.")
-
-const PROXY_HEADERS = ["forwarded", "via", "x-forwarded-for", "x-real-ip"]
 
 /** A path has one spelling, apart from a trailing slash. */
 const ROUTER_CONFIG = {
@@ -135,9 +135,8 @@ const makeGuarded = (keys: AdminKeys, nodeRef: NodeRef, places: RequestPlaces) =
     if (rejection !== undefined && (rejection.status !== 401 || claim === undefined))
       return yield* Effect.fail(rejection)
     if (claim === undefined) return undefined
-    // A port without a key also applies a user's ACLs, unless the password is meant for a proxy.
     const hasUsers = node !== undefined && saslListenerOf(Context.get(node, NodeConfig)) !== undefined
-    const isForNode = hasUsers && !PROXY_HEADERS.some((name) => name in request.headers)
+    const isForNode = hasUsers && LOGIN_HEADER in request.headers
     if (rejection === undefined && !(exposure === "private" && "password" in claim && isForNode)) return undefined
     if (node === undefined) return yield* Effect.fail(STARTING)
     const name = "user" in claim ? claim.user : "token" in claim ? claim.token : ""

@@ -119,13 +119,14 @@ it("changes an external registry only for a user who may alter the cluster", asy
   expect(methods).toContain("DELETE")
 })
 
-it("checks a password at a port without a key, unless a proxy has passed it on", async () => {
+it("checks the admin client's password at a port without a key, but not a proxy's", async () => {
   const config = { listeners: "SASL_PLAINTEXT://127.0.0.1:0", "sasl.jaas.config": 'user_alice="secret"' }
   const node = await startNode({ admin: ANY_PORT, broker: new Map(Object.entries(config)) })
   onTestFinished(() => node.close())
-  const status = async (login: string, more = {}) =>
-    (await ask(node, "/api/Status", { headers: { authorization: `Basic ${btoa(login)}`, ...more } })).text
-  expect(await status("alice:secret")).toContain('"principal":"User:alice"')
-  expect(await status("web:other")).toContain("password is wrong")
-  expect(await status("web:other", { "x-forwarded-for": "192.0.2.1" })).toContain('"clusterId"')
+  const status = (password: string) =>
+    connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}`, user: "alice", password }).status()
+  expect(await status("secret")).toMatchObject({ principal: "User:alice" })
+  await expect(status("other")).rejects.toThrow("password is wrong")
+  const proxied = await ask(node, "/api/Status", { headers: { authorization: `Basic ${btoa("web:other")}` } })
+  expect(proxied.text).toContain('"clusterId"')
 })
