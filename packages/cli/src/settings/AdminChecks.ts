@@ -14,6 +14,8 @@ export function adminOf(
   readKey: (path: string, what: string) => string
 ): AdminSetting | "off" | undefined {
   const { adminHost: host = DEFAULT_ADMIN.host, adminPort, adminKeyFile, metricsKeyFile } = draft
+  if (adminPort === "off" && metricsKeyFile !== undefined)
+    throw usage("--metrics-key-file needs the admin port, which serves /metrics. Remove it, or --admin-port off.")
   if (adminPort === "off") return adminPort
   if ((draft.adminHost ?? adminPort ?? adminKeyFile ?? metricsKeyFile) === undefined) return undefined
   const port = adminPort ?? DEFAULT_ADMIN.port

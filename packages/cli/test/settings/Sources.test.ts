@@ -322,6 +322,7 @@ describe("the admin port", () => {
 
   it("reads its keys, which must differ", () => {
     expect(rejection({ "admin-key-file": "a", "metrics-key-file": "b" })).toContain("is the admin key")
+    expect(rejection({ "admin-port": "off", "metrics-key-file": "b" })).toContain("needs the admin port")
     const key = new TextEncoder().encode("sesame")
     expect(admin({ "metrics-key-file": "key" })).toMatchObject({ metricsKey: key })
     expect(admin({ "admin-host": "0.0.0.0", "admin-key-file": "key" })).toMatchObject({ port: 9094, key })
