@@ -1,6 +1,6 @@
 /** Stands in for the scheduler and the kubelet: binds, starts, probes, restarts and stops pods with one container, and serves their logs. */
 import { type ChildProcess, spawn } from "node:child_process"
-import { closeSync, openSync, readFileSync } from "node:fs"
+import { closeSync, existsSync, openSync, readFileSync } from "node:fs"
 import { createServer } from "node:https"
 import { setTimeout as pause } from "node:timers/promises"
 import { containerArguments } from "./Container.ts"
@@ -134,7 +134,9 @@ async function hasClaims({ volumes }: ApiObject): Promise<boolean> {
 
 export async function startKubelet(): Promise<void> {
   createServer({ cert: readFileSync("api.crt"), key: readFileSync("api.key") }, ({ url }, response) => {
-    response.end(readFileSync(podNamed(url!.split("/")[3]!).log))
+    const log = pods.get(url!.split("/")[3]!)?.log
+    if (log !== undefined && existsSync(log)) response.end(readFileSync(log))
+    else response.writeHead(400).end("The container is waiting to start.")
   }).listen(PORT, HOST)
   const status = {
     addresses: [{ type: "InternalIP", address: HOST }],
