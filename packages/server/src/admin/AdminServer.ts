@@ -53,6 +53,9 @@ type Handler = (
 
 const STARTING = fault(503, "Unavailable", "The node is starting or stopping. Try again in a moment.")
 const KEY_ONLY = fault(403, "Forbidden", "No permission gives a user the testing calls. Use the admin key.")
+const IGNORED_LOGIN =
+  "An admin client sent a user and a password, but this node has no listener with SASL and no admin key, so the client " +
+  "has full access. Add such a listener to apply the user's ACLs. This warning is not repeated."
 const DEFECT = fault(500, "Defect", "Internal error. See the node's log for details.")
 
 /** A path has one spelling, apart from a trailing slash. */
@@ -130,15 +133,20 @@ const withFaults = (response: ReturnType<Handler>) =>
 /** Returns the middleware that checks access before it runs a handler, and turns faults into responses. */
 const makeGuarded = (keys: AdminKeys, nodeRef: NodeRef, places: RequestPlaces) => {
   const [guard, logIn] = [makeGuard(keys), makeLogIn()]
+  let hasWarned = false
   const userOf = Effect.fnUntraced(function* (request: HttpServerRequest, exposure: Exposure) {
     const [rejection, claim, { node }] = [guard(request.headers, exposure), claimOf(request), nodeRef]
     if (rejection !== undefined && (rejection.status !== 401 || claim === undefined))
       return yield* Effect.fail(rejection)
     if (claim === undefined) return undefined
-    const hasUsers = node !== undefined && saslListenerOf(Context.get(node, NodeConfig)) !== undefined
-    const isForNode = hasUsers && LOGIN_HEADER in request.headers
-    if (rejection === undefined && !(exposure === "private" && "password" in claim && isForNode)) return undefined
+    const asksForLogin = exposure === "private" && "password" in claim && LOGIN_HEADER in request.headers
+    if (rejection === undefined && !asksForLogin) return undefined
     if (node === undefined) return yield* Effect.fail(STARTING)
+    if (rejection === undefined && saslListenerOf(Context.get(node, NodeConfig)) === undefined) {
+      if (!hasWarned) yield* Effect.provideContext(Effect.logWarning(IGNORED_LOGIN), node)
+      hasWarned = true
+      return undefined
+    }
     const name = "user" in claim ? claim.user : "token" in claim ? claim.token : ""
     const user = yield* Effect.scoped(
       Effect.andThen(

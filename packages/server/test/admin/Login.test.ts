@@ -10,7 +10,7 @@ import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import { pathToFileURL } from "node:url"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
 import { connectAdmin } from "../../../cli/src/admin/promises.ts"
 import { signedCertificates } from "../../../cli/src/commands/Cert.ts"
 import { ANY_PORT, ask, startNode } from "./Node.ts"
@@ -129,4 +129,17 @@ it("checks the admin client's password at a port without a key, but not a proxy'
   await expect(status("other")).rejects.toThrow("password is wrong")
   const proxied = await ask(node, "/api/Status", { headers: { authorization: `Basic ${btoa("web:other")}` } })
   expect(proxied.text).toContain('"clusterId"')
+})
+
+it("warns once that a login has no effect on a node without a key and without users", async () => {
+  using written = vi.spyOn(console, "error").mockReturnValue()
+  const warnings = () => written.mock.calls.filter(([line]) => String(line).includes("has full access"))
+  const node = await startNode({ admin: ANY_PORT, logLevel: "warn", logFormat: "json" })
+  onTestFinished(() => node.close())
+  await ask(node, "/api/Status", { headers: { authorization: `Basic ${btoa("web:other")}` } })
+  expect(warnings()).toEqual([])
+  const alice = connectAdmin({ address: `127.0.0.1:${node.report.admin!.port}`, user: "alice", password: "secret" })
+  await alice.topics()
+  expect((await alice.status()).principal).toBeUndefined()
+  expect(warnings()).toHaveLength(1)
 })
