@@ -48,8 +48,8 @@ export interface PeerClaims {
    * Whether the node accepts `TunnelKind` connections. Older releases do not send it, and it is not part of the proof.
    */
   readonly tunnels?: boolean | undefined
-  /** Whether the node accepts `user` tunnels. Only `Welcome` has it, and it is not part of the proof. */
-  readonly userTunnels?: boolean | undefined
+  /** The node's `PEER_REVISION`, or undefined for 0. Only `Welcome` has it, and it is not part of the proof. */
+  readonly revision?: number | undefined
   /** The node's wall clock. Only `Hello` has it, except in older releases, and it is not part of the proof. */
   readonly wallMs?: number | undefined
 }
@@ -109,7 +109,7 @@ export const encodeHandshake = (message: HandshakeMessage): Uint8Array => {
         ...packClaims(message.claims),
         ...packUnproven(message.claims),
         message.nextProof ?? null,
-        ...(message.claims.userTunnels === true ? [true] : [])
+        ...(message.claims.revision === undefined ? [] : [message.claims.revision])
       ])
     case "Proof":
       return pack([3, message.proof])
@@ -174,7 +174,8 @@ export const decodeHandshake = (encoded: Uint8Array): HandshakeMessage => {
     case 2: {
       const next = rest[1 + CLAIM_FIELDS]
       const nextProof = next == null ? {} : { nextProof: bytes(next) }
-      const claims = { ...claimsOf(rest.slice(1)), ...(rest[2 + CLAIM_FIELDS] === true && { userTunnels: true }) }
+      const revision = rest[2 + CLAIM_FIELDS]
+      const claims = { ...claimsOf(rest.slice(1)), ...(revision === undefined ? {} : { revision: int(revision) }) }
       return { _tag: "Welcome", proof: bytes(rest[0]), claims, ...nextProof }
     }
     case 3:

@@ -19,6 +19,9 @@ import { ControlMessageSchema, RaftMessage } from "./PeerSchemas.ts"
  */
 export const PEER_PROTOCOL_VERSION = 2
 
+/** Counts the compatible additions to the protocol. A node sends a peer only what the peer's revision knows. */
+export const PEER_REVISION = 1
+
 const isReplicaMessage = (value: unknown): value is PeerLanes["replica"] =>
   typeof value === "object" && value !== null && "_tag" in value
 

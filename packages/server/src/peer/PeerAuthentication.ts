@@ -13,7 +13,7 @@ import {
   type PeerClaims,
   proofInput
 } from "@chronik-effect/core/peer/Handshake.ts"
-import { PEER_PROTOCOL_VERSION } from "@chronik-effect/core/peer/PeerRpcs.ts"
+import { PEER_PROTOCOL_VERSION, PEER_REVISION } from "@chronik-effect/core/peer/PeerRpcs.ts"
 import type { PeerIdentity } from "./Peers.ts"
 
 export interface Credentials {
@@ -128,7 +128,7 @@ export class HandshakeAcceptor {
   constructor(credentials: Credentials) {
     this.#credentials = credentials
     this.#self = credentials.identity()
-    this.#claims = { ...claimsWith(this.#self, nonce()), tunnels: true, userTunnels: true }
+    this.#claims = { ...claimsWith(this.#self, nonce()), tunnels: true, revision: PEER_REVISION }
   }
 
   /** Processes a handshake message. Throws a `ProtocolError` if the bytes are not a handshake message. */

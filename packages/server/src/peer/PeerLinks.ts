@@ -221,6 +221,11 @@ class PeerLinks {
     this.#run(Scope.provide(start, scope))
   }
 
+  revisionOf(peer: number): number {
+    const identities = this.outbound.get(peer)?.identities
+    return Math.min(identities?.get("calls")?.revision ?? 0, identities?.get("replicas")?.revision ?? 0)
+  }
+
   hasExited(peer: number): boolean {
     if (!this.#notListening.has(peer)) return false
     // A peer with an open connection to this node is up, even if it listens at another address.
@@ -318,7 +323,7 @@ const tunnelsOf = (links: PeerLinks, credentials: Credentials, connect: Connect)
     open: (peer, kind, handlers) =>
       Effect.suspend(() => {
         const outbound = links.outbound.get(peer)
-        if (outbound !== undefined && identityOf(peer)?.[kind === "user" ? "userTunnels" : "tunnels"] === true) {
+        if (outbound !== undefined && (kind === "user" ? links.revisionOf(peer) > 0 : identityOf(peer)?.tunnels)) {
           return Effect.provideService(openTunnel(outbound.calls, kind, credentials, handlers), Addresses, connect)
         }
         const { host, port } = outbound?.address ?? { host: `node ${peer}`, port: 0 }
@@ -412,6 +417,7 @@ const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
     const peer = links.outbound.get(to)
     return peer?.calls.open === true && peer.replicas.open
   },
+  revisionOf: (to) => links.revisionOf(to),
   hasExited: (to) => links.hasExited(to),
   handle: (handler) => {
     links.handler = handler

@@ -38,7 +38,8 @@ export interface PeerIdentity {
   readonly founders?: ReadonlyArray<number> | undefined
   /** Whether the node accepts tunnels (see `PeerTunnels`). Undefined for an older release. */
   readonly tunnels?: boolean | undefined
-  readonly userTunnels?: boolean | undefined
+  /** See `Peers.revisionOf`. Only the accepting end of a connection sends it. */
+  readonly revision?: number | undefined
   /** The node's wall clock when it opened the connection. Undefined for an older release. */
   readonly wallMs?: number | undefined
 }
@@ -123,6 +124,11 @@ export class Peers extends Context.Service<
      */
     readonly unsentBytes: (to: number) => number
     readonly isConnected: (to: number) => boolean
+    /**
+     * Returns the peer's `PEER_REVISION`: 0 for an older release, and unless both outbound connections are open. It
+     * changes only just before `connected` or `disconnected`.
+     */
+    readonly revisionOf: (to: number) => number
     /** Whether the peer's process is still known to have exited (see `exited`). */
     readonly hasExited: (to: number) => boolean
     /**

@@ -34,6 +34,7 @@ const loop = Layer.effect(
   Effect.sync(() => {
     let handler: PeerHandler | undefined
     return Peers.of({
+      revisionOf: () => 0,
       send: (to, lane, message, _written, parent) => handler?.receive(to, lane, message, parent),
       unsentBytes: () => 0,
       isConnected: () => true,
