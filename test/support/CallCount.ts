@@ -8,8 +8,8 @@ import { type Profiler, Session } from "node:inspector"
 
 const PRODUCT = /\/packages\/[^/]+\/src\//
 
-/** Starts counting. The returned function stops and returns the count. */
-export const startCountingCalls = (): (() => number) => {
+/** Opens an inspector session with this thread. */
+export const inspect = (): { session: Session; post: (method: string, params?: object) => unknown } => {
   const session = new Session()
   session.connect()
   // A session of the thread itself responds synchronously.
@@ -21,6 +21,12 @@ export const startCountingCalls = (): (() => number) => {
     if (response?.error !== null) throw new Error(`The inspector did not run ${method}.`, { cause: response?.error })
     return response.result
   }
+  return { session, post }
+}
+
+/** Starts counting. The returned function stops and returns the count. */
+export const startCountingCalls = (): (() => number) => {
+  const { session, post } = inspect()
   post("Profiler.enable")
   post("Profiler.startPreciseCoverage", { callCount: true })
   return () => {

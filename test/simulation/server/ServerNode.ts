@@ -78,6 +78,8 @@ export class ServerNode {
   readonly suspicions: Array<string> = []
   /** Settings for the next start, which override the usual ones. */
   settings: Partial<NodeConfigValues> = {}
+  /** The storage sizes for the next start. */
+  sizes: Pick<Platform, "wal" | "directBytesMin"> = { wal: WAL, directBytesMin: PLACED_BYTES_MIN }
   /** The amount by which the host's wall clock is off at the next start. */
   wallOffsetMs = 0
   readonly #parts: NodeParts
@@ -147,8 +149,7 @@ export class ServerNode {
       locks: false,
       memoryBytes: 1024 * KIB * KIB,
       descriptors: undefined,
-      wal: WAL,
-      directBytesMin: PLACED_BYTES_MIN
+      ...this.sizes
     }
     const lines = Logger.make<unknown, void>(({ logLevel, message }) => {
       if (String(message).includes("restored from a snapshot")) this.suspicions.push(String(message))

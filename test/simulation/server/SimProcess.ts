@@ -81,6 +81,8 @@ export class SimProcess {
   owed = 0
   /** The number of disk calls in progress. The system completes a call even if its caller has stopped waiting. */
   diskCalls = 0
+  /** The system calls on all sockets so far, and the bytes that they have read. */
+  readonly sockets = { writes: 0, reads: 0, readBytes: 0 }
   /** The amount by which the wall clock has been changed. */
   wallOffsetMs = 0
   readonly #kernel: Kernel

@@ -6,6 +6,11 @@ import type { End } from "./Tcp.ts"
 
 const NOTHING = new Uint8Array(0)
 
+const countRead = ({ process }: End, bytes: number): void => {
+  process.sockets.reads++
+  process.sockets.readBytes += bytes
+}
+
 /** Returns an accepted socket, which reads into its owner's buffer. */
 export const acceptedSocket = (end: End, remoteAddress: string, remotePort: number): NetSocket => ({
   remoteAddress,
@@ -21,14 +26,19 @@ export const acceptedSocket = (end: End, remoteAddress: string, remotePort: numb
       data: (bytes) => {
         const target = events.target()
         const taken = Math.min(target.length, bytes.length)
+        countRead(end, taken)
         target.set(bytes.subarray(0, taken))
         return { taken, more: events.onRead(taken) }
       },
       ended: events.onEnd,
       closed: events.onClose
     }),
-  write: (bytes) => end.write(bytes),
+  write: (bytes) => {
+    end.process.sockets.writes++
+    end.write(bytes)
+  },
   writeAll: (chunks) => {
+    end.process.sockets.writes++
     for (const chunk of chunks) end.write(chunk)
   },
   whenSent: (callback) => end.write(NOTHING, () => (end.isOpen ? callback() : undefined)),
@@ -42,6 +52,7 @@ export const acceptedSocket = (end: End, remoteAddress: string, remotePort: numb
 export const openedSocket = (end: End, handlers: ClientSocketHandlers): ClientSocket => {
   end.start({
     data: (bytes) => {
+      countRead(end, bytes.length)
       handlers.data(bytes)
       return { taken: bytes.length, more: true }
     },
@@ -50,6 +61,7 @@ export const openedSocket = (end: End, handlers: ClientSocketHandlers): ClientSo
   })
   return {
     write: (parts, sent) => {
+      end.process.sockets.writes++
       parts.forEach((part, i) => void end.write(part, i === parts.length - 1 ? sent : undefined))
       if (parts.length === 0 && sent !== undefined) end.write(NOTHING, sent)
     },
