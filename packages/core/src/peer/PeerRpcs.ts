@@ -9,9 +9,8 @@
  */
 
 import { Rpc, RpcGroup } from "effect/rpc"
-import * as Schema from "effect/Schema"
-import type { PeerLanes } from "./PeerMessage.ts"
 import { ControlMessageSchema, RaftMessage } from "./PeerSchemas.ts"
+import { ReplicaMessageSchema } from "./ReplicaSchemas.ts"
 
 /**
  * The version of the calls and their payloads. Nodes with different versions reject each other with an error that names
@@ -22,11 +21,8 @@ export const PEER_PROTOCOL_VERSION = 2
 /** Counts the compatible additions to the protocol. A node sends a peer only what the peer's revision knows. */
 export const PEER_REVISION = 1
 
-const isReplicaMessage = (value: unknown): value is PeerLanes["replica"] =>
-  typeof value === "object" && value !== null && "_tag" in value
-
 export class PeerRpcs extends RpcGroup.make(
   Rpc.make("Raft", { payload: { message: RaftMessage } }),
   Rpc.make("Control", { payload: { message: ControlMessageSchema } }),
-  Rpc.make("Replicate", { payload: { message: Schema.declare(isReplicaMessage) } })
+  Rpc.make("Replicate", { payload: { message: ReplicaMessageSchema } })
 ).annotateRpcs(Rpc.TracingEnabled, "none") {}

@@ -244,7 +244,7 @@ export const ControlMessageSchema = Union([
 ])
 
 /** Fails to compile if a message type and its schema diverge. */
-type Same<A, B> = [A] extends [B] ? ([B] extends [A] ? true : never) : never
+export type Same<A, B> = [A] extends [B] ? ([B] extends [A] ? true : never) : never
 const typeChecks: ReadonlyArray<true> = [
   true satisfies Same<Message, typeof RaftMessage.Type>,
   true satisfies Same<Entry, typeof LogEntry.Type>,

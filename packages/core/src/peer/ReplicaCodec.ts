@@ -41,7 +41,14 @@ const writePosition = (out: Writer, position: OffsetAndEpoch): void => {
   out.int64(position.offset)
 }
 
-const readPosition = (input: Reader): OffsetAndEpoch => ({ epoch: input.int32(), offset: input.int64() })
+/** `Reader.int64` returns a bigint beyond 2^53. */
+const readOffset = (input: Reader): number => {
+  const offset = input.int64()
+  if (typeof offset !== "number") throw new ProtocolError("an offset is out of range")
+  return offset
+}
+
+const readPosition = (input: Reader): OffsetAndEpoch => ({ epoch: input.int32(), offset: readOffset(input) })
 
 /** Writes the sender and receiver of all following messages. Call this before the first message. */
 export const encodeSenderAndReceiver = (
@@ -166,8 +173,8 @@ const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicaMess
         epoch,
         session: input.int32(),
         verified: readPosition(input),
-        highWatermark: input.int64(),
-        logStartOffset: input.int64()
+        highWatermark: readOffset(input),
+        logStartOffset: readOffset(input)
       }
     case "Mismatch": {
       const session = input.int32()
@@ -204,10 +211,10 @@ const readAppendRequest = (
     session: input.int32(),
     previous: readPosition(input),
     end: readPosition(input),
-    logStartOffset: input.int64(),
+    logStartOffset: readOffset(input),
     logStartEpoch: input.int32(),
-    highWatermark: input.int64(),
-    heldByAll: input.int64(),
+    highWatermark: readOffset(input),
+    heldByAll: readOffset(input),
     uncleanEpoch: input.int32(),
     bulk: input.bool() && kind !== ACKNOWLEDGED,
     startState: input.nullableByteString()?.slice(),
@@ -215,15 +222,15 @@ const readAppendRequest = (
     batches
   }
   for (let left = input.arrayLength(EPOCH_START_BYTES); left > 0; left--) {
-    markers.push({ epoch: input.int32(), offset: input.int64(), unclean: input.bool() })
+    markers.push({ epoch: input.int32(), offset: readOffset(input), unclean: input.bool() })
   }
   const count = input.arrayLength(BATCH_HEADER_BYTES)
   const headers = new Reader(input.bytes, input.pos, input.end)
   input.advance(count * BATCH_HEADER_BYTES)
   for (let i = 0; i < count; i++) {
     const batchEpoch = headers.int32()
-    const baseOffset = headers.int64()
-    const endOffset = headers.int64()
+    const baseOffset = readOffset(headers)
+    const endOffset = readOffset(headers)
     const length = headers.int32()
     if (length < 0) throw new ProtocolError("a batch has a negative length")
     const at = input.advance(length)

@@ -1,54 +1,19 @@
+import { Arbitrary, Effect, Schema } from "effect"
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import type { PeerLanes } from "../../src/peer/PeerMessage.ts"
 import { decodeReplicaMessages, encodeReplicaMessage, encodeSenderAndReceiver } from "../../src/peer/ReplicaCodec.ts"
+import { ReplicaMessageSchema } from "../../src/peer/ReplicaSchemas.ts"
 import { ProtocolError } from "../../src/protocol/ProtocolError.ts"
 import { Writer } from "../../src/protocol/Writer.ts"
 
 type Message = PeerLanes["replica"]
 
-const int = fc.integer({ min: -1, max: 2 ** 31 - 1 })
-const offset = fc.integer({ min: -1, max: Number.MAX_SAFE_INTEGER })
-const flag = fc.boolean()
-const point = fc.record({ epoch: int, offset })
-const id = fc.record({ node: int, directoryId: fc.string({ maxLength: 30 }) })
-const topicId = fc.uint8Array({ minLength: 16, maxLength: 16 }).map((bytes) => Buffer.from(bytes).toString("base64url"))
-const bytes = fc.uint8Array({ maxLength: 300 })
-const envelope = { topicId, partition: int, from: id, to: id, epoch: int }
-
-const message: fc.Arbitrary<Message> = fc.oneof(
-  fc
-    .record({
-      _tag: fc.constant("Frame" as const),
-      ...envelope,
-      session: int,
-      previous: point,
-      end: point,
-      markers: fc.array(fc.record({ epoch: int, offset, unclean: flag }), { maxLength: 4 }),
-      batches: fc.array(fc.record({ epoch: int, baseOffset: offset, endOffset: offset, data: bytes }), {
-        maxLength: 5
-      }),
-      logStartOffset: offset,
-      logStartEpoch: int,
-      highWatermark: offset,
-      heldByAll: offset,
-      uncleanEpoch: int,
-      startState: fc.option(bytes, { nil: undefined }),
-      bulk: flag
-    })
-    .map((frame) => (frame.bulk || frame.epoch % 2 === 0 ? frame : { ...frame, acknowledged: true as const })),
-  fc.record({
-    _tag: fc.constant("Acknowledgement" as const),
-    ...envelope,
-    session: int,
-    verified: point,
-    highWatermark: offset,
-    logStartOffset: offset
-  }),
-  fc.record({ _tag: fc.constant("Mismatch" as const), ...envelope, session: int, previous: point, hint: point }),
-  fc.record({ _tag: fc.constant("Refusal" as const), ...envelope, promised: int }),
-  fc.record({ _tag: fc.constant("NotYet" as const), ...envelope, session: int })
-)
+/** Values of the schema, except those with a lone surrogate, which UTF-8 cannot represent. */
+const samples = Effect.runSync(
+  Arbitrary.sampleEffect(Arbitrary.schema(ReplicaMessageSchema), { count: 400, seed: 1 })
+).filter(({ from, to }) => from.directoryId.isWellFormed() && to.directoryId.isWellFormed())
+const message: fc.Arbitrary<Message> = fc.constantFrom(...samples)
 
 const encode = (values: ReadonlyArray<Message>): Uint8Array => {
   const out = new Writer()
@@ -65,10 +30,32 @@ const decode = (bytes: Uint8Array, start: number, end: number): Array<Message> =
 
 /** Messages from one node to one other node. */
 const flight = fc
-  .tuple(fc.array(message, { minLength: 1, maxLength: 4 }), id, id)
-  .map(([messages, from, to]) => messages.map((one) => ({ ...one, from, to })))
+  .array(message, { minLength: 1, maxLength: 4 })
+  .map((messages) => messages.map((one) => ({ ...one, from: messages[0]!.from, to: messages[0]!.to })))
 
 describe("messages between replicas", () => {
+  it("are unchanged by the codec if the schema accepts them", () => {
+    expect(new Set(samples.map(({ _tag }) => _tag)).size).toBe(ReplicaMessageSchema.members.length)
+    for (const value of samples) {
+      const encoded = Uint8Array.from(encode([value]))
+      expect(decode(encoded, 0, encoded.length)).toEqual([value])
+    }
+  })
+
+  it("are rejected by the codec unless the schema accepts them", () => {
+    const validate = Schema.decodeUnknownSync(ReplicaMessageSchema, { onExcessProperty: "error" })
+    const changed = fc.property(message, fc.nat(), fc.nat(255), (value, at, byte) => {
+      const encoded = Uint8Array.from(encode([value]))
+      encoded[at % encoded.length] = byte
+      try {
+        decodeReplicaMessages(encoded, 0, encoded.length, validate)
+      } catch (error) {
+        if (!(error instanceof ProtocolError)) throw error
+      }
+    })
+    fc.assert(changed, { numRuns: 1_000 })
+  })
+
   it("round-trip at any buffer position", () => {
     fc.assert(
       fc.property(flight, fc.nat(20), (values, shift) => {
@@ -76,16 +63,7 @@ describe("messages between replicas", () => {
         const memory = new Uint8Array(shift + encoded.length + 5).fill(0xee)
         memory.set(encoded, shift)
         const came = decode(memory, shift, shift + encoded.length)
-        expect(encode(came)).toEqual(encoded)
-        expect(came.length).toBe(values.length)
-        for (const [i, decoded] of came.entries()) {
-          const value = values[i]!
-          expect(decoded._tag).toBe(value._tag)
-          if (decoded._tag === "Frame" && value._tag === "Frame") {
-            expect(decoded.batches.map(({ data }) => [...data])).toEqual(value.batches.map(({ data }) => [...data]))
-            expect(decoded.markers).toEqual(value.markers)
-          } else expect(decoded).toEqual(value)
-        }
+        expect(came).toEqual(values)
       })
     )
   })
