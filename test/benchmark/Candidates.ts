@@ -77,7 +77,8 @@ async function startNodePrograms(
   name: string,
   folder: string,
   port: number,
-  start: (spawnNode: SpawnNode) => Promise<void>
+  start: (spawnNode: SpawnNode) => Promise<void>,
+  [command = process.execPath, ...flags]: ReadonlyArray<string> = []
 ): Promise<Candidate> {
   mkdirSync(folder, { recursive: true })
   const log = join(folder, "log")
@@ -87,7 +88,7 @@ async function startNodePrograms(
   const beganMs = performance.now()
   try {
     await start((...args) => {
-      children.push(spawnLogged(process.execPath, args, log, { cwd: folder, env }))
+      children.push(spawnLogged(command, [...flags, ...args], log, { cwd: folder, env }))
       return children.at(-1)!
     })
   } catch (cause) {
@@ -110,6 +111,13 @@ export interface BrokerOptions {
   readonly tls?: TlsListener
 }
 
+interface OurOptions extends BrokerOptions {
+  /** The command that runs the bundle. Default: this Node.js. */
+  readonly launcher?: ReadonlyArray<string>
+  /** Each node takes two ports from here on. Default: any free ports. */
+  readonly firstPort?: number | undefined
+}
+
 /** A build of chronik-effect. */
 export interface Build {
   readonly name: string
@@ -130,22 +138,26 @@ function tlsSettings({ port, keystore }: TlsListener, ...others: ReadonlyArray<s
 export async function startOurs(
   folder: string,
   nodes = 1,
-  { settings = RETENTION, tls }: BrokerOptions = {},
+  { settings = RETENTION, tls, launcher, firstPort }: OurOptions = {},
   { name, bundle }: Build = THIS_BUILD
 ): Promise<Candidate> {
-  const ports = await freeNodePorts(nodes)
+  const ports =
+    firstPort === undefined
+      ? await freeNodePorts(nodes)
+      : Array.from({ length: nodes }, (_, i) => ({ client: firstPort + 2 * i, controller: firstPort + 2 * i + 1 }))
   const clientPorts = ports.map(({ client }) => client)
   const peers = ports.flatMap(({ controller }, i) => ["--peer", `${i + 1}@127.0.0.1:${controller}`])
   const flagsOf = (some: Settings): ReadonlyArray<string> => asProperties(some).flatMap((one) => ["--set", one])
   const serve = [bundle, "serve", "--log-level", "warn", "--admin-port", "0", ...flagsOf(settings)]
-  return startNodePrograms(name, folder, clientPorts[0]!, (spawnNode) => {
+  const start = (spawnNode: SpawnNode): Promise<void> => {
     const children = clientPorts.map((port, i) => {
       const listen = tls ? flagsOf(tlsSettings(tls, `PLAINTEXT://127.0.0.1:${port}`)) : ["--kafka-port", String(port)]
       const cluster = nodes === 1 ? [] : ["--node-id", String(i + 1), ...peers]
       return spawnNode(...serve, ...listen, "--data-dir", join(folder, `data-${i + 1}`), ...cluster)
     })
     return untilReady(clientPorts, children)
-  })
+  }
+  return startNodePrograms(name, folder, clientPorts[0]!, start, launcher)
 }
 
 export async function startKafka(

@@ -8,6 +8,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["backup", "backup.ts"],
   ["budgets", "budgets.ts"],
   ["cleaning", "cleaning.ts"],
+  ["cost", "cost/cost.ts"],
   ["memory", "memory.ts"],
   ["moves", "moves.ts"],
   ["peers", "peers.ts"],
