@@ -21,17 +21,14 @@ import {
   type Code,
   compile,
   doWhile,
+  LANES,
+  type Lane,
   less,
   load8,
   load32,
-  load64,
-  loader,
-  operator,
   set,
   shiftLeft,
   shiftRight,
-  store64,
-  storer,
   variable,
   type WasmFunction,
   whileDo,
@@ -99,13 +96,7 @@ function crcFunction(): WasmFunction {
   return { parameters: 3, locals: 5, body, result: xor(crc, -1) }
 }
 
-/** The units that are loaded, XORed and stored in one instruction. */
-const LANES = {
-  vectors: { bytes: 16, load: loader(0xfd, 0x00), xor: operator(0xfd, 0x51), store: storer(0xfd, 0x0b) },
-  words: { bytes: 8, load: load64, xor: operator(0x85), store: store64 }
-}
-
-function foldFunction(lane: (typeof LANES)["words"]): WasmFunction {
+function foldFunction(lane: Lane): WasmFunction {
   const [from, window, to, length] = [variable(0), variable(1), variable(2), variable(3)]
   const step = Array.from({ length: FOLD_STEP_BYTES / lane.bytes }, (_, i) => {
     const at = i * lane.bytes

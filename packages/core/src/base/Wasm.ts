@@ -22,7 +22,7 @@ const codeOf = (value: Value): Code => (typeof value === "number" ? [0x41, ...si
 
 export const variable = (index: number): Variable => [0x20, index]
 
-export const operator =
+const operator =
   (...opcode: Code) =>
   (left: Value, right: Value): Code => [...codeOf(left), ...codeOf(right), ...opcode]
 
@@ -38,19 +38,26 @@ export const xor = operator(0x73)
 export const shiftLeft = operator(0x74)
 export const shiftRight = operator(0x76)
 
-export const loader =
+const loader =
   (...opcode: Code) =>
   (address: Code, offset = 0): Code => [...address, ...opcode, 0, ...unsigned(offset)]
-export const storer =
+const storer =
   (...opcode: Code) =>
   (address: Code, offset: number, value: Code): Code => [...address, ...value, ...opcode, 0, ...unsigned(offset)]
 
 export const load8 = loader(0x2d)
 export const load16 = loader(0x2f)
 export const load32 = loader(0x28)
-export const load64 = loader(0x29)
+const load64 = loader(0x29)
 export const store8 = storer(0x3a)
-export const store64 = storer(0x37)
+const store64 = storer(0x37)
+
+/** The units that are loaded, XORed and stored in one instruction. Some CPUs have no `vectors`. */
+export const LANES = {
+  vectors: { bytes: 16, load: loader(0xfd, 0x00), xor: operator(0xfd, 0x51), store: storer(0xfd, 0x0b) },
+  words: { bytes: 8, load: load64, xor: operator(0x85), store: store64 }
+}
+export type Lane = (typeof LANES)["words"]
 
 export const set = ([, index]: Variable, value: Value): Code => [...codeOf(value), 0x21, index]
 export const advance = (target: Variable, by: Value): Code => set(target, add(target, by))
@@ -66,6 +73,9 @@ export const doWhile = (body: ReadonlyArray<Code>, condition: Code): Code => [
   ...[...condition, 0x0d, 0, END]
 ]
 export const whileDo = (condition: Code, body: ReadonlyArray<Code>): Code => when(condition, [doWhile(body, condition)])
+/** Repeats `body` until one of its own statements, not a nested one, is a `breakIf` whose condition holds. */
+export const loop = (body: ReadonlyArray<Code>): Code => [0x02, VOID, 0x03, VOID, ...body.flat(), 0x0c, 0, END, END]
+export const breakIf = (condition: Code): Code => [...condition, 0x0d, 1]
 export const returnIf = (condition: Code, value: Value): Code => when(condition, [codeOf(value), [0x0f]])
 
 export interface WasmFunction {

@@ -15,24 +15,26 @@ import {
   advance,
   and,
   atLeast,
+  breakIf,
   type Code,
   compile,
   doWhile,
   equal,
   greater,
   instantiate,
+  LANES,
+  type Lane,
   less,
   load8,
   load16,
   load32,
-  load64,
+  loop,
   or,
   returnIf,
   set,
   shiftLeft,
   shiftRight,
   store8,
-  store64,
   subtract,
   type Variable,
   variable,
@@ -64,8 +66,14 @@ const copyEnd = variable(9)
 
 const readByte = (into: Variable): Code => [...set(into, load8(pos)), ...advance(pos, 1)]
 
+/** Copies at least `bytes` bytes. If the ranges overlap, they must be at least one lane apart. */
+const copy = (lane: Lane, to: Code, source: Code, bytes: number): Code =>
+  Array.from({ length: Math.ceil(bytes / lane.bytes) }, (_, i) =>
+    lane.store(to, i * lane.bytes, lane.load(source, i * lane.bytes))
+  ).flat()
+
 const copySteps = doWhile(
-  [store64(at, 0, load64(from)), store64(at, 8, load64(from, 8)), advance(from, STEP_BYTES), advance(at, STEP_BYTES)],
+  [copy(LANES.words, at, from, STEP_BYTES), advance(from, STEP_BYTES), advance(at, STEP_BYTES)],
   less(at, copyEnd)
 )
 const copyBytes = doWhile([store8(at, 0, load8(from)), advance(from, 1), advance(at, 1)], less(at, copyEnd))
@@ -97,11 +105,35 @@ const lz4Length = (nibble: Code): ReadonlyArray<Code> => [
   ])
 ]
 
-const lz4 = (): WasmFunction => ({
+/**
+ * Decodes the most frequent sequences, whose lengths fit in their token, with copies of a fixed size. It stops before
+ * any other or invalid sequence, and near the end of the input or output.
+ */
+const lz4ShortSequences = (lane: Lane): Code =>
+  loop([
+    breakIf(greater(add(pos, 2 * STEP_BYTES), end)),
+    breakIf(greater(add(at, 3 * STEP_BYTES), stop)),
+    set(token, load8(pos)),
+    set(length, and(token, 15)),
+    breakIf(atLeast(token, 0xf0)),
+    breakIf(equal(length, 15)),
+    set(from, add(pos, shiftRight(token, 4))),
+    set(copyEnd, add(at, shiftRight(token, 4))),
+    set(offset, load16(from, 1)),
+    breakIf(less(offset, lane.bytes)),
+    breakIf(greater(offset, subtract(copyEnd, first))),
+    copy(lane, at, add(pos, 1), 14),
+    copy(lane, copyEnd, subtract(copyEnd, offset), 14 + LZ4_MATCH_BYTES_MIN),
+    set(pos, add(from, 3)),
+    set(at, add(copyEnd, add(length, LZ4_MATCH_BYTES_MIN)))
+  ])
+
+const lz4 = (lane: Lane): WasmFunction => ({
   parameters: 5,
   locals: 5,
   body: [
     whileDo(less(pos, end), [
+      lz4ShortSequences(lane),
       readByte(token),
       ...lz4Length(shiftRight(token, 4)),
       ...copyLiterals,
@@ -154,11 +186,15 @@ export interface Decoders {
   readonly memory: Uint8Array
 }
 
+/** `vectors` gives undefined on CPUs on which WebAssembly has no SIMD support. */
+export const compileDecoders = (lanes: keyof typeof LANES): object | undefined =>
+  compile({ lz4: lz4(LANES[lanes]), snappy: snappy() })
+
 let module: object | undefined
 let shared: Decoders | undefined
 
 function makeDecoders(bytes: number): Decoders {
-  module ??= compile({ lz4: lz4(), snappy: snappy() })!
+  module ??= compileDecoders("vectors") ?? compileDecoders("words")!
   const { exports, buffer } = instantiate<Omit<Decoders, "memory">>(module, bytes)
   return { ...exports, memory: new Uint8Array(buffer) }
 }
@@ -168,7 +204,7 @@ function makeDecoders(bytes: number): Decoders {
  * that memory, unless it is large.
  */
 export function decodersFor(input: Uint8Array, outputBytes: number): Decoders & { readonly inputAt: number } {
-  const inputAt = outputBytes + STEP_BYTES
+  const inputAt = outputBytes + 2 * STEP_BYTES
   const bytes = inputAt + input.length + STEP_BYTES
   shared ??= makeDecoders(SHARED_BYTES)
   const decoders = bytes <= SHARED_BYTES ? shared : makeDecoders(bytes)

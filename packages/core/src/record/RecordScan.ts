@@ -48,11 +48,11 @@ export class RecordScan {
       const recordEnd = pos + (byte >>> 1)
       if ((byte & 1) !== 0 || recordEnd > end || recordEnd <= pos) return false
       attributes |= bytes[pos++]!
-      byte = bytes[pos]!
-      let delta = 0
-      if (byte === 0) pos++
-      else {
-        delta = this.timestampDelta(pos)
+      byte = bytes[pos++]!
+      if (byte > 0x7f) byte = (byte & 0x7f) | (bytes[pos++]! << 7)
+      let delta = (byte >> 1) ^ -(byte & 1)
+      if (byte > 0x3fff) {
+        delta = this.timestampDelta(pos - 2)
         pos = cursor.pos
       }
       if (delta < deltaMin) deltaMin = delta
@@ -86,6 +86,8 @@ export class RecordScan {
       if (bytes[pos] === 0) pos++
       else pos = this.skipHeaders(pos, recordEnd)
       if (pos !== recordEnd) return false
+      // The values are equal, but this one is known earlier, so the CPU can start on the next record.
+      pos = recordEnd
     }
     if (pos !== end) return false
     this.timestampDeltaMin = deltaMin

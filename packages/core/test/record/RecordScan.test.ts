@@ -65,6 +65,12 @@ describe("the scan of a batch's records", () => {
     )
   })
 
+  it.each([63, 64, -64, -65, 8191, 8192, -8192, -8193])("reads a timestamp delta of %i", (delta) => {
+    const builder = new BatchBuilder()
+    for (const timestamp of [10_000, 10_000 + delta]) builder.append({ timestamp })
+    agree(builder.finish())
+  })
+
   it("does not read beyond the given end", () => {
     const builder = new BatchBuilder()
     for (let i = 0; i < 3; i++) builder.append({ value: new Uint8Array(100) })
