@@ -11,6 +11,7 @@ import { lz4Compress, lz4Decompress } from "@chronik-effect/core/record/Lz4.ts"
 import { CODEC_NAMES, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { snappyCompress, snappyDecompress } from "@chronik-effect/core/record/Snappy.ts"
 import { codeOf, reasonOf } from "./Thrown.ts"
+import { zstdDecompressBorrowed } from "./ZstdContext.ts"
 
 /** Compresses `bytes`. LZ4 and snappy have only one level. */
 export const compress: Compressor = (codec, bytes, level) => {
@@ -59,7 +60,10 @@ function decompressBorrowed(
     case Codec.LZ4:
       return lz4Decompress(bytes, bytesMax, isStrict)
     case Codec.ZSTD:
-      return decompressWithNode(codec, zstdDecompressSync, bytes, bytesMax)
+      return (
+        (isStrict ? zstdDecompressBorrowed(bytes, bytesMax) : undefined) ??
+        decompressWithNode(codec, zstdDecompressSync, bytes, bytesMax)
+      )
   }
 }
 
