@@ -197,6 +197,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/replication/ReplicaWrites.ts", "the delay before a full disk is retried"],
   ["packages/server/src/testing/cluster/ClusterTime.ts", "the ticks that show that the event loop is running"],
   ["packages/server/src/peer/PeerLink.ts", "the reconnect backoff and the ping interval"],
+  ["packages/server/src/peer/rpc/Connection.ts", "the ping interval"],
   ["packages/server/src/peer/PeerLinks.ts", "the interval for closing unresponsive connections"],
   ["packages/client/src/ClusterGrowth.ts", "Kafka's protocol has no way to wait for a reassignment"],
   ["packages/client/src/KafkaClient.ts", "the delay between two attempts"],

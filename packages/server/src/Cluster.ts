@@ -6,12 +6,11 @@
  */
 
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
-import { isMember } from "@chronik-effect/core/node/Membership.ts"
 import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { supervise } from "./actor/Supervisor.ts"
-import { serveTraces } from "./admin/traces/TraceTunnel.ts"
+import { serveTraces } from "./admin/traces/TraceCalls.ts"
 import { BrokerLifecycle } from "./cluster/BrokerLifecycle.ts"
 import { watchCatchUp } from "./cluster/CatchUpWatch.ts"
 import { ClusterBootstrap, SelfIdentity } from "./cluster/ClusterBootstrap.ts"
@@ -27,8 +26,8 @@ import {
 } from "./cluster/DirectoryReview.ts"
 import { layerFailovers } from "./cluster/Failovers.ts"
 import { LostHistory } from "./cluster/LostHistory.ts"
+import { serveRebuildPlans } from "./cluster/RebuildPlans.ts"
 import { trackRebuilds } from "./cluster/RebuildProgress.ts"
-import { serveRebuildPlans } from "./cluster/RebuildTunnel.ts"
 import { explainSlowStartup } from "./cluster/SlowStartup.ts"
 import { makeStaleIncarnationCheck } from "./cluster/StaleIncarnations.ts"
 import { layerLogging } from "./config/Logging.ts"
@@ -43,31 +42,31 @@ import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { layerPeerSecurity, peersUseTls } from "./network/PeerSecurity.ts"
-import { RegistryPort } from "./network/RegistryPort.ts"
 import { asIdle } from "./observe/Fibers.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
-import { layerNetworkPartition } from "./peer/NetworkPartition.ts"
+import { layerNetworkPartition, layerPartitionedCalls } from "./peer/NetworkPartition.ts"
 import * as PeerLinks from "./peer/PeerLinks.ts"
 import { type PeerEvents, PeerSwitch } from "./peer/PeerSwitch.ts"
 import { Peers, PeerTunnels } from "./peer/Peers.ts"
+import { layerPeerRpc } from "./peer/rpc/Layer.ts"
 import { BatchProposer } from "./replication/BatchProposer.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import * as ReplicatedPartitions from "./replication/ReplicatedPartitions.ts"
 import { start } from "./Standalone.ts"
 import { nodePrincipal } from "./security/NodeLogin.ts"
 import { acceptUserTunnel } from "./security/UserTunnel.ts"
-import { layerSharePeers } from "./share/SharePeers.ts"
 import { PartitionStores } from "./storage/log/PartitionStores.ts"
 
 /** The peer port, and a connection to each peer. */
 const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) => {
   const port = config.peerPort ?? peers.find(({ node }) => node === config.nodeId)?.port ?? 0
+  const sessionMs = config.broker.integer("broker.session.timeout.ms")
   const Links = Layer.unwrap(
     Effect.zipWith(SelfIdentity, Effect.clockWith(Effect.succeed), (own, clock) =>
       PeerLinks.layer({
         host: config.peerHost ?? config.host,
         port,
-        sessionMs: config.broker.integer("broker.session.timeout.ms"),
+        sessionMs,
         secret: config.clusterSecret,
         previousSecret: config.previousClusterSecret,
         identity: () => ({ ...own.current, wallMs: Math.floor(clock.currentTimeMillisUnsafe()) })
@@ -78,7 +77,9 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
     Effect.map(Peers, ({ reach }) => reach(peers.filter(({ node }) => node !== config.nodeId)))
   )
   const { dev } = config
+  const Calls = layerPeerRpc(sessionMs)
   return Connecting.pipe(
+    Layer.provideMerge(dev === undefined ? Calls : Layer.provide(layerPartitionedCalls(dev.isPartitioned), Calls)),
     Layer.provideMerge(PeerSwitch.layer),
     Layer.provideMerge(
       dev === undefined ? Links : layerNetworkPartition(dev.isPartitioned).pipe(Layer.provideMerge(Links))
@@ -247,28 +248,21 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle, hasRep
     })
   ).pipe(
     Layer.provideMerge(ControllerRequestsLayer),
-    Layer.provideMerge(Layer.merge(layerTransactionPeers, layerSharePeers)),
+    Layer.provideMerge(layerTransactionPeers),
     Layer.provideMerge(BrokerLifecycle.layer)
   )
 }
 
 /** The services that other members can call over the peer port. */
-const TunnelServices = Layer.effectDiscard(
+const PeerServices = Layer.effectDiscard(
   Effect.gen(function* () {
     const { connectInProcess } = yield* KafkaListener
-    const { image } = yield* MetadataStore
-    const { quorum } = yield* MetadataLog
-    const traces = yield* serveTraces
-    const rebuildPlans = yield* serveRebuildPlans
-    const registry = yield* RegistryPort
+    const { isMember } = yield* PeerSwitch
     const { serve } = yield* PeerTunnels
-    serve((from, kind, handlers) => {
-      if (!isMember({ image, configuration: () => quorum().configuration }, from)) return undefined
-      if (kind === "schemas") return registry?.acceptTunnel(handlers)
-      if (kind === "user") return acceptUserTunnel(connectInProcess, handlers)
-      if (kind === "refill") return rebuildPlans(from, handlers)
-      return kind === "kafka" ? connectInProcess(nodePrincipal(from), handlers) : traces(handlers)
-    })
+    serve("kafka", (from, handlers) => (isMember(from) ? connectInProcess(nodePrincipal(from), handlers) : undefined))
+    serve("user", (from, handlers) => (isMember(from) ? acceptUserTunnel(connectInProcess, handlers) : undefined))
+    yield* serveTraces
+    yield* serveRebuildPlans
   })
 )
 
@@ -297,7 +291,7 @@ export const layerClusterNode = (
   const startAfter = (startsMin: number | undefined) => {
     const Registration = layerRegistration(config, lifecycle, startsMin !== undefined)
     const parts = { Metadata: layerMetadata(config, peers), Replicas, Registration }
-    return buildRetryable(Layer.provideMerge(TunnelServices, layerNode(config, parts, { ...platform, startsMin })))
+    return buildRetryable(Layer.provideMerge(PeerServices, layerNode(config, parts, { ...platform, startsMin })))
   }
   // A registration of the previous directory can commit late, and raise the start count a second time.
   const startFrom = (startsMin: number | undefined): ReturnType<typeof startAfter> =>

@@ -16,11 +16,13 @@ import { pack, unpack } from "../metadata/CommandCodec.ts"
 import { ProtocolError } from "../protocol/ProtocolError.ts"
 import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
 
-/** The traffic on a connection: `effect/rpc` calls, or replication. */
+/** The traffic on a connection: the `Raft` and `Control` calls, or `Replicate`. */
 export type LinkKind = "calls" | "replicas"
 
 /** A bidirectional connection to a service on the called node. Opened only to a node that claims `tunnels`. */
-export type TunnelKind = "kafka" | "traces" | "refill" | "schemas" | "user"
+export type TunnelKind = "requests" | "kafka" | "user" | Revision0Tunnel
+
+type Revision0Tunnel = "traces" | "refill" | "schemas"
 
 export type ConnectionKind = LinkKind | TunnelKind
 
@@ -70,7 +72,16 @@ export type HandshakeMessage =
   | { readonly _tag: "Accepted" }
   | { readonly _tag: "Refused"; readonly sentence: string }
 
-const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces", "refill", "schemas", "user"]
+const KINDS: ReadonlyArray<ConnectionKind> = [
+  "calls",
+  "replicas",
+  "kafka",
+  "traces",
+  "refill",
+  "schemas",
+  "user",
+  "requests"
+]
 /** The number of claim fields, both inside and outside the proof. `wallMs` or `nextProof` follows them. */
 const CLAIM_FIELDS = 9
 const NONCE_BYTES_MIN = 16

@@ -135,11 +135,6 @@ export type TransactionRequest =
       readonly transactionVersion: number
     })
 
-/** A transaction request or its response, which has one error code per partition, in request order. */
-export type TransactionMessage =
-  | { readonly _tag: "TransactionQuestion"; readonly id: number; readonly question: TransactionRequest }
-  | { readonly _tag: "TransactionCodes"; readonly id: number; readonly errorCodes: ReadonlyArray<ErrorCode> }
-
 /** State commands go to a group's coordinator, and the other calls to a partition's leader. */
 export type ShareCall =
   | ShareStateCommand
@@ -159,12 +154,14 @@ export interface ShareReply extends ShareStateResult {
   readonly inspected?: ReadonlyArray<ShareInspection>
 }
 
-/** Sent only if all nodes support share groups. */
-export type ShareMessage =
+/** The `Transaction` and `Share` calls and their responses, as a node of revision 0 sends and expects them. */
+export type Revision0Message =
+  | { readonly _tag: "TransactionQuestion"; readonly id: number; readonly question: TransactionRequest }
+  | { readonly _tag: "TransactionCodes"; readonly id: number; readonly errorCodes: ReadonlyArray<ErrorCode> }
   | { readonly _tag: "ShareCall"; readonly id: number; readonly call: ShareCall }
   | { readonly _tag: "ShareReply"; readonly id: number; readonly reply: ShareReply }
 
-export type ControlMessage = ControllerMessage | ForwardMessage | TransactionMessage | ShareMessage
+export type ControlMessage = ControllerMessage | ForwardMessage | Revision0Message
 
 /** The lanes and the message type of each. A batch is sent as the bytes stored in the log. */
 export interface PeerLanes {

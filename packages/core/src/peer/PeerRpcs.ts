@@ -1,9 +1,8 @@
 /**
- * The RPC contract between nodes.
+ * The RPC contract between nodes: three one-way calls, and the calls with a response (`RequestRpcs`).
  *
- * `Raft` and `Control` run over `effect/rpc`. `Replicate` is declared here but uses its own connection with a custom
- * encoding (`ReplicaCodec`), because `effect/rpc` copies the bytes three times in each direction. No call returns a
- * result. Responses are separate messages (`PeerMessage`), so a lost connection has the same effect on all calls.
+ * The one-way calls carry the messages of the pure state machines (`PeerMessage`). Those match responses and retry on
+ * their own, so the simulator tests that logic under lost messages. A fiber that awaited a response would hide it.
  *
  * A one-way call has no duration and therefore no span of its own. It only carries the span of its sender.
  */
@@ -11,6 +10,7 @@
 import { Rpc, RpcGroup } from "effect/rpc"
 import { ControlMessageSchema, RaftMessage } from "./PeerSchemas.ts"
 import { ReplicaMessageSchema } from "./ReplicaSchemas.ts"
+import { RequestRpcs } from "./RequestRpcs.ts"
 
 /**
  * The version of the calls and their payloads. Nodes with different versions reject each other with an error that names
@@ -21,8 +21,10 @@ export const PEER_PROTOCOL_VERSION = 2
 /** Counts the compatible additions to the protocol. A node sends a peer only what the peer's revision knows. */
 export const PEER_REVISION = 1
 
-export class PeerRpcs extends RpcGroup.make(
+export const MessageRpcs = RpcGroup.make(
   Rpc.make("Raft", { payload: { message: RaftMessage } }),
   Rpc.make("Control", { payload: { message: ControlMessageSchema } }),
   Rpc.make("Replicate", { payload: { message: ReplicaMessageSchema } })
-).annotateRpcs(Rpc.TracingEnabled, "none") {}
+).annotateRpcs(Rpc.TracingEnabled, "none")
+
+export class PeerRpcs extends MessageRpcs.merge(RequestRpcs) {}

@@ -15,6 +15,7 @@ import { DISK_PROBLEMS } from "../metadata/UnhealthyNodes.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { Entry } from "../raft/Entry.ts"
 import type { Message } from "../raft/Message.ts"
+import type { Requester } from "../security/Authorizer.ts"
 import type { ControlMessage } from "./PeerMessage.ts"
 
 const { Array: List, Boolean: Flag, Int, NullOr, String: Text, Struct, Uint8Array: Bytes, Union } = Schema
@@ -144,7 +145,7 @@ const MetadataCommand = Bytes.pipe(
 )
 
 /** The error codes of this release. Nodes of an incompatible release are rejected before they can send any. */
-const KafkaError = Schema.Literals(Object.values(ErrorCode))
+export const KafkaError = Schema.Literals(Object.values(ErrorCode))
 
 const Result = Union([
   Struct({ _tag: Schema.tag("Applied") }),
@@ -170,7 +171,7 @@ const transactionFields = {
   producerEpoch: Int,
   topics: List(Struct({ name: Text, partitions: List(Int) }))
 }
-const TransactionRequestSchema = Union([
+export const TransactionRequestSchema = Union([
   Struct({ _tag: Schema.tag("Join"), transactionalId: Text, ...transactionFields }),
   Struct({ _tag: Schema.tag("Verify"), transactionalId: Text, ...transactionFields }),
   Struct({
@@ -184,7 +185,7 @@ const TransactionRequestSchema = Union([
 
 const partitionsWith = <const Fields extends Schema.Struct.Fields>(fields: Fields) =>
   List(Struct({ ...partitionFields, ...fields }))
-const ShareCallSchema = Union([
+export const ShareCallSchema = Union([
   Struct({
     _tag: Schema.tag("ClaimShareState"),
     groupId: Text,
@@ -200,7 +201,7 @@ const ShareCallSchema = Union([
   Struct({ _tag: Schema.tag("InspectShares"), groupId: Text, partitions: partitionsWith({}) }),
   Struct({ _tag: Schema.tag("AppendDeadLetters"), ...partitionFields, batch: Bytes })
 ])
-const ShareReplySchema = Struct({
+export const ShareReplySchema = Struct({
   errorCode: KafkaError,
   partitions: partitionsWith({ errorCode: KafkaError, leaderEpoch: Int, state: Bytes }),
   inspected: Schema.optionalKey(
@@ -208,7 +209,7 @@ const ShareReplySchema = Struct({
   )
 })
 
-const Address = Struct({ node: Int, host: Text, port: Int })
+export const Address = Struct({ node: Int, host: Text, port: Int })
 
 export const ControlMessageSchema = Union([
   Struct({ _tag: Schema.tag("Heartbeat"), heartbeat: Heartbeat }),
@@ -243,10 +244,14 @@ export const ControlMessageSchema = Union([
   Struct({ _tag: Schema.tag("ShareReply"), id: Int, reply: ShareReplySchema })
 ])
 
+/** The first message of a `user` tunnel. Kafka's protocol follows it. */
+export const TunnelUser = Struct({ principal: Struct({ type: Text, name: Text, token: Flag }), host: Text })
+
 /** Fails to compile if a message type and its schema diverge. */
 export type Same<A, B> = [A] extends [B] ? ([B] extends [A] ? true : never) : never
 const typeChecks: ReadonlyArray<true> = [
   true satisfies Same<Message, typeof RaftMessage.Type>,
+  true satisfies Same<Requester, typeof TunnelUser.Type>,
   true satisfies Same<Entry, typeof LogEntry.Type>,
   true satisfies Same<PartitionReport, typeof ReportOfPartition.Type>,
   true satisfies Same<HeartbeatResponse, typeof HeartbeatResponseSchema.Type>,

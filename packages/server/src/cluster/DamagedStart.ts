@@ -16,8 +16,8 @@ import { CheckpointLost } from "../storage/manifest/Checkpoint.ts"
 import { WalCorrupt } from "../storage/wal/Wal.ts"
 import { SelfIdentity } from "./ClusterBootstrap.ts"
 import { readClusterFile, writeClusterFile } from "./ClusterFile.ts"
+import { type RebuildResponse, requestRebuildPlan } from "./RebuildPlans.ts"
 import { writeRebuildNote } from "./RebuildProgress.ts"
-import { type RebuildResponse, requestRebuildPlan } from "./RebuildTunnel.ts"
 
 export class RebuildRejected extends Data.TaggedError("RefillRefused")<{
   readonly damage: string

@@ -2,14 +2,13 @@
  * Transaction requests between nodes: verifying or adding partitions at a remote coordinator, and writing markers to
  * remote partitions.
  *
- * A request that times out fails with a retriable error code. All requests are idempotent, so they can be retried.
+ * A request without a response gets a retriable error code. All requests are idempotent, so they can be retried.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { Context, Effect, Layer } from "effect"
-import { makePeerRequests } from "../peer/PeerRequests.ts"
-import { PeerSwitch } from "../peer/PeerSwitch.ts"
-import type { Peers } from "../peer/Peers.ts"
+import { Context, Effect, Layer, type Scope } from "effect"
+import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
+import { PeerRpc, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
 
 type Codes = ReadonlyArray<ErrorCode>
 
@@ -17,7 +16,9 @@ export interface TransactionPeersShape {
   /** Sends a request to a node. Returns one error code per partition, in request order. */
   readonly ask: (node: number, question: TransactionRequest) => Effect.Effect<Codes>
   /** Sets the handler for requests from other nodes. */
-  readonly serve: (respond: (question: TransactionRequest) => Effect.Effect<Codes>) => Effect.Effect<void>
+  readonly serve: (
+    respond: (question: TransactionRequest) => Effect.Effect<Codes>
+  ) => Effect.Effect<void, never, Scope.Scope>
 }
 
 const countOf = ({ topics }: TransactionRequest): number =>
@@ -38,27 +39,20 @@ export const TransactionPeers = Context.Reference<TransactionPeersShape>("chroni
 })
 
 /** The implementation for a node in a cluster. */
-export const layerTransactionPeers: Layer.Layer<never, never, PeerSwitch | Peers> = Layer.effect(
+export const layerTransactionPeers: Layer.Layer<never, never, PeerRpc> = Layer.effect(
   TransactionPeers,
-  Effect.gen(function* () {
-    const requests = yield* makePeerRequests<TransactionRequest, Codes>({
-      name: "transaction request",
-      part: "transactions",
-      requestMessage: (id, question) => ({ _tag: "TransactionQuestion", id, question }),
-      responseMessage: (id, errorCodes) => ({ _tag: "TransactionCodes", id, errorCodes }),
-      unavailable: unavailableCodes
-    })
-    yield* requests.serve((question) => STANDALONE.ask(0, question))
-    yield* (yield* PeerSwitch).subscribe("transaction", {
-      tell: ({ from, message, parent }) =>
-        message._tag === "TransactionQuestion"
-          ? requests.onRequest(from, message.id, message.question, parent)
-          : requests.onResponse(message.id, message.errorCodes)
-    })
-    const ask = (node: number, question: TransactionRequest): Effect.Effect<Codes> =>
-      Effect.map(requests.ask(node, question), (codes) =>
-        codes.length === countOf(question) ? codes : unavailableCodes(question)
-      )
-    return { ask, serve: requests.serve }
+  Effect.map(PeerRpc, ({ call, serve }): TransactionPeersShape => {
+    const timeout = new GrowingTimeout(REQUEST_TIMEOUT_MS)
+    return {
+      ask: (node, request) => {
+        const unavailable = () => Effect.succeed(unavailableCodes(request))
+        const asked = call(node, "Transaction", { request }).pipe(
+          Effect.filterOrElse((codes) => codes.length === countOf(request), unavailable),
+          Effect.catchTag("PeerUnavailable", unavailable)
+        )
+        return timeout.limit(asked, unavailable)
+      },
+      serve: (respond) => serve("Transaction", ({ request }) => respond(request))
+    }
   })
 )

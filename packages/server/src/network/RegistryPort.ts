@@ -4,7 +4,6 @@
  * The port is bound before the node registers. The registry itself starts last, because it is a client of the node.
  */
 
-import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { REGISTRY_ENDPOINT } from "@chronik-effect/core/metadata/RegistryNodes.ts"
@@ -50,8 +49,6 @@ export interface RegistryPort {
   ) => SchemaVerdict | Effect.Effect<SchemaVerdict>
   /** Tries to read the topic, and waits briefly if it cannot. */
   readonly probe: Effect.Effect<RegistryHealth>
-  /** Accepts a tunnel through which another node forwards a write. */
-  readonly acceptTunnel: (handlers: ClientSocketHandlers) => ClientSocket | undefined
 }
 
 /** Undefined if the node runs no registry. */

@@ -7,7 +7,12 @@
 
 import type { ClientSocket } from "@chronik-effect/client/io/NetClient.ts"
 import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
-import { type ConnectionKind, encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
+import {
+  type ConnectionKind,
+  encodeHandshake,
+  type LinkKind,
+  type TunnelKind
+} from "@chronik-effect/core/peer/Handshake.ts"
 import type { NetSocket } from "../io/Net.ts"
 import { type Credentials, HandshakeAcceptor, type Step } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
@@ -17,7 +22,7 @@ export interface InboundEvents {
   /** Returns a reason to reject a peer even though it has authenticated, or undefined. */
   readonly rejects: (peer: PeerIdentity) => string | undefined
   readonly opened: (peer: PeerIdentity, kind: LinkKind) => void
-  readonly tunnel: TunnelService
+  readonly tunnel: (from: number, kind: TunnelKind) => TunnelService | undefined
   /** Delivers one message. An exception closes the connection, with the error as the reason. */
   readonly message: (peer: number, kind: LinkKind, bytes: Uint8Array, start: number, end: number) => void
   readonly drained: () => void
@@ -126,7 +131,7 @@ export class InboundPeer {
   #openService({ node }: PeerIdentity): string | undefined {
     const { kind } = this.#acceptor
     if (kind === "calls" || kind === "replicas") return undefined
-    this.#service = this.#events.tunnel(node, kind, {
+    this.#service = this.#events.tunnel(node, kind)?.(node, {
       data: (bytes) => this.#socket.writeAll(frame(FrameType.Payload, [bytes])),
       closed: () => this.#socket.endWriting()
     })

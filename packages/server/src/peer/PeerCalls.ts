@@ -1,15 +1,20 @@
 /**
- * Runs `effect/rpc` over the connections between nodes. Each call is a one-way msgpack envelope in a peer frame.
+ * Runs the one-way calls (`MessageRpcs`) over `effect/rpc`. Each call is a msgpack envelope in a peer frame.
  *
  * A call completes as soon as it is passed to the connection, and any response is a separate call in the other
  * direction. No call waits for a peer, so a broken connection leaves no pending state.
  *
  * The envelope is `[tag, payload]`, or `[tag, payload, [traceId, spanId, sampled]]` for a call that is part of a trace.
  * Older releases ignore the third element.
+ *
+ * On the `replicas` connection, `ReplicaCodec` serializes `Replicate`, and its handler runs in the socket's callback.
+ * The records are then views of the read buffer, where `effect/rpc` would copy them three times.
  */
 
+import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { PeerRpcs } from "@chronik-effect/core/peer/PeerRpcs.ts"
+import { MessageRpcs } from "@chronik-effect/core/peer/PeerRpcs.ts"
+import { decodeReplicaMessages } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import { Effect, Option, Queue, type Scope, type Tracer } from "effect"
 import { RpcClient, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
@@ -20,7 +25,7 @@ const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 /**
  * Payloads use their schema's binary encoding, because the msgpack serialization would encode their bytes as base64.
  */
-const payloadCodec = Effect.map(RpcSerialization.RpcSerialization, ({ codecFor }) => codecFor).pipe(
+export const payloadCodec = Effect.map(RpcSerialization.RpcSerialization, ({ codecFor }) => codecFor).pipe(
   Effect.provide(RpcSerialization.layerSchemaBinary())
 )
 
@@ -56,7 +61,7 @@ export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.S
         codecFor
       })
     )
-    const client = yield* RpcClient.make(PeerRpcs).pipe(Effect.provideService(RpcClient.Protocol, protocol))
+    const client = yield* RpcClient.make(MessageRpcs).pipe(Effect.provideService(RpcClient.Protocol, protocol))
     const run = Effect.runForkWith(yield* withoutParent(Effect.context<never>()))
     return {
       raft: (message) => void run(client.Raft({ message }, { discard: true })),
@@ -67,16 +72,12 @@ export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.S
 export interface Received {
   readonly raft: (from: number, message: PeerLanes["raft"]) => void
   readonly control: (from: number, message: PeerLanes["control"], parent: Tracer.AnySpan | undefined) => void
+  readonly replica: (from: number, message: PeerLanes["replica"]) => void
   readonly rejected: (from: number, message: string) => void
 }
 
-/**
- * Serves the calls of all peers. Returns a function that takes the bytes of one call, and throws a `ProtocolError` if
- * they are invalid.
- */
-export const serveCalls = (
-  received: Received
-): Effect.Effect<(from: number, bytes: Uint8Array) => void, never, Scope.Scope> =>
+/** Returns the transport of an `RpcServer`, and `take`, which passes it a client's message. */
+export const serverProtocol = (send: (response: RpcMessage.FromServerEncoded) => void) =>
   Effect.gen(function* () {
     const codecFor = yield* payloadCodec
     let take!: (clientId: number, message: RpcMessage.FromClientEncoded) => Effect.Effect<void>
@@ -85,7 +86,7 @@ export const serveCalls = (
       take = write
       return Effect.succeed({
         disconnects,
-        send: () => Effect.void,
+        send: (_: number, response: RpcMessage.FromServerEncoded) => Effect.sync(() => send(response)),
         end: () => Effect.void,
         clientIds: Effect.succeed(new Set<number>()),
         initialMessage: Effect.succeed(Option.none()),
@@ -96,13 +97,23 @@ export const serveCalls = (
         codecFor
       })
     })
-    const handlers = PeerRpcs.toLayer({
+    return { protocol, take }
+  })
+
+/** Takes the calls in one frame. Throws a `ProtocolError` if its bytes are invalid. */
+export type TakeFrame = (from: number, kind: LinkKind, bytes: Uint8Array, start: number, end: number) => void
+
+/** Serves the one-way calls of all peers. */
+export const serveCalls = (received: Received): Effect.Effect<TakeFrame, never, Scope.Scope> =>
+  Effect.gen(function* () {
+    const { protocol, take } = yield* serverProtocol(() => {})
+    const handlers = MessageRpcs.toLayer({
       Raft: ({ message }, { client }) => Effect.sync(() => received.raft(client.id, message)),
       Control: ({ message }, { client, remoteParentSpan }) =>
         Effect.sync(() => received.control(client.id, message, remoteParentSpan)),
-      Replicate: () => Effect.die("Replicate must use its own connection")
+      Replicate: ({ message }, { client }) => Effect.sync(() => received.replica(client.id, message))
     })
-    yield* RpcServer.make(PeerRpcs, {
+    yield* RpcServer.make(MessageRpcs, {
       disableFatalDefects: true,
       onInvalidRequest: ({ clientId, message }) => Effect.sync(() => received.rejected(clientId, message))
     }).pipe(
@@ -112,8 +123,9 @@ export const serveCalls = (
     )
     const run = Effect.runForkWith(yield* Effect.context<never>())
     let id = 0
-    return (from, bytes) => {
-      const [tag, payload, trace] = envelopeOf(bytes)
+    return (from, kind, bytes, start, end) => {
+      if (kind === "replicas") return decodeReplicaMessages(bytes, start, end, (one) => received.replica(from, one))
+      const [tag, payload, trace] = envelopeOf(bytes.slice(start, end))
       run(take(from, { _tag: "Request", id: id++, tag, payload, ...trace, headers: [], isNotification: true }))
     }
   })

@@ -39,9 +39,9 @@ export interface LinkParts {
 
 const CONNECT_MS_MAX = 1_000
 export const HANDSHAKE_MS_MAX = 2_000
-const PING_MS = 1_000
+export const PING_MS = 1_000
 /** A peer may miss a few pings, however short the session timeout is. */
-const SILENCE_MS_MIN = 3_000
+export const SILENCE_MS_MIN = 3_000
 /**
  * The delay before reconnecting after an established connection broke. It is short so that a crash is detected quickly:
  * a refused connection shows that the peer's process has exited.

@@ -5,9 +5,8 @@
 
 import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
-import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
+import type { ConnectionKind, LinkKind, TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { decodeReplicaMessages } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Context, Duration, Effect, Exit, Layer, Scope, type Tracer } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { monotonicMsOf, PeerClocks } from "../actor/WallClock.ts"
@@ -79,7 +78,7 @@ interface Outbound {
 
 class PeerLinks {
   handler = NO_HANDLER
-  tunnels: TunnelService = () => undefined
+  readonly tunnels = new Map<TunnelKind, TunnelService>()
   readonly outbound = new Map<number, Outbound>()
   readonly accepted = new Set<InboundPeer>()
   /** The peers that refused the last connection attempt. */
@@ -262,7 +261,7 @@ class PeerLinks {
    * Closes a peer's older connection of the same kind, so that a restarted peer does not have to wait for the old
    * connection to time out.
    */
-  replace(peer: number, kind: LinkKind, by: InboundPeer): void {
+  replace(peer: number, kind: ConnectionKind, by: InboundPeer): void {
     const reached = this.#reachedIncarnation(peer)
     for (const other of this.accepted) {
       if (other === by || other.peer?.node !== peer || other.kind !== kind) continue
@@ -301,8 +300,8 @@ class PeerLinks {
   }
 
   /**
-   * Closes the connections that have been idle for too long. Tunnels are exempt: they send no pings, and their
-   * service closes them.
+   * Closes the connections that have been idle for too long. Tunnels other than `requests` are exempt: they send no
+   * pings, and their service closes them.
    */
   sweep(): void {
     for (const connection of this.accepted) {
@@ -310,7 +309,7 @@ class PeerLinks {
       connection.isActive = false
       this.#idleMs.set(connection, idleMs)
       const idleMsMax = connection.peer === undefined ? SILENCE_MS : Math.max(SILENCE_MS, this.#sessionMs)
-      if (idleMs >= idleMsMax && !connection.isTunnel) connection.close()
+      if (idleMs >= idleMsMax && (!connection.isTunnel || connection.kind === "requests")) connection.close()
     }
   }
 }
@@ -333,9 +332,7 @@ const tunnelsOf = (links: PeerLinks, credentials: Credentials, connect: Connect)
             : "is not connected to this node"
         return Effect.fail(new ConnectFailed({ host, port, code: `node ${peer} ${reason}` }))
       }),
-    serve: (service) => {
-      links.tunnels = service
-    }
+    serve: (kind, service) => void links.tunnels.set(kind, service)
   }
 }
 
@@ -360,9 +357,10 @@ const make = (options: PeerLinksOptions) =>
     const clock = yield* Effect.clockWith(Effect.succeed)
     const clocks = yield* PeerClocks
     const listening = yield* listen({ host: options.host, port: options.port })
-    const call = yield* serveCalls({
+    const take = yield* serveCalls({
       raft: (from, message) => links.handler.receive(from, "raft", message),
       control: (from, message, parent) => links.handler.receive(from, "control", message, parent),
+      replica: (from, message) => links.handler.receive(from, "replica", message),
       rejected: (from, message) => warn(`Cannot decode a call from node ${from}: ${message}`)
     })
     listening.accept((socket) => {
@@ -374,11 +372,14 @@ const make = (options: PeerLinksOptions) =>
           links.handler.introduced?.(peer)
           links.retryNow(peer.node)
         },
-        tunnel: (from, kind, handlers) => links.tunnels(from, kind, handlers),
+        tunnel: (from, kind) => {
+          // A request that is delayed on the old connection must not run after its retry.
+          if (kind === "requests") links.replace(from, kind, connection)
+          return links.tunnels.get(kind)
+        },
         message: (from, kind, bytes, start, end) => {
           countGarbage(end - start)
-          if (kind === "calls") call(from, bytes.slice(start, end))
-          else decodeReplicaMessages(bytes, start, end, (message) => links.handler.receive(from, "replica", message))
+          take(from, kind, bytes, start, end)
         },
         drained: () => links.handler.drained(),
         closed: () => {

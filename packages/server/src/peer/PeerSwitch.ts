@@ -4,14 +4,13 @@
  *
  * `PeerSwitch` also records the peers' identities. A new node needs them to find out whether a cluster exists.
  */
-import { type MembershipView, maySend } from "@chronik-effect/core/node/Membership.ts"
+import { isMember, type MembershipView, maySend } from "@chronik-effect/core/node/Membership.ts"
 import type {
   ControllerMessage,
   ForwardMessage,
   PeerLane,
   PeerLanes,
-  ShareMessage,
-  TransactionMessage
+  Revision0Message
 } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Effect, Layer, type Scope, type Tracer } from "effect"
 import type { Recipient } from "../actor/Actor.ts"
@@ -32,8 +31,7 @@ export interface PeerEvents {
   readonly replica: PeerLanes["replica"]
   readonly forward: Received<"Forward", ForwardMessage>
   readonly controller: Received<"Control", ControllerMessage>
-  readonly transaction: Received<"Transaction", TransactionMessage>
-  readonly share: Received<"Share", ShareMessage>
+  readonly revision0: Received<"Revision0", Revision0Message>
   /** This node has connected to a peer, which is now in `identities`. */
   readonly connected: { readonly _tag: "Connected"; readonly node: number }
   /** A peer has connected to this node, and is now in `senders`. */
@@ -57,6 +55,8 @@ export class PeerSwitch extends Context.Service<
      * drops the replica messages of a stale incarnation, because its disk is not the one that counts (rule 18).
      */
     readonly restrictTo: (members: MembershipView, isStale: (peer: PeerIdentity) => boolean) => void
+    /** False for all nodes until `restrictTo` is called. */
+    readonly isMember: (node: number) => boolean
     /**
      * Returns the latest pre-vote request of each node that arrived before Raft subscribed. If they were dropped, a new
      * cluster would have to wait for the senders to retry.
@@ -82,8 +82,7 @@ class Subscriptions {
     replica: [],
     forward: [],
     controller: [],
-    transaction: [],
-    share: [],
+    revision0: [],
     connected: [],
     introduced: [],
     disconnected: [],
@@ -125,10 +124,9 @@ const make = (peers: Peers["Service"]): PeerSwitch["Service"] => {
         return topics.publish("forward", { _tag: "Forward", from, message, parent })
       case "TransactionQuestion":
       case "TransactionCodes":
-        return topics.publish("transaction", { _tag: "Transaction", from, message, parent })
       case "ShareCall":
       case "ShareReply":
-        return topics.publish("share", { _tag: "Share", from, message, parent })
+        return topics.publish("revision0", { _tag: "Revision0", from, message, parent })
       default:
         return topics.publish("controller", { _tag: "Control", from, message, parent })
     }
@@ -166,6 +164,7 @@ const make = (peers: Peers["Service"]): PeerSwitch["Service"] => {
       members = view
       isStale = staleCheck
     },
+    isMember: (node) => members !== undefined && isMember(members, node),
     takeEarlyPreVotes: () => {
       const preVotes = [...earlyPreVotes.values()]
       earlyPreVotes.clear()

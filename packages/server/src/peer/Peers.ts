@@ -10,6 +10,8 @@
  * bytes, and the state machines resend what they need. A broken connection is reported, because all messages in flight
  * may be lost.
  *
+ * Calls with a response use a third connection (`PeerRpc`).
+ *
  * This service does not interpret messages, and does not decide which nodes are up or which node leads.
  */
 
@@ -48,7 +50,7 @@ export interface PeerIdentity {
  * The accepting end of a tunnel. `handlers` send to the initiator, and the returned socket receives the initiator's
  * bytes. Returning undefined rejects the tunnel.
  */
-export type TunnelService = (from: number, kind: TunnelKind, handlers: ClientSocketHandlers) => ClientSocket | undefined
+export type TunnelService = (from: number, handlers: ClientSocketHandlers) => ClientSocket | undefined
 
 /**
  * Tunnels: two-way connections over the peer port to a service of another node. They are authenticated and encrypted
@@ -65,8 +67,8 @@ export class PeerTunnels extends Context.Service<
       kind: TunnelKind,
       handlers: ClientSocketHandlers
     ) => Effect.Effect<ClientSocket, ConnectFailed>
-    /** Starts accepting tunnels. Called once, at startup. */
-    readonly serve: (service: TunnelService) => void
+    /** Starts accepting tunnels of one kind. */
+    readonly serve: (kind: TunnelKind, service: TunnelService) => void
   }
 >()("chronik/PeerTunnels") {}
 

@@ -17,16 +17,16 @@ import type { RegistryRequest, RegistryResponse } from "../client/schemas/Regist
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
 import type { RegistryHealth, RegistryPort } from "../network/RegistryPort.ts"
-import { PeerTunnels } from "../peer/Peers.ts"
+import { PeerRpc } from "../peer/PeerRpc.ts"
 import { AUDITED_API, withPermissions } from "./Access.ts"
 import { makeWriteLimits, withinRequestTime } from "./RequestLimits.ts"
 import { SchemaLog } from "./SchemaLog.ts"
-import { makeWriter, type Write } from "./SchemaWriter.ts"
+import { makeWriter, type Write, writeFailed } from "./SchemaWriter.ts"
 import { sharingRuns } from "./SharedRuns.ts"
 import { attempt, makeRunners, type RunTask } from "./Tasks.ts"
 import { makeParameterWarnings } from "./UnknownParameters.ts"
 import { makeValidate } from "./Validation.ts"
-import { makeWrites, WRITE_MS_MAX } from "./Writes.ts"
+import { type Forward, makeWrites, WRITE_MS_MAX } from "./Writes.ts"
 
 export interface Registry extends Omit<RegistryPort, "url"> {
   /** Serves a request of the REST API. Without a requester, it has the node's own permissions. */
@@ -73,25 +73,22 @@ const probe = Effect.fnUntraced(function* (log: SchemaLog): Effect.fn.Return<Reg
   return Option.isSome(yield* Effect.timeoutOption(log.catchUp, PROBE_MS)) ? "readable" : "unreadable"
 })
 
-/** Returns both ends of forwarding, or undefined on a standalone node. */
-const makeForwarding = Effect.fnUntraced(function* (
-  write: Write,
-  clusterId: string,
-  fork: <A>(effect: Effect.Effect<A>) => Fiber.Fiber<A>
-) {
-  const tunnels = Option.getOrUndefined(yield* Effect.serviceOption(PeerTunnels))
-  if (tunnels === undefined) return undefined
-  const { acceptTunnel, makeForward } = yield* Effect.promise(() => import("./Forwarding.ts"))
+/** Serves the writes of other nodes, and returns the function that forwards one. A standalone node has none. */
+const makeForward = Effect.fnUntraced(function* (write: Write, clusterId: string) {
+  const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
+  if (peers === undefined) return undefined
   const handle = (request: RegistryRequest) =>
     attempt(() => planOf(request, UNRESTRICTED, { clusterId, isForwarded: true })).pipe(
       Effect.flatMap(({ run }) => write(run)),
       Effect.map((body): RegistryResponse => ({ status: 200, body })),
       Effect.catch((error) => (error instanceof RegistryError ? Effect.succeed(error.response) : Effect.fail(error)))
     )
-  return {
-    send: makeForward(tunnels),
-    accept: acceptTunnel(handle, fork)
-  }
+  yield* peers.serve("WriteSchemas", handle)
+  const forward: Forward = (node, { method, url, body }) =>
+    Effect.mapError(peers.call(node, "WriteSchemas", { method, url, body }), (error) =>
+      error._tag === "WriteFailed" ? error : writeFailed(error.message, error.reason !== "lost")
+    )
+  return forward
 })
 
 export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
@@ -105,8 +102,7 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
   const runFork = Effect.runForkWith(yield* Effect.context<Scope.Scope>())
   const inScope = Fiber.runIn(yield* Effect.scope)
   const fork = <A>(effect: Effect.Effect<A>): Fiber.Fiber<A> => inScope(runFork(effect))
-  const forwarding = yield* makeForwarding(write, clusterId, fork)
-  const writeAtLeader = yield* makeWrites(log, write, forwarding?.send)
+  const writeAtLeader = yield* makeWrites(log, write, yield* makeForward(write, clusterId))
   const read = makeRead(log, runners.reads)
   const withinWriteLimits = makeWriteLimits()
   const warnAboutParameters = makeParameterWarnings()
@@ -159,7 +155,6 @@ export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string,
     respond,
     probe: probe(log),
     validate: makeValidate(log),
-    acceptTunnel: (handlers) => forwarding?.accept(handlers),
     authenticator: yield* CurrentAuthenticator
   }
   return registry

@@ -71,8 +71,7 @@ export const layerPort = (connectionsMax: number) =>
           url: config.broker.text("schema.registry.url") || url,
           validate: (...batch) =>
             running.registry === undefined ? retriable("the node is starting") : running.registry.validate(...batch),
-          probe: Effect.suspend(() => running.registry?.probe ?? Effect.succeed("unreadable" as const)),
-          acceptTunnel: (handlers) => running.registry?.acceptTunnel(handlers)
+          probe: Effect.suspend(() => running.registry?.probe ?? Effect.succeed("unreadable" as const))
         }),
         Context.add(BuiltInRegistry, (request, user) =>
           Effect.suspend(() => running.registry?.respond(request, user) ?? Effect.succeed(NOT_RUNNING.response))

@@ -1,6 +1,6 @@
 /** Takes a write to the node that leads `_schemas`, and tries again while the leadership is changing. */
 import { runsRegistry, SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
-import type { WriteFailed } from "@chronik-effect/core/peer/RegistryRpcs.ts"
+import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
 import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"

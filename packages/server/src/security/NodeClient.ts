@@ -15,7 +15,6 @@ import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
 import { makeCertificates } from "../network/Certificates.ts"
 import { PeerTunnels } from "../peer/Peers.ts"
 import { nodeLogin } from "./NodeLogin.ts"
-import { openUserTunnel } from "./UserTunnel.ts"
 
 interface NodeAddress {
   readonly nodeId: number
@@ -63,7 +62,10 @@ export const makeNodeAccess = Effect.fnUntraced(function* (
       const broker = brokers.get(host)
       return broker === undefined || tunnels === undefined
         ? Effect.fail(new ConnectFailed({ host, port, code: "it is not a node of this cluster" }))
-        : openUserTunnel(tunnels, broker.nodeId, user, handlers)
+        : Effect.flatMap(
+            Effect.promise(() => import("./UserTunnel.ts")),
+            ({ openUserTunnel }) => openUserTunnel(tunnels, broker.nodeId, user, handlers)
+          )
     }
     return { reach, connect }
   }

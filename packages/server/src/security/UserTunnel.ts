@@ -4,10 +4,14 @@
  * It has a kind of tunnel to itself. An older node therefore rejects it, and cannot mistake it for the node's own.
  */
 import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
+import { TunnelUser } from "@chronik-effect/core/peer/PeerSchemas.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
-import { Effect } from "effect"
+import { Effect, Schema } from "effect"
+import { SchemaBinary } from "effect/encoding"
 import type { KafkaListener } from "../network/KafkaListener.ts"
 import type { PeerTunnels } from "../peer/Peers.ts"
+
+const Header = SchemaBinary.toCodec(TunnelUser)
 
 export const openUserTunnel = (
   tunnels: PeerTunnels["Service"],
@@ -16,7 +20,7 @@ export const openUserTunnel = (
   handlers: ClientSocketHandlers
 ): Effect.Effect<ClientSocket, ConnectFailed> =>
   Effect.tap(tunnels.open(node, "user", handlers), (socket) =>
-    Effect.sync(() => socket.write([new TextEncoder().encode(JSON.stringify({ principal, host }))]))
+    Effect.sync(() => socket.write([Schema.encodeSync(Header)({ principal, host })]))
   )
 
 export const acceptUserTunnel = (
@@ -27,7 +31,7 @@ export const acceptUserTunnel = (
   return {
     write: (parts, sent) => {
       if (socket !== undefined) return socket.write(parts, sent)
-      const { principal, host } = JSON.parse(new TextDecoder().decode(parts[0])) as Requester
+      const { principal, host } = Schema.decodeUnknownSync(Header)(parts[0])
       socket = connect(principal, handlers, host)
       sent?.()
     },

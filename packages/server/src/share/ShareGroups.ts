@@ -7,7 +7,7 @@ import type { ShareCall, ShareInspection, ShareReply } from "@chronik-effect/cor
 import { keyOf, type ShareRequest, type ShareResult } from "@chronik-effect/core/share/ShareRequest.ts"
 import { ShareStatistics } from "@chronik-effect/core/share/ShareStatistics.ts"
 import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
-import { Context, Effect, FiberSet, Layer, Semaphore } from "effect"
+import { Context, Effect, FiberSet, Layer, Option, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
@@ -15,16 +15,16 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { REQUEST_TIMEOUT_MS } from "../peer/PeerRequests.ts"
+import { PeerRpc, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { appendDeadLetters } from "./DeadLetters.ts"
 import { deletionWarner } from "./DeletionWarnings.ts"
 import { ShareActor } from "./ShareActor.ts"
 import { ShareMemory } from "./ShareMemory.ts"
-import { SharePeers, UNAVAILABLE } from "./SharePeers.ts"
 import { progressOf, type ShareProgress } from "./ShareProgress.ts"
 import type { ShareServices } from "./ShareServices.ts"
 
+const UNAVAILABLE: ShareReply = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, partitions: [] }
 const COLD_READS_MAX = 4
 const REFUND_TIMEOUT_MS = 5_000
 const DELETION_CHECK_MS_MIN = 1_000
@@ -131,7 +131,7 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
   const { nodeId, isEmbedded = false, durability } = yield* NodeConfig
   const partitions = yield* Partitions
   const coordinator = yield* GroupCoordinator
-  const peers = yield* SharePeers
+  const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
   const clock = yield* Effect.clockWith(Effect.succeed)
   const now = (): number => Number(clock.monotonicTimeNanosUnsafe()) / 1e6
 
@@ -144,14 +144,14 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
     const inspected = call.partitions.flatMap((id) => inspect(partitions, actors.get(call.groupId), id) ?? [])
     return Effect.succeed({ errorCode: ErrorCode.NONE, partitions: [], inspected })
   }
-  const unavailable = Effect.succeed(UNAVAILABLE)
+  const unavailable = () => Effect.succeed(UNAVAILABLE)
   const timeout = new GrowingTimeout(REQUEST_TIMEOUT_MS)
   const call: ShareServices["call"] = (node, request) => {
     if (peers === undefined) return serve(request)
-    if (node !== nodeId) return node < 0 ? unavailable : peers.ask(node, request)
-    return timeout.limit(serve(request), () => unavailable)
+    const reply = node === nodeId ? serve(request) : Effect.catch(peers.call(node, "Share", { request }), unavailable)
+    return timeout.limit(reply, unavailable)
   }
-  if (peers !== undefined) yield* peers.serve(serve)
+  if (peers !== undefined) yield* peers.serve("Share", ({ request }) => serve(request))
 
   const services: ShareServices = {
     metadata: yield* MetadataStore,

@@ -79,7 +79,7 @@ class World {
     nowMs: () => now / 1_000 + Math.sin(now),
     // The cast narrows the generic result to the only call that the builder makes.
     callNode: ((node, call) =>
-      call._tag !== "ReplicaWrites" || this.frozen.has(node)
+      !("writes" in call.payload) || this.frozen.has(node)
         ? Effect.fail(new NoResponse({ state: "silent", message: "frozen" }))
         : Effect.succeed(
             call.payload.writes.map((write) => replicaWrite(this.followers.get(node)!, write))

@@ -26,9 +26,10 @@ const received = (bytes: Uint8Array) =>
     const take = yield* serveCalls({
       raft: (_, message) => Queue.offerUnsafe(calls, message),
       control: (_, message, parent) => Queue.offerUnsafe(calls, { message, parent }),
+      replica: (_, message) => Queue.offerUnsafe(calls, message),
       rejected: (_, reason) => Queue.offerUnsafe(calls, reason)
     })
-    take(2, bytes)
+    take(2, "calls", bytes, 0, bytes.length)
     return yield* Queue.take(calls)
   }).pipe(Effect.scoped, Effect.runPromise)
 

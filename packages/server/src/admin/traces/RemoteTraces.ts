@@ -40,7 +40,7 @@ export const tracesOfNode = (
 
 /**
  * Merges this node's traces with those of the others, including nodes that join later. Each node is polled separately,
- * so a frozen one delays no other. A tunnel has no backpressure, so the nodes cannot push their traces.
+ * so a frozen one delays no other. A connection has no backpressure, so the nodes cannot push their traces.
  */
 export const followNodes = <E>(
   own: Stream.Stream<Trace, E>,

@@ -7,6 +7,7 @@ import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { isClient, TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { latencyMs } from "@chronik-effect/core/admin/TraceTime.ts"
+import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Effect, Stream } from "effect"
 import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
@@ -15,7 +16,6 @@ import { At, endOf, latencyMicros, startOf } from "../../observe/Rows.ts"
 import { followLog } from "../Following.ts"
 import { keyOf } from "./ApiFilter.ts"
 import { inFlightHandlers } from "./InFlight.ts"
-import type { NewTracesAsked, TraceCall } from "./OtherNodes.ts"
 import { followNodes, tracesOfNode } from "./RemoteTraces.ts"
 import { replicaWrite, traceMaker } from "./TraceMaker.ts"
 
@@ -113,7 +113,10 @@ const ownTraces = Effect.map(traceMaker, ({ sources, tracesOf }) => {
           )
         )
       ),
-    since: Effect.fnUntraced(function* ({ position, followedMs, ...filter }: NewTracesAsked, receivedMicros: number) {
+    since: Effect.fnUntraced(function* (
+      { position, followedMs, ...filter }: PayloadOf<"NewTraces">,
+      receivedMicros: number
+    ) {
       const isWanted = yield* filterOf(filter)
       const { count } = recorder
       // The count starts again when the node restarts.
@@ -167,23 +170,10 @@ export const traceHandlers = Effect.gen(function* () {
   }
 })
 
-/** Responds to another node's call. */
-export const tunnelHandler = Effect.gen(function* () {
+/** The handlers of other nodes' calls. */
+export const peerHandlers = Effect.gen(function* () {
   const { Traces, ReplicaWrites } = yield* traceHandlers
   const { ownInFlight } = yield* inFlightHandlers
   const { since } = yield* ownTraces
-  return (call: TraceCall, receivedMicros: number): Effect.Effect<unknown, unknown> => {
-    switch (call._tag) {
-      case "Traces":
-        return Traces(call.payload)
-      case "ReplicaWrites":
-        return ReplicaWrites(call.payload)
-      case "OwnInFlight":
-        return ownInFlight(call.payload)
-      case "NewTraces":
-        return since(call.payload, receivedMicros)
-      default:
-        return Effect.fail(new NotFound({ message: "The call is from a newer release." }))
-    }
-  }
+  return { Traces, ReplicaWrites, ownInFlight, since }
 })

@@ -11,6 +11,7 @@ import { ControllerRequests } from "../../metadata/ControllerRequests.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { KafkaListener } from "../../network/KafkaListener.ts"
 import { NodeHealth, type ProblemList } from "../../observe/NodeHealth.ts"
+import { PeerRpc } from "../../peer/PeerRpc.ts"
 import { PeerTunnels } from "../../peer/Peers.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import type { Harness } from "../Harness.ts"
@@ -127,7 +128,8 @@ export class ClusterNode extends TestNode {
       const started = Context.get(services, Started)
       const { nodeRef } = started
       const tunnels = this.#tunnels.over(Context.get(services, PeerTunnels))
-      nodeRef.node &&= Context.add(nodeRef.node, PeerTunnels, tunnels)
+      const calls = this.#tunnels.overCalls(Context.get(services, PeerRpc))
+      nodeRef.node &&= nodeRef.node.pipe(Context.add(PeerTunnels, tunnels), Context.add(PeerRpc, calls))
       this.#view = {
         metadata: Context.get(services, MetadataStore),
         partitions: Context.get(services, Partitions),

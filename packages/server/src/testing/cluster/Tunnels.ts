@@ -1,10 +1,12 @@
 /**
- * The tunnels through which the admin client reaches other nodes. They fail as soon as the other node is
+ * The tunnels and calls through which the admin client reaches other nodes. They fail as soon as the other node is
  * unreachable, so that a call retries at the new leader instead of waiting for its timeout.
  */
 
 import { ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
+import { PeerUnavailable } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Deferred, Effect } from "effect"
+import type { Call, PeerRpc } from "../../peer/PeerRpc.ts"
 import type { PeerTunnels } from "../../peer/Peers.ts"
 import { peerAddressOf } from "./PeerNetwork.ts"
 
@@ -18,6 +20,16 @@ export class Tunnels {
 
   closeBroken(): void {
     for (const tunnel of this.#open) if (!this.#canReach(tunnel.peer)) tunnel.close()
+  }
+
+  overCalls(peers: PeerRpc["Service"]): PeerRpc["Service"] {
+    const call: Call = (peer, tag, payload) =>
+      Effect.suspend(() =>
+        this.#canReach(peer)
+          ? peers.call(peer, tag, payload)
+          : Effect.fail(new PeerUnavailable({ reason: "unreachable", message: "it is paused or cut off" }))
+      )
+    return { ...peers, call }
   }
 
   over(tunnels: PeerTunnels["Service"]): PeerTunnels["Service"] {

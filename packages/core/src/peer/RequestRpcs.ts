@@ -1,0 +1,118 @@
+/** The calls between nodes that have a response. Only members of the cluster may make them. */
+import { Rpc, RpcGroup } from "effect/rpc"
+import * as Schema from "effect/Schema"
+import { ApiNameAsked } from "../admin/KafkaNames.ts"
+import * as Admin from "../admin/TraceRpcs.ts"
+import { Address, KafkaError, ShareCallSchema, ShareReplySchema, TransactionRequestSchema } from "./PeerSchemas.ts"
+
+const { Array: List, Boolean: Flag, Finite, Int, NullOr, String: Text, Struct, Union } = Schema
+
+/** A call got no result from its handler. Every call can fail with this error. */
+export class PeerUnavailable extends Schema.TaggedError<PeerUnavailable>()("PeerUnavailable", {
+  /**
+   * - `unreachable`: there is no connection.
+   * - `silent`: the node does not respond to a new connection.
+   * - `unsupported`: the node's release lacks the call.
+   * - `rejected`: the node is starting or overloaded, or the caller is not a member.
+   * - `lost`: the connection broke or the handler crashed. Only in this case may the call have had an effect.
+   */
+  reason: Schema.Literals(["unreachable", "silent", "unsupported", "rejected", "lost"]),
+  /** A sentence fragment. */
+  message: Text
+}) {}
+
+/** Returns one error code per partition, in request order. */
+const Transaction = Rpc.make("Transaction", {
+  payload: { request: TransactionRequestSchema },
+  success: List(KafkaError),
+  error: PeerUnavailable
+})
+
+const Share = Rpc.make("Share", {
+  payload: { request: ShareCallSchema },
+  success: ShareReplySchema,
+  error: PeerUnavailable
+})
+
+/** No response is known. If `isUnchanged` is false, the write may still be committed. */
+export const WriteFailed = Schema.TaggedStruct("WriteFailed", { isUnchanged: Flag, reason: Text })
+export type WriteFailed = typeof WriteFailed.Type
+
+/** Passes a write to the schema registry's writer. The calling node has authorized it. */
+export const WriteSchemas = Rpc.make("WriteSchemas", {
+  payload: { method: Text, url: Text, body: Schema.optional(Text) },
+  success: Struct({ status: Int, body: Text }),
+  error: Union([WriteFailed, PeerUnavailable])
+})
+
+/** Asks whether the caller may discard its damaged directory. The result extends a `RebuildPlan`. */
+export const PlanRebuild = Rpc.make("PlanRebuild", {
+  payload: { directoryId: Text },
+  success: Struct({
+    obstacle: NullOr(Struct({ reason: Text, isFinal: Flag })),
+    streams: List(Int),
+    sources: List(Int),
+    node: Int,
+    /** The end offset of the metadata that the plan is based on. */
+    offset: Int,
+    /** All registered nodes. The damaged node's command line may not list them all. */
+    peers: List(Address),
+    /** The controller's state, with times from its own clock. Null on other nodes. */
+    control: NullOr(Struct({ term: Int, nowMs: Finite, confirmedMs: Finite }))
+  }),
+  error: PeerUnavailable
+})
+
+/** The admin API's open unions accept every string, but only a plain string has a binary encoding. */
+const asText = <Name extends string>(_: Schema.Codec<Name>) => Text as unknown as Schema.Codec<Name>
+const api = Schema.optional(asText(ApiNameAsked))
+const Span = Struct({ ...Admin.TraceSpan.fields, kind: asText(Admin.TraceSpan.fields.kind) })
+const Trace = Struct({ ...Admin.Trace.fields, api: Text, error: NullOr(Text), spans: List(Span) })
+const InFlightRequest = Struct({ ...Admin.InFlightRequest.fields, api: Text })
+const FilterError = Union([Schema.TaggedStruct("InvalidInput", { message: Text }), PeerUnavailable])
+
+export const Traces = Rpc.make("Traces", {
+  payload: { ...Admin.Traces.payloadSchema.fields, api },
+  success: List(Trace),
+  error: FilterError
+})
+
+export const ReplicaWrites = Admin.ReplicaWrites.setError(
+  Union([Schema.TaggedStruct("NotFound", { message: Text }), PeerUnavailable])
+)
+
+export const OwnInFlight = Rpc.make("OwnInFlight", {
+  payload: { ...Admin.InFlight.payloadSchema.fields, api },
+  success: Struct({ requests: List(InFlightRequest), omitted: Int, fsyncMs: Finite }),
+  error: FilterError
+})
+
+const NewTraces = Rpc.make("NewTraces", {
+  payload: {
+    ...Admin.FollowTraces.payloadSchema.fields,
+    api,
+    /** The `position` of the last response, or 0. */
+    position: Int,
+    /** The time since the reader began to follow. Requests that ended before that are not new. */
+    followedMs: Finite
+  },
+  success: Struct({ traces: List(Trace), position: Int }),
+  error: FilterError
+})
+
+export const RequestRpcs = RpcGroup.make(
+  Transaction,
+  Share,
+  WriteSchemas,
+  PlanRebuild,
+  Traces,
+  ReplicaWrites,
+  OwnInFlight,
+  NewTraces
+).annotateRpcs(Rpc.TracingEnabled, "none")
+
+type ByTag = Rpc.ByTag<RpcGroup.Rpcs<typeof RequestRpcs>>
+export type CallTag = keyof ByTag
+export type PayloadOf<Tag extends CallTag> = ByTag[Tag]["payloadSchema"]["Type"]
+export type SuccessOf<Tag extends CallTag> = ByTag[Tag]["successSchema"]["Type"]
+export type ErrorOf<Tag extends CallTag> = ByTag[Tag]["errorSchema"]["Type"] | PeerUnavailable

@@ -1,0 +1,278 @@
+/** Calls between two nodes, with the real peer protocol on a network in memory. */
+import { Addresses } from "@chronik-effect/client/io/NetClient.ts"
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
+import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
+import { RequestRpcs } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Arbitrary, Context, Deferred, Effect, Exit, Fiber, Layer, Logger, Queue, Scope, type Tracer } from "effect"
+import { TestClock } from "effect/testing"
+import { layerTransactionPeers, TransactionPeers } from "../../src/coordinator/TransactionPeers.ts"
+import { Ports } from "../../src/io/Net.ts"
+import * as PeerLinks from "../../src/peer/PeerLinks.ts"
+import { PeerRpc } from "../../src/peer/PeerRpc.ts"
+import { PeerSwitch } from "../../src/peer/PeerSwitch.ts"
+import { Peers, PeerTunnels } from "../../src/peer/Peers.ts"
+import { UNSENT_REQUESTS_MAX } from "../../src/peer/rpc/Connection.ts"
+import { INCOMING_REQUESTS_MAX } from "../../src/peer/rpc/Handlers.ts"
+import { layerPeerRpc } from "../../src/peer/rpc/Layer.ts"
+import { PeerNetwork, peerAddressOf } from "../../src/testing/cluster/PeerNetwork.ts"
+
+const NONE = [ErrorCode.NONE]
+const RETRY = [ErrorCode.COORDINATOR_NOT_AVAILABLE]
+const WRITE = { method: "POST", url: "/" }
+const OK = { status: 200, body: "1" }
+const about = (producerId: number): TransactionRequest => ({
+  _tag: "Verify",
+  transactionalId: "t",
+  producerId,
+  producerEpoch: 0,
+  topics: [{ name: "t", partitions: [0] }]
+})
+const begin = <A, E>(effect: Effect.Effect<A, E>) => Effect.forkChild(effect, { startImmediately: true })
+const poll = Effect.promise(() => new Promise(setImmediate))
+const until = (isDone: () => boolean) => Effect.repeat(poll, { until: isDone })
+
+const startNode = Effect.fnUntraced(function* (network: PeerNetwork, node: number, revision: number) {
+  const { listening, connect, close: crash } = network.attach(node)
+  const identity = () => ({ node, directoryId: `d${node}`, clusterId: null, holdsMetadata: false })
+  const services = yield* layerTransactionPeers.pipe(
+    Layer.provideMerge(layerPeerRpc(0)),
+    Layer.provideMerge(PeerSwitch.layer),
+    Layer.provideMerge(
+      Layer.effect(
+        Peers,
+        Effect.map(Peers, (peers) => ({ ...peers, revisionOf: () => revision }))
+      )
+    ),
+    Layer.provideMerge(PeerLinks.layer({ ...peerAddressOf(node), secret: undefined, identity })),
+    Layer.provide(Logger.layer([])),
+    Layer.build,
+    Effect.provideService(Ports, () => Effect.succeed(listening)),
+    Effect.provideService(Addresses, connect)
+  )
+  const voters = [1, 2].map((id) => ({ node: id, directoryId: `d${id}` }))
+  const { restrictTo, subscribe } = Context.get(services, PeerSwitch)
+  restrictTo({ image: () => emptyImage("c"), configuration: () => ({ voters, learners: [] }) }, () => false)
+  const [peers, { open }] = [Context.get(services, Peers), Context.get(services, PeerTunnels)]
+  const { ask } = Context.get(services, TransactionPeers)
+  return { ...Context.get(services, PeerRpc), peers, open, subscribe, ask, voters, crash }
+})
+
+/** Each node takes the other for one of this revision. */
+const startPair = Effect.fnUntraced(function* (revision = 1) {
+  const network = new PeerNetwork([1, 2], () => true)
+  const [one, two] = [yield* startNode(network, 1, revision), yield* startNode(network, 2, revision)]
+  one.peers.reach([peerAddressOf(2)])
+  two.peers.reach([peerAddressOf(1)])
+  yield* until(() => one.peers.isConnected(2) && two.peers.isConnected(1))
+  const running = { count: 0 }
+  const hang = () =>
+    Effect.acquireUseRelease(
+      Effect.sync(() => running.count++),
+      () => Effect.never,
+      () => Effect.sync(() => running.count--)
+    )
+  return { network, one, two, hang, untilHanging: (count: number) => until(() => running.count === count) }
+})
+
+describe.each([0, 1])("revision %i", (revision) => {
+  it.effect("carries values of every call's schemas", () =>
+    Effect.gen(function* () {
+      const { one, two } = yield* startPair(revision)
+      const samples = (schema: Parameters<typeof Arbitrary.schema>[0]) =>
+        Effect.map(Arbitrary.sampleEffect(Arbitrary.schema(schema), { count: 5, size: 3, seed: 1 }), (values) =>
+          values.map((value) => portable(value) as never)
+        )
+      for (const { _tag, payloadSchema, successSchema } of RequestRpcs.requests.values()) {
+        const results = yield* samples(successSchema)
+        for (const [i, payload] of (yield* samples(payloadSchema)).entries()) {
+          const received: Array<unknown> = []
+          yield* two.serve(_tag, (...all) =>
+            Effect.as(
+              Effect.sync(() => received.push(...all)),
+              results[i]!
+            )
+          )
+          const result = yield* Effect.catch(one.call(2, _tag, payload), Effect.succeed)
+          if (revision === 0 && _tag === "NewTraces") expect(result).toMatchObject({ reason: "unsupported" })
+          else expect(portable([result, ...received]), _tag).toEqual([results[i], payload, 1])
+        }
+      }
+    })
+  )
+
+  it.effect("gives each call of a burst its own typed error", () =>
+    Effect.gen(function* () {
+      const { one, two } = yield* startPair(revision)
+      const failure = (reason: string) => ({ _tag: "WriteFailed", isUnchanged: true, reason }) as const
+      yield* two.serve("WriteSchemas", ({ url }) => Effect.fail(failure(url)))
+      const urls = Array.from({ length: 50 }, (_, i) => `/${i}`)
+      const calls = urls.map((url) => Effect.flip(one.call(2, "WriteSchemas", { ...WRITE, url })))
+      expect(yield* Effect.all(calls, { concurrency: "unbounded" })).toEqual(urls.map(failure))
+    })
+  )
+
+  it.effect("fails pending calls as lost if the connection breaks, and later calls as unreachable", () =>
+    Effect.gen(function* () {
+      const { one, two, hang, untilHanging } = yield* startPair(revision)
+      yield* two.serve("Transaction", hang)
+      yield* two.serve("WriteSchemas", hang)
+      const write = Effect.flip(one.call(2, "WriteSchemas", WRITE))
+      const pending = [
+        yield* begin(write),
+        yield* begin(Effect.flip(one.call(2, "Transaction", { request: about(1) })))
+      ]
+      yield* untilHanging(2)
+      two.crash()
+      expect(yield* Fiber.joinAll(pending)).toMatchObject(Array(2).fill({ _tag: "PeerUnavailable", reason: "lost" }))
+      yield* until(() => !one.peers.isConnected(2))
+      expect(yield* write).toMatchObject({ reason: "unreachable" })
+    })
+  )
+
+  it.effect("ends a handler with its call, or with its scope", () =>
+    Effect.gen(function* () {
+      const { one, two, hang, untilHanging } = yield* startPair(revision)
+      const scope = Scope.makeUnsafe()
+      yield* Scope.provide(two.serve("WriteSchemas", hang), scope)
+      const write = Effect.flip(one.call(2, "WriteSchemas", WRITE))
+      const [first, second] = [yield* begin(write), yield* begin(write)]
+      yield* untilHanging(2)
+      yield* Fiber.interrupt(first)
+      yield* untilHanging(1)
+      yield* Scope.close(scope, Exit.void)
+      yield* untilHanging(0)
+      expect(yield* Fiber.join(second)).toMatchObject({ reason: "lost" })
+      expect(yield* write).toMatchObject({ message: expect.stringContaining("is starting") })
+    })
+  )
+
+  it.effect("rejects a node that is no longer a member", () =>
+    Effect.gen(function* () {
+      const { one, two } = yield* startPair(revision)
+      yield* two.serve("WriteSchemas", () => Effect.succeed(OK))
+      expect(yield* one.call(2, "WriteSchemas", WRITE)).toEqual(OK)
+      two.voters.shift()
+      const error = yield* Effect.flip(one.call(2, "WriteSchemas", WRITE))
+      expect(error).toMatchObject({ message: expect.stringContaining("does not know node 1 as a member") })
+    })
+  )
+
+  it.effect("makes a transaction request retriable after a defect, too few codes or a timeout", () =>
+    Effect.gen(function* () {
+      const { one, two, hang, untilHanging } = yield* startPair(revision)
+      for (const response of [Effect.die("a planted defect"), Effect.succeed([])]) {
+        yield* two.serve("Transaction", () => response)
+        expect(yield* one.ask(2, about(1))).toEqual(RETRY)
+      }
+      yield* two.serve("Transaction", hang)
+      const asked = yield* begin(one.ask(2, about(1)))
+      yield* untilHanging(1)
+      yield* TestClock.adjust("2 seconds")
+      expect(yield* Fiber.join(asked)).toEqual(RETRY)
+      yield* untilHanging(0)
+    })
+  )
+
+  it.effect("continues the caller's trace", () =>
+    Effect.gen(function* () {
+      const { one, two } = yield* startPair(revision)
+      const spans: Array<Tracer.Span> = []
+      const record = Effect.map(Effect.orDie(Effect.currentSpan), (span) => spans.push(span))
+      yield* two.serve("Transaction", () => Effect.as(record, NONE))
+      const sender = yield* Effect.makeSpanScoped("transaction markers")
+      yield* Effect.withParentSpan(one.ask(2, about(1)), sender)
+      expect(spans).toMatchObject([{ name: "transaction request", kind: "server", traceId: sender.traceId }])
+    })
+  )
+})
+
+it.effect("a waiting call blocks no other, and one over the limit is rejected", () =>
+  Effect.gen(function* () {
+    const { one, two, hang, untilHanging } = yield* startPair()
+    yield* two.serve("Transaction", ({ request }) => (request.producerId === 0 ? hang() : Effect.succeed(NONE)))
+    const call = (id: number) => one.call(2, "Transaction", { request: about(id) })
+    for (let i = 1; i < INCOMING_REQUESTS_MAX; i++) yield* begin(call(0))
+    expect(yield* call(1)).toEqual(NONE)
+    const last = yield* begin(call(0))
+    expect(yield* Effect.flip(call(1))).toMatchObject({ message: "the node has too many transaction requests" })
+    yield* Fiber.interrupt(last)
+    yield* untilHanging(INCOMING_REQUESTS_MAX - 1)
+    expect(yield* call(1)).toEqual(NONE)
+  })
+)
+
+it.effect("a stuck connection delays no vote, holds limited bytes, and is replaced", () =>
+  Effect.gen(function* () {
+    const { network, one, two } = yield* startPair()
+    let writes = 0
+    yield* two.serve("WriteSchemas", () =>
+      Effect.as(
+        Effect.sync(() => writes++),
+        OK
+      )
+    )
+    const write = (body = "") => one.call(2, "WriteSchemas", { ...WRITE, body })
+    yield* write()
+    const stuck = [...network.ends].at(-1)!
+    stuck.receiver = undefined
+    const large = yield* begin(Effect.flip(write("x".repeat(UNSENT_REQUESTS_MAX))))
+    expect(yield* Effect.flip(write())).toMatchObject({ message: "node 2 has not read the earlier requests" })
+
+    const votes = yield* Queue.unbounded<unknown>()
+    yield* two.subscribe("raft", { tell: (message) => void Queue.offerUnsafe(votes, message) })
+    const vote = { _tag: "VoteResponse", from: one.voters[0]!, to: one.voters[1]!, term: 1, granted: true } as const
+    one.peers.send(2, "raft", vote)
+    expect(yield* Queue.take(votes)).toEqual(vote)
+
+    for (let i = 0; i < 4; i++) yield* Effect.all([TestClock.adjust("1 second"), poll, poll, poll])
+    expect(yield* Fiber.join(large)).toMatchObject({
+      message: "node 2 did not respond: it has been silent for 3000 ms"
+    })
+    expect([yield* write(), writes, stuck.isOpen]).toEqual([OK, 2, false])
+
+    const healthy = [...network.ends].at(-1)!
+    for (let i = 0; i < 25; i++) yield* Effect.all([TestClock.adjust("1 second"), poll, poll, poll])
+    expect(healthy.isOpen).toBe(true)
+  })
+)
+
+it.effect.each<[TunnelKind, string, string]>([
+  ["schemas", '{"method":"POST","url":"/"}', '{"status":200,"body":"1"}'],
+  ["traces", '{"_tag":"Traces","payload":{"limit":1}}', "[]"],
+  ["traces", '{"_tag":"Traces","payload":{"limit":"1"}}', "the peer closed it"],
+  ["requests", "no envelope", "the peer closed it"]
+])("a tunnel responds to raw bytes: %s %s", ([kind, request, expected]) =>
+  Effect.gen(function* () {
+    const { one, two } = yield* startPair()
+    yield* two.serve("WriteSchemas", () => Effect.succeed(OK))
+    yield* two.serve("Traces", () => Effect.succeed([]))
+    const response = Deferred.makeUnsafe<string>()
+    const done = (value: string | Uint8Array) =>
+      Deferred.doneUnsafe(response, Effect.succeed(Buffer.from(value).toString()))
+    const socket = yield* one.open(2, kind, { data: done, closed: done })
+    socket.write([Buffer.from(request)])
+    expect(yield* Deferred.await(response)).toBe(expected)
+  })
+)
+
+it.effect("carries an error of the admin API", () =>
+  Effect.gen(function* () {
+    const { one, two } = yield* startPair()
+    yield* two.serve("Traces", () => new InvalidInput({ message: "No such API." }))
+    expect(yield* Effect.flip(one.call(2, "Traces", {}))).toEqual({ _tag: "InvalidInput", message: "No such API." })
+  })
+)
+
+/** Replaces what JSON or UTF-8 cannot represent. */
+function portable(value: unknown): unknown {
+  if (typeof value === "number") return Number.isFinite(value) ? value + 0 : 0
+  if (typeof value === "string") return value.toWellFormed()
+  if (value instanceof Uint8Array) return Uint8Array.from(value)
+  if (typeof value !== "object" || value === null) return value
+  if (Array.isArray(value)) return value.map(portable)
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, portable(field)]))
+}
