@@ -21,10 +21,10 @@ export const PEER_PROTOCOL_VERSION = 2
 /** Counts the compatible additions to the protocol. A node sends a peer only what the peer's revision knows. */
 export const PEER_REVISION = 1
 
-export const MessageRpcs = RpcGroup.make(
-  Rpc.make("Raft", { payload: { message: RaftMessage } }),
-  Rpc.make("Control", { payload: { message: ControlMessageSchema } }),
-  Rpc.make("Replicate", { payload: { message: ReplicaMessageSchema } })
-).annotateRpcs(Rpc.TracingEnabled, "none")
+export const Raft = Rpc.make("Raft", { payload: { message: RaftMessage } })
+export const Control = Rpc.make("Control", { payload: { message: ControlMessageSchema } })
+const Replicate = Rpc.make("Replicate", { payload: { message: ReplicaMessageSchema } })
+
+export const MessageRpcs = RpcGroup.make(Raft, Control, Replicate).annotateRpcs(Rpc.TracingEnabled, "none")
 
 export class PeerRpcs extends MessageRpcs.merge(RequestRpcs) {}

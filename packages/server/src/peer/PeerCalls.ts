@@ -13,13 +13,12 @@
 
 import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { MessageRpcs } from "@chronik-effect/core/peer/PeerRpcs.ts"
+import { Control, MessageRpcs, Raft } from "@chronik-effect/core/peer/PeerRpcs.ts"
 import { decodeReplicaMessages } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
-import { Effect, Option, Queue, type Scope, type Tracer } from "effect"
-import { RpcClient, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
+import { Context, Effect, Option, Queue, References, Schema, type Scope, Tracer } from "effect"
+import { type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
 import { Packr } from "msgpackr/pack"
-import { withoutParent, withParent } from "../observe/Spans.ts"
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 /**
@@ -43,30 +42,28 @@ export interface Calls {
   readonly control: (message: PeerLanes["control"], parent?: Tracer.AnySpan) => void
 }
 
-/** Creates the client for calls to one peer. */
-export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.Scope> =>
+/**
+ * Creates the sender of calls to one peer. It validates and encodes them with the contract's schemas. An `RpcClient`
+ * would add a second validation and two fibers, to await a response that these calls lack.
+ */
+export const makeCalls = (deliver: Deliver): Effect.Effect<Calls> =>
   Effect.gen(function* () {
     const codecFor = yield* payloadCodec
-    const protocol = yield* RpcClient.Protocol.make((respond) =>
-      Effect.succeed({
-        send: (clientId: number, request: RpcMessage.FromClientEncoded) => {
-          if (request._tag !== "Request") return Effect.void
-          const { tag, payload, traceId, spanId, sampled } = request
-          const envelope = traceId === undefined ? [tag, payload] : [tag, payload, [traceId, spanId, sampled]]
-          deliver(new Uint8Array(packr.pack(envelope)))
-          return respond(clientId, { _tag: "Exit", requestId: request.id, exit: { _tag: "Success", value: undefined } })
-        },
-        supportsAck: false,
-        supportsTransferables: false,
-        codecFor
-      })
-    )
-    const client = yield* RpcClient.make(MessageRpcs).pipe(Effect.provideService(RpcClient.Protocol, protocol))
-    const run = Effect.runForkWith(yield* withoutParent(Effect.context<never>()))
-    return {
-      raft: (message) => void run(client.Raft({ message }, { discard: true })),
-      control: (message, parent) => void run(withParent(parent)(client.Control({ message }, { discard: true })))
+    const isTraced = yield* References.TracerEnabled
+    const senderOf = <Message>(rpc: {
+      readonly _tag: string
+      readonly payloadSchema: Schema.Codec<{ readonly message: Message }, unknown>
+    }) => {
+      const encode = Schema.encodeSync(codecFor(rpc.payloadSchema))
+      return (message: Message, parent?: Tracer.AnySpan): void => {
+        const envelope = [rpc._tag, encode({ message })]
+        if (isTraced && parent !== undefined && !Context.get(parent.annotations, Tracer.DisablePropagation)) {
+          envelope.push([parent.traceId, parent.spanId, parent.sampled])
+        }
+        deliver(new Uint8Array(packr.pack(envelope)))
+      }
     }
+    return { raft: senderOf(Raft), control: senderOf(Control) }
   })
 
 export interface Received {
