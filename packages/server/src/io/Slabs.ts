@@ -66,6 +66,14 @@ function releaseRegion(sizeClass: number, region: Uint8Array): void {
   freeRegions[sizeClass]!.push(region)
 }
 
+/** Leases at least `bytes` bytes, with arbitrary content, from the process-wide free lists. */
+export function leaseRegion(bytes: number): Lease & { readonly bytes: Uint8Array } {
+  const sizeClass = SIZE_CLASSES.findIndex((size) => size >= bytes)
+  if (sizeClass === NO_CLASS) return { bytes: new Uint8Array(bytes), release: () => {} }
+  const region = acquireRegion(sizeClass)
+  return { bytes: region, release: () => releaseRegion(sizeClass, region) }
+}
+
 /** A reference-counted region of memory. */
 export class Slab implements Lease {
   readonly bytes: Uint8Array

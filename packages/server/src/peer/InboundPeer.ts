@@ -43,7 +43,7 @@ export class InboundPeer {
   readonly #socket: NetSocket
   readonly #acceptor: HandshakeAcceptor
   readonly #events: InboundEvents
-  readonly #frames = new IncomingFrames((type, bytes, start, end) => this.#frame(type, bytes, start, end))
+  readonly #frames = new IncomingFrames((type, bytes, start, end) => this.#frame(type, bytes, start, end), true)
 
   constructor(socket: NetSocket, credentials: Credentials, events: InboundEvents) {
     this.#socket = socket
@@ -54,6 +54,7 @@ export class InboundPeer {
       onRead: (count) => this.#read(count),
       onEnd: () => socket.destroy(),
       onClose: () => {
+        this.#frames.close()
         this.#service?.close()
         events.closed()
       }

@@ -8,6 +8,7 @@
  * load.
  */
 import { readInt32, writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
+import { type Lease, leaseRegion } from "../io/Slabs.ts"
 
 export const FrameType = { Handshake: 0, Payload: 1, Ping: 2, Pong: 3 } as const
 export type FrameType = (typeof FrameType)[keyof typeof FrameType]
@@ -39,7 +40,9 @@ export class IncomingFrames {
   /** The current frame size limit. It is raised after the handshake. */
   maxBytes = HANDSHAKE_BYTES_MAX
   readonly #onFrame: OnFrame
-  #chunk = new Uint8Array(0)
+  #isPooled: boolean
+  #lease: Lease | undefined
+  #chunk: Uint8Array = new Uint8Array(0)
   #readBytes = HANDSHAKE_BYTES_MAX
   /** The size of the incomplete frame, including its length prefix, or 0 if that is not known yet. */
   #frameBytes = 0
@@ -47,8 +50,26 @@ export class IncomingFrames {
   #from = 0
   #to = 0
 
-  constructor(onFrame: OnFrame) {
+  /** With `isPooled`, a large buffer is one in which batches are checksummed in place. The owner must call `close`. */
+  constructor(onFrame: OnFrame, isPooled = false) {
     this.#onFrame = onFrame
+    this.#isPooled = isPooled
+  }
+
+  /** Gives the buffer back. Call it once the socket can no longer write to it. */
+  close(): void {
+    this.#isPooled = false
+    this.#from = this.#to = 0
+    this.#replaceChunk(0)
+  }
+
+  #replaceChunk(bytes: number): void {
+    const lease = this.#isPooled && bytes >= READ_BYTES_MAX ? leaseRegion(bytes) : undefined
+    const chunk = lease?.bytes ?? new Uint8Array(bytes > READ_BYTES_MAX ? Math.max(bytes, KEPT_BYTES_MAX) : bytes)
+    chunk.set(this.#chunk.subarray(this.#from, this.#to))
+    this.#lease?.release()
+    this.#lease = lease
+    this.#chunk = chunk
   }
 
   /**
@@ -58,10 +79,8 @@ export class IncomingFrames {
   readonly target = (): Uint8Array => {
     const bytes = Math.max(this.#frameBytes, this.#readBytes)
     const old = this.#chunk
-    if (old.length < bytes || old.length > Math.max(bytes, KEPT_BYTES_MAX)) {
-      this.#chunk = new Uint8Array(bytes > READ_BYTES_MAX ? Math.max(bytes, KEPT_BYTES_MAX) : bytes)
-      this.#chunk.set(old.subarray(this.#from, this.#to))
-    } else if (this.#from > 0) old.copyWithin(0, this.#from, this.#to)
+    if (old.length < bytes || (old.length > KEPT_BYTES_MAX && bytes <= READ_BYTES_MAX)) this.#replaceChunk(bytes)
+    else if (this.#from > 0) old.copyWithin(0, this.#from, this.#to)
     this.#to -= this.#from
     this.#from = 0
     return this.#chunk.subarray(this.#to, bytes)
