@@ -8,6 +8,7 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { crc32 } from "node:zlib"
+import { fromCLibrary } from "@chronik-effect/client/io/CLibrary.ts"
 import { codeOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Layer } from "effect"
 import { removeTree, removeTreeLater, renameFile } from "./BusyFiles.ts"
@@ -18,6 +19,13 @@ import { makeDirectory } from "./MakeDirectory.ts"
 import { sendFile } from "./SendFile.ts"
 
 const ZEROES = new Uint8Array(1 << 20)
+
+const POSIX_FADV_DONTNEED = 4
+const fadvise = fromCLibrary(
+  (ffi) =>
+    ffi.dlopen(null, { posix_fadvise: { arguments: ["i32", "i64", "i64", "i32"], return: "i32" } }).functions
+      .posix_fadvise
+)
 
 const diskError = (operation: DiskOperation, at: string, cause: unknown) =>
   new DiskError({ operation, path: at, code: codeOf(cause) ?? String(cause) })
@@ -104,6 +112,11 @@ class NodeDiskFile implements DiskFile {
 
   sendTo(socket: number, position: number, length: number): number {
     return sendFile()?.(socket, this.#descriptor, position, length) ?? 0
+  }
+
+  evict(end: number): boolean {
+    // A length of 0 would mean the whole file.
+    return end > 0 && fadvise()?.(this.#descriptor, 0n, BigInt(end), POSIX_FADV_DONTNEED) === 0
   }
 
   allocate(position: number, length: number): void {

@@ -27,6 +27,21 @@ const codeOf = (run: () => unknown): string => {
   return "none"
 }
 
+it.live.runIf(process.platform === "linux")("an eviction from the page cache loses nothing, synced or not", () =>
+  Effect.gen(function* () {
+    const { disk, root } = yield* real
+    const file = disk.open(disk.join(root, "a"), "create")
+    const bytes = Buffer.alloc(200_000, "abc")
+    file.write(bytes, 0, 100_000, 0)
+    file.datasyncNow()
+    file.write(bytes, 100_000, 100_000, 100_000)
+    expect([file.evict!(0), file.evict!(196_608)]).toEqual([false, true])
+    file.close()
+    expect(file.evict!(65_536)).toBe(false)
+    expect(bytes.equals(readWhole(disk, file.path))).toBe(true)
+  })
+)
+
 describe.each([
   ["a real disk", real],
   ["a disk in memory", Effect.sync(() => ({ disk: makeMemory(), root: "/root" }))],

@@ -10,6 +10,7 @@
 import { Effect } from "effect"
 import type { Disk } from "../../io/Disk.ts"
 import type { Wal, WalSegment } from "../wal/Wal.ts"
+import type { AddressRange } from "./Portions.ts"
 
 /** The WAL is quiet if at most `QUIET_BYTES` were written within this time. */
 const QUIET_CHECK_AFTER = "200 millis"
@@ -57,6 +58,17 @@ export class FlushPolicy {
   }
 
   /**
+   * Returns the last segment whose batches a partition should flush together with those of `oldest`. In a quiet period,
+   * all sealed segments are due, and one sync per partition covers them.
+   */
+  newestDue(oldest: AddressRange): AddressRange {
+    const waiting = this.#unflushedSegments
+    return waiting.length > 1 && this.#staysQuiet() && !this.#wal.full() && this.#fits(waiting.length)
+      ? waiting.at(-1)!
+      : oldest
+  }
+
+  /**
    * Waits for `wakeUp`. While segments are unflushed, it also wakes periodically to check whether the WAL has become
    * quiet.
    */
@@ -82,11 +94,15 @@ export class FlushPolicy {
     this.#checkedEndAddress = end
   }
 
-  #isDue(waiting: number): boolean {
-    // New writes during a flush end the quiet period.
+  /** New writes during a flush end the quiet period. */
+  #staysQuiet(): boolean {
     if (this.#isQuiet && this.#endAddress - this.#checkedEndAddress > this.#wal.segmentBytes / 4) this.#isQuiet = false
+    return this.#isQuiet
+  }
+
+  #isDue(waiting: number): boolean {
     // Writers that retry on a full disk may wake the flusher so often that it never sees a quiet period.
-    if (this.#isQuiet || this.#wal.full()) return true
+    if (this.#staysQuiet() || this.#wal.full()) return true
     return waiting > this.#wal.deferredSegmentsMax || this.#batches > BATCHES_MAX || !this.#fits(waiting)
   }
 

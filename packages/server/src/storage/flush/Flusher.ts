@@ -275,7 +275,7 @@ const planFiles = ({ wal }: Parts, portions: Array<Portion>): ReadonlyArray<Port
 
 /** Flushes several logs at once, so that one is written while another waits for its sync. */
 const flushPortions = (
-  { wal, stores, stats, unflushed }: Parts,
+  { wal, stores, stats, unflushed, policy }: Parts,
   segment: SealedSegment,
   portions: ReadonlyArray<Portion>,
   copied?: (bytes: number) => void
@@ -283,7 +283,8 @@ const flushPortions = (
   Effect.forEach(
     portions.flatMap(({ logId }) => stores.find(logId) ?? []),
     (store) => {
-      const flush = flushBelow(store, () => portionOf(store.logId, store.index, segment)?.endOffset ?? 0, copied)
+      const newest = policy.newestDue(segment)
+      const flush = flushBelow(store, () => portionOf(store.logId, store.index, newest)?.endOffset ?? 0, copied)
       const counted = Effect.map(flush, (bytes) => {
         stats.flushedBytes += bytes
         if (bytes > 0) unflushed.markFlushed(store)

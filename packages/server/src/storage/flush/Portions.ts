@@ -6,9 +6,10 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
-import { type WalLog, walBatch } from "../log/LogReader.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { discardWritten } from "../log/Unlisted.ts"
+import { lastOfRun, readWalRun, type WalLog, walBatch } from "../log/WalBatches.ts"
+import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { SegmentsWriter } from "../segment/SegmentsWriter.ts"
 import { attempt, type StorageError } from "../segment/StorageError.ts"
@@ -16,6 +17,8 @@ import { attempt, type StorageError } from "../segment/StorageError.ts"
 /** The limits on bytes copied and batches visited before yielding to the event loop. */
 export const YIELD_BYTES = 512 * 1024
 const YIELD_BATCHES = 1_000
+/** A run of this size stays in the CPU's cache while it is read, verified and copied. */
+const RUN_BYTES_MAX = 128 * 1024
 /** The most files that are listed in one tick. Each edit takes time in proportion to the log's number of files. */
 const FILES_AT_ONCE = 32
 
@@ -40,7 +43,7 @@ const nextBelow = (index: ReadonlyLogIndex, i: number, endAddress: number): numb
   return i < index.size && index.address(i) < endAddress ? i : -1
 }
 
-/** Returns the log's portion for the oldest WAL segment, or undefined if the log has no batch there. */
+/** Returns the log's portion up to the end of a WAL segment, or undefined if the log has no batch there. */
 export const portionOf = (
   logId: number,
   index: ReadonlyLogIndex,
@@ -116,20 +119,28 @@ const flushOnce = Effect.fnUntraced(function* (
       next - from < YIELD_BATCHES &&
       writer.hasSpace(index.length(next))
     ) {
-      const batch = walBatch(store, next++, input)
-      writer.add(batch, 0, batch.length)
-      total += batch.length
+      const address = index.address(next)
+      const view = store.context.wal.view(address, index.length(next))
+      const lastRead = view
+        ? next
+        : lastOfRun(store, next, index.endOffsetOf(count - 1), Math.min(RUN_BYTES_MAX, writer.freeBytes))
+      const bytes = view ?? readWalRun(store, next, lastRead, input)
+      for (; next <= lastRead; next++) {
+        writer.add(bytes, index.address(next) - address, index.length(next))
+        total += index.length(next)
+      }
     }
     copied(total - before)
   }
   const commit = (): boolean => {
     assert(next === count, "a flush must write all its batches before it lists them")
-    const written: Array<{ readonly saveIndexes: () => boolean }> = []
+    const written: Array<SegmentFile> = []
     const isListed = writer.commit((file, part) => {
       written.push(part.file)
       return store.offer({ _tag: "ExtendFile", file, fromOffset: part.before.endOffset }, generation, part.file)
     })
     if (isListed) for (const file of written) file.saveIndexes()
+    if (isListed && store.isUnread) for (const file of written) file.evict(file.size)
     return isListed
   }
   return yield* Effect.gen(function* () {

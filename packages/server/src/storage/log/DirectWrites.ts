@@ -120,13 +120,24 @@ const syncDirectory = (context: StoreContext, path: string, done: Parameters<Ext
   })
 
 /** Returns the syncs of all files and new names, which the WAL must run. Throws `DiskError`. */
-const syncsOf = ({ segments, context }: LogView, parts: ReadonlyArray<SegmentBuilder>): ReadonlyArray<ExtraSync> => {
+const syncsOf = (
+  { segments, context, isUnread }: LogView,
+  parts: ReadonlyArray<SegmentBuilder>
+): ReadonlyArray<ExtraSync> => {
   const { handles } = context
   const syncs: Array<ExtraSync> = []
   try {
-    for (const path of parts.map(({ file }) => file.logPath)) {
+    for (const { file } of parts) {
+      const path = file.logPath
       const handle = handles.pin(path)
-      syncs.push({ path, sync: (done) => handle.datasync(done), release: () => handles.unpin(path, handle) })
+      const sync: ExtraSync["sync"] = (done) => {
+        const { size } = file
+        handle.datasync((error) => {
+          if (isUnread && error === undefined) file.evict(size)
+          done(error)
+        })
+      }
+      syncs.push({ path, sync, release: () => handles.unpin(path, handle) })
     }
   } catch (error) {
     for (const { release } of syncs) release()

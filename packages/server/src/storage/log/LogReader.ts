@@ -9,7 +9,7 @@
  * epoch, because the CRC covers neither the base offset nor the leader epoch. Without `verifiesRecent`, the check is
  * skipped for the ring, and for recent bytes of a file that were already verified.
  */
-import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
@@ -18,16 +18,13 @@ import type { Lease } from "../../io/Slabs.ts"
 import type { FileSpan } from "../segment/FileSpan.ts"
 import { batchSizeAt, type ScanStart, type SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"
-import { attempt, StorageError, storageError } from "../segment/StorageError.ts"
+import { attempt, StorageError } from "../segment/StorageError.ts"
 import type { LogView } from "./StoreContext.ts"
+import { checkWalBatch, hasRecordedEpoch, lastOfRun, readFailed } from "./WalBatches.ts"
 
 /** The bytes that may lie between an index entry and the wanted batch. */
 const INDEX_SLACK_BYTES = 8 * 1024
 const STEPPED_BYTES_MIN = 32 * 1024
-/**
- * A gap of up to this size between two batches of a partition is read too, which is cheaper than another system call.
- */
-const RUN_GAP_BYTES = 4 * 1024
 
 /** The result of `PartitionStore.read`. The reader must release all leases when it is done with the slices. */
 export interface Read {
@@ -106,13 +103,6 @@ export const readWarm = (
     for (const lease of read.leases) lease.release()
     throw readFailed(log, error)
   }
-}
-
-/** Returns the error to throw for a failed read. Fails the replica if the error shows damage. */
-export const readFailed = (log: WalLog, error: unknown): StorageError => {
-  const cause = storageError(log.segments.directory, error)
-  log.failIfDamaged(cause)
-  return cause
 }
 
 const missingOffsetError = (log: LogView, offset: number): StorageError =>
@@ -334,17 +324,6 @@ class FileScan {
   }
 }
 
-const hasRecordedEpoch = (epochs: ReadonlyLeaderEpochs, bytes: Uint8Array, pos: number): boolean => {
-  const recordedEpoch = epochs.epochAt(RecordBatch.baseOffset(bytes, pos))
-  const epoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
-  // The epoch list is bounded, so its first entry also stands for the epochs that were dropped from it.
-  return (
-    recordedEpoch < 0 ||
-    recordedEpoch === epoch ||
-    (recordedEpoch === epochs.firstEpoch && epoch >= 0 && epoch < recordedEpoch)
-  )
-}
-
 const readWal = (log: LogView, read: Draft, endOffset: number, maxBytes: number, minOneBatch: boolean): void => {
   const { context, manifest } = log
   const { index } = manifest
@@ -393,19 +372,8 @@ const readRun = (log: LogView, read: Draft, first: number, endOffset: number, ma
   const { index } = manifest
   const { wal } = context
   const from = index.address(first)
-  const segment = Math.floor(from / wal.segmentBytes)
-  let last = first
-  let end = from + index.length(first)
-  let bytes = read.bytes + index.length(first)
-  for (let i = first + 1; i < index.size && index.endOffsetOf(i) <= endOffset; i++) {
-    const address = index.address(i)
-    bytes += index.length(i)
-    const next = address + index.length(i)
-    if (address < end || address - end > RUN_GAP_BYTES || next - from > BUFFER_BYTES || bytes > maxBytes) break
-    if (Math.floor(next / wal.segmentBytes) !== segment || wal.view(address, index.length(i)) !== undefined) break
-    last = i
-    end = next
-  }
+  const last = lastOfRun(log, first, endOffset, maxBytes - read.bytes)
+  const end = index.address(last) + index.length(last)
   const buffer = context.buffers.lease(end - from)
   read.leases.push(buffer)
   read.pinnedBytes += buffer.bytes.length
@@ -420,47 +388,4 @@ const readRun = (log: LogView, read: Draft, first: number, endOffset: number, ma
   read.nextOffset = index.endOffsetOf(last)
   assert(read.nextOffset <= endOffset, "a read must not pass its end offset")
   return last
-}
-
-/** The part of a log that its batches in the WAL can be read with. */
-export type WalLog = Pick<LogView, "context" | "manifest" | "failIfDamaged"> & {
-  readonly segments: Pick<LogView["segments"], "directory">
-}
-
-/** Throws `StorageError` unless the bytes at `pos` are batch `i` of the index. */
-const checkWalBatch = (
-  { manifest: { index, epochs }, segments }: WalLog,
-  i: number,
-  bytes: Uint8Array,
-  pos: number
-): void => {
-  const isExpected =
-    RecordBatch.sizeInBytes(bytes, pos) === index.length(i) &&
-    RecordBatch.baseOffset(bytes, pos) === index.baseOffset(i) &&
-    RecordBatch.verifyCrc(bytes, pos) &&
-    hasRecordedEpoch(epochs, bytes, pos)
-  if (isExpected) return
-  const reason = `the batch at offset ${index.baseOffset(i)} is damaged in the WAL (address ${index.address(i)})`
-  throw new StorageError({ path: segments.directory, reason, isDamage: true })
-}
-
-/**
- * Returns batch `i` of the WAL tier, as a view of the ring or else read into `buffer` and verified. Throws
- * `StorageError`.
- */
-export const walBatch = (log: WalLog, i: number, buffer: Uint8Array): Uint8Array => {
-  const { wal } = log.context
-  const { index } = log.manifest
-  const length = index.length(i)
-  if (costlyAssertions) assert(i >= 0 && i < index.size, "only a listed batch may be read from the WAL")
-  const view = wal.view(index.address(i), length)
-  if (view !== undefined) return view
-  const into = length <= buffer.length ? buffer : new Uint8Array(length)
-  try {
-    wal.read(index.address(i), length, into, 0)
-    checkWalBatch(log, i, into, 0)
-  } catch (error) {
-    throw readFailed(log, error)
-  }
-  return into.subarray(0, length)
 }

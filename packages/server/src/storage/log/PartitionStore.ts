@@ -46,6 +46,7 @@ const UNSAVED_INLINE_BYTES_MAX = 4 * 1024 * 1024
 
 /** The callbacks through which storage queries and notifies its `Partition`. */
 export interface StoreListener {
+  readonly isLeader: () => boolean
   /** Retention never removes anything at or above this offset. */
   readonly highWatermark: () => number
   /** Compaction never changes anything at or above this offset. */
@@ -75,6 +76,8 @@ export class PartitionStore implements LogView {
   /** The producer state lacks unreadable batches below this offset. */
   #partialBelow = 0
   #unsavedDirectBytes = 0
+  /** The page cache's mark at the last read, not counting those that verify the log. */
+  #readMark = -1
 
   constructor(identity: PartitionIdentity, context: StoreContext, segments: Segments) {
     this.logId = identity.logId
@@ -107,6 +110,11 @@ export class PartitionStore implements LogView {
   get isFlushing(): boolean {
     return this.#isFlushing
   }
+  /** True for a follower without recent readers. The cleaner and the coordinators read compacted logs. */
+  get isUnread(): boolean {
+    if (this.listener.isLeader() || this.identity.settings().compacts) return false
+    return !this.context.pageCache.holds(this.#readMark, 0)
+  }
   get hasPartialProducers(): boolean {
     return this.#partialBelow > 0
   }
@@ -132,6 +140,7 @@ export class PartitionStore implements LogView {
 
   listen(listener: Partial<StoreListener>): StoreListener {
     this.#listener = {
+      isLeader: () => true,
       highWatermark: () => this.logEndOffset,
       lastStableOffset: () => this.logEndOffset,
       heldByAll: () => Number.POSITIVE_INFINITY,
@@ -154,6 +163,7 @@ export class PartitionStore implements LogView {
    * **Gotchas** If `cold` is set, there are no slices yet. Call `readCold` to get them.
    */
   read(offset: number, endOffset: number, maxBytes: number, minOneBatch: boolean, verifiesAll = false): Read {
+    if (!verifiesAll) this.#readMark = this.context.pageCache.mark
     return readWarm(this, offset, Math.min(endOffset, this.logEndOffset), maxBytes, minOneBatch, verifiesAll)
   }
 

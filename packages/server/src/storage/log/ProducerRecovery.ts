@@ -8,8 +8,8 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { ReplayedHeaders } from "../manifest/ReplayedHeaders.ts"
 import { SCAN_BYTES, type SegmentFile } from "../segment/SegmentFile.ts"
 import { damageIn } from "../segment/StorageError.ts"
-import { walBatch } from "./LogReader.ts"
 import type { LogView } from "./StoreContext.ts"
+import { walBatch } from "./WalBatches.ts"
 
 /** Rolls the state back to `endOffset`, and replays the batches from `fromOffset` on. */
 export const rewindProducers = (log: LogView, endOffset: number, fromOffset = endOffset): string | undefined => {

@@ -2,8 +2,9 @@
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { FileSpan } from "../segment/FileSpan.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
-import { emptyRead, type Read, readFailed } from "./LogReader.ts"
+import { emptyRead, type Read } from "./LogReader.ts"
 import type { LogView } from "./StoreContext.ts"
+import { readFailed } from "./WalBatches.ts"
 
 /** Below this size, finding the ends costs as much as copying. */
 export const SPAN_BYTES_MIN = 128 * 1024

@@ -19,8 +19,8 @@ import type { HeaderVisitor, SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { attempt, StorageError, storageError } from "../segment/StorageError.ts"
 import { CleanWork } from "./CleanWork.ts"
-import { readFailed, walBatch } from "./LogReader.ts"
 import type { LogView } from "./StoreContext.ts"
+import { readFailed, walBatch } from "./WalBatches.ts"
 
 export interface TimestampedOffset {
   readonly offset: number

@@ -30,6 +30,11 @@ export class PageCache {
     return this.#disk.nowMicros() < this.#poolUntilMicros
   }
 
+  /** The mark of the newest written byte. */
+  get mark(): number {
+    return this.#writtenBytes
+  }
+
   /** Counts written bytes, and returns the mark of their end. */
   wrote(bytes: number): number {
     this.#writtenBytes += bytes

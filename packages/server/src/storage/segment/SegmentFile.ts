@@ -23,6 +23,8 @@ import { StorageError, storageError } from "./StorageError.ts"
 export const SCAN_BYTES = 64 * 1024
 /** The interval of a rebuilt index. */
 const INDEX_INTERVAL_BYTES = 4096
+/** The largest page size. A partly filled page stays cached, because the next append would have to read it first. */
+const PAGE_BYTES_MAX = 64 * 1024
 
 /** What the segment files of a node share. */
 export interface SegmentContext {
@@ -71,6 +73,8 @@ export class SegmentFile {
   #grownMillis: number | undefined
   /** The page cache's mark after the last write, or -1 if this process has not written to the file. */
   #writeMark = -1
+  /** The position below which the bytes were removed from the page cache. */
+  #evictedTo = 0
   /** The byte range whose CRCs have been verified since it was written. */
   #verifiedFrom = 0
   #verifiedTo = 0
@@ -113,7 +117,7 @@ export class SegmentFile {
     return { position: 0, baseOffset: this.baseOffset, lastOffset: -1 }
   }
   get writeMark(): number {
-    return this.#writeMark
+    return this.#evictedTo > 0 ? -1 : this.#writeMark
   }
   /** The times that stand in for the timestamps of records that have none. */
   get times(): { readonly createdMillis: number; readonly changedMillis: number } {
@@ -152,7 +156,13 @@ export class SegmentFile {
 
   /** Returns whether the bytes from `position` on are probably in the page cache. */
   isWarm(position: number): boolean {
-    return this.context.pageCache.holds(this.#writeMark, this.size - position)
+    return position >= this.#evictedTo && this.context.pageCache.holds(this.#writeMark, this.size - position)
+  }
+
+  /** Removes the first `syncedBytes` from the page cache. Later reads of them use the thread pool, and are verified. */
+  evict(syncedBytes: number): void {
+    const end = syncedBytes - (syncedBytes % PAGE_BYTES_MAX)
+    if (end > this.#evictedTo && this.context.handles.find(this.logPath)?.evict?.(end) === true) this.#evictedTo = end
   }
 
   isVerified(from: number, to: number): boolean {

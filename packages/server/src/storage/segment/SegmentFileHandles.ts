@@ -40,6 +40,11 @@ export class SegmentFileHandles {
     return this.#entry(path, create).file
   }
 
+  /** Like `get`, but returns undefined instead of opening the file. */
+  find(path: string): DiskFile | undefined {
+    return this.#open.get(path)?.file
+  }
+
   /** Returns a handle that stays open until `unpin`. */
   pin(path: string): DiskFile {
     const entry = this.#entry(path, false)

@@ -49,6 +49,10 @@ export class SegmentsWriter {
     return part
   }
 
+  get freeBytes(): number {
+    return this.#gather.length - this.#gathered
+  }
+
   /** Returns whether a batch of `size` bytes can be added without writing the gathered bytes first. */
   hasSpace(size: number): boolean {
     return this.#gathered === 0 || this.#gathered + size <= this.#gather.length

@@ -1,3 +1,4 @@
+import { FlushPolicy } from "@chronik-effect/server/storage/flush/FlushPolicy.ts"
 import { Effect, Logger } from "effect"
 import { expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
@@ -8,6 +9,27 @@ const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
 const sealed = (world: World) => world.wal.segments().filter((segment) => segment.sealed).length
+
+it.each([
+  ["all sealed segments together while the WAL is quiet", true, 1e9, 2],
+  ["one segment at a time under load", false, 1e9, 0],
+  ["one segment at a time on a nearly full disk", true, 1e6, 0]
+])("a partition flushes %s", (_, isQuiet, usableBytes, expected) =>
+  run(
+    Effect.gen(function* () {
+      const { service } = new SimulatedDisk(1)
+      const world = yield* start(service)
+      const store = openStream(world, 1)
+      const makePolicy = () =>
+        new FlushPolicy(world.wal, { ...service, space: () => ({ totalBytes: 1e9, usableBytes }) }, "/")
+      const loaded = makePolicy()
+      while (sealed(world) < 3) yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 20_000 }))
+      const segments = world.wal.segments()
+      expect((isQuiet ? makePolicy() : loaded).newestDue(segments[0]!)).toEqual(segments[expected])
+      yield* world.close
+    })
+  )
+)
 
 it("copies nothing that is deleted before its flush is due, and the rest when it is", () =>
   run(

@@ -1,3 +1,5 @@
+import { flushBelow } from "@chronik-effect/server/storage/flush/Portions.ts"
+import { lastOfRun } from "@chronik-effect/server/storage/log/WalBatches.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
@@ -21,6 +23,20 @@ it.live.each([
     const { world, store, address } = yield* written
     world.wal.view(address + position, 1)![0]! ^= 1
     expect(() => store.read(0, 1, 10_000, true)).toThrow("the batch at offset 0 is damaged in the WAL")
+  })
+)
+
+it.live("the flusher verifies every batch of a run that it reads from the WAL's file", () =>
+  Effect.gen(function* () {
+    const { disk, world, store } = yield* written
+    while (store.index.size < 12 || world.wal.view(store.index.address(11), 1) !== undefined)
+      yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 3_000 }))
+    const last = lastOfRun(store, 0, store.logEndOffset, 10_000)
+    expect(last).toBe(2)
+    const position = (store.index.address(last) % world.wal.segmentBytes) + 2_000
+    disk.damage(`/data/wal/${disk.service.list("/data/wal").toSorted()[0]}`, position, 1)
+    const error = yield* Effect.flip(flushBelow(store, () => last + 1))
+    expect(error.message).toContain("the batch at offset 2 is damaged in the WAL")
   })
 )
 
