@@ -28,7 +28,9 @@ export const EXPECTED_STATES: ReadonlyArray<string> = [
   "command rejected",
   "write forwarded",
   // Partitions.
-  ...prefixed("replica ", "Frame Acknowledgement Mismatch Refusal NotYet"),
+  ...prefixed("replica ", "Frame Acknowledgement Mismatch Refusal NotYet Proposal ProposalAcknowledgement"),
+  "proposal entry becomes a request",
+  "proposal entry withdrawn",
   "partition leader",
   "partition election",
   "partition offline",

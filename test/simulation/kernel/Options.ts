@@ -77,6 +77,8 @@ export interface Options {
   readonly highWatermarkNoteOffsets: number
   /** The number of batches at the end of a log that are sent as a tail. Older batches are sent in bulk. */
   readonly tailBatches: number
+  /** The nodes up to this id neither send nor receive proposals, like earlier releases. */
+  readonly olderNodes: number
   // clients
   readonly producers: number
   readonly consumers: number
@@ -317,7 +319,8 @@ const drawReplicas = (from: Sources) => ({
   caughtUpOffsets: from.pick("caughtUpOffsets", [0, 2, 50]),
   highWatermarkDelayMs: from.pick("highWatermarkDelayMs", [0, 20, 200]),
   highWatermarkNoteOffsets: from.pick("highWatermarkNoteOffsets", [1, 5, 100]),
-  tailBatches: from.pick("tailBatches", [2, 8, 1_000])
+  tailBatches: from.pick("tailBatches", [2, 8, 1_000]),
+  olderNodes: from.pick("olderNodes", [0, 0, 0, 0, 1, 2, 9])
 })
 
 const drawClients = (from: Sources) => ({

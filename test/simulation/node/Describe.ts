@@ -2,14 +2,14 @@
 import { errorName } from "../../../packages/core/src/model/ErrorCode.ts"
 import type { ControlMessage } from "../../../packages/core/src/peer/PeerMessage.ts"
 import type { Message } from "../../../packages/core/src/raft/Message.ts"
-import type { ReplicaMessage } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { OffsetAndEpoch } from "../../../packages/core/src/replication/OffsetAndEpoch.ts"
+import type { ReplicationMessage } from "../../../packages/core/src/replication/Proposal.ts"
 import type { SimBatch } from "../World.ts"
 
 const place = ({ epoch, offset }: OffsetAndEpoch): string => `${epoch}:${offset}`
 
 export const describeMessage = (message: unknown): string => {
-  const one = message as Message | ReplicaMessage<SimBatch> | ControlMessage
+  const one = message as Message | ReplicationMessage<SimBatch> | ControlMessage
   switch (one._tag) {
     case "PreVote":
     case "Vote":
@@ -26,6 +26,12 @@ export const describeMessage = (message: unknown): string => {
       return `Snapshot ${one.snapshotIndex} at ${one.offset}/${one.totalBytes}`
     case "SnapshotResponse":
       return `Snapshot ${one.snapshotIndex} ${one.installed ? "installed" : `has ${one.receivedBytes}`}`
+    case "Proposal":
+      return `Proposal #${one.first} ${one.entries
+        .map(({ partition, epoch, baseOffset, endOffset }) => `p${partition} ${epoch}:${baseOffset}→${endOffset}`)
+        .join(" ")}`
+    case "ProposalAcknowledgement":
+      return `Ack #${one.first}→${one.end}`
     case "Frame":
       return `Frame p${one.partition} e${one.epoch} ${place(one.previous)}→${place(one.end)} hw${one.highWatermark}`
     case "Acknowledgement":

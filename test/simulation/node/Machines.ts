@@ -20,7 +20,8 @@ export const nodeSettings = (options: Options): NodeSettings => ({
   snapshotAfterBytes: options.snapshotAfterBytes,
   produceTimeoutMs: options.produceTimeoutMs * 2 + patienceMs(options),
   metadataTimeoutMs: 2_000 + patienceMs(options),
-  tailBatches: options.tailBatches
+  tailBatches: options.tailBatches,
+  olderNodes: options.olderNodes
 })
 
 const raftOptions = (options: Options, self: Member): RaftOptions => ({

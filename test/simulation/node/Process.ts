@@ -18,8 +18,8 @@ import { type Configuration, EntryKind } from "../../../packages/core/src/raft/E
 import type { Message } from "../../../packages/core/src/raft/Message.ts"
 import type { RaftOptions } from "../../../packages/core/src/raft/RaftOptions.ts"
 import type { Apply } from "../../../packages/core/src/raft/Ready.ts"
-import type { ReplicaMessage } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "../../../packages/core/src/replication/Assignment.ts"
+import type { ReplicationMessage } from "../../../packages/core/src/replication/Proposal.ts"
 import type { Lane, SimBatch } from "../World.ts"
 import type { DurableState } from "./DurableState.ts"
 import type { Host } from "./Host.ts"
@@ -128,7 +128,7 @@ export class Process {
 
   receive(from: number, lane: Lane, message: unknown): void {
     if (lane === "raft") this.raft.raft.step(this.host.nowMs(), message as Message)
-    else if (lane === "replica") this.replicas.hostedReplicas.receive(message as ReplicaMessage<SimBatch>)
+    else if (lane === "replica") this.replicas.hostedReplicas.receive(message as ReplicationMessage<SimBatch>)
     else if (lane === "control") this.#control(from, message as ControlMessage)
   }
 
@@ -146,7 +146,7 @@ export class Process {
 
   disconnected(peer: number): void {
     this.raft.raft.disconnected(this.host.nowMs(), peer)
-    this.replicas.hostedReplicas.disconnected(peer)
+    this.replicas.hostedReplicas.senderTo(peer).disconnected()
     this.control.disconnected(peer)
   }
 

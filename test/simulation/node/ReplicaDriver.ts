@@ -7,8 +7,8 @@ import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
 import { HostedReplicas } from "../../../packages/core/src/node/HostedReplicas.ts"
 import type { NodeHost } from "../../../packages/core/src/node/NodeHost.ts"
 import { partitionKey } from "../../../packages/core/src/node/ReplicaPlacement.ts"
-import type { ReplicaMessage } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "../../../packages/core/src/replication/Assignment.ts"
+import type { ReplicationMessage } from "../../../packages/core/src/replication/Proposal.ts"
 import type { LoggedBatch, SimBatch } from "../World.ts"
 import { DurablePartition, type DurableState } from "./DurableState.ts"
 import type { Host } from "./Host.ts"
@@ -16,10 +16,10 @@ import { type ProduceResponse, SimReplica } from "./SimReplica.ts"
 
 const MESSAGE_BYTES = 96
 
-const bytesOf = (message: ReplicaMessage<SimBatch>): number =>
-  message._tag === "Frame"
-    ? message.batches.reduce((sum, batch) => sum + batch.data.bytes, MESSAGE_BYTES)
-    : MESSAGE_BYTES
+const bytesOf = (message: ReplicationMessage<SimBatch>): number =>
+  (message._tag === "Proposal" ? message.entries : message._tag === "Frame" ? [message] : [])
+    .flatMap(({ batches }) => batches)
+    .reduce((sum, batch) => sum + batch.data.bytes, MESSAGE_BYTES)
 
 const hostedReplicasOf = (
   host: Host,
@@ -50,6 +50,7 @@ const hostedReplicasOf = (
         host.write({ _tag: "Hosted", topicId, partition, at }, undefined),
       dropped: (topicId, partition, at) => host.write({ _tag: "Dropped", topicId, partition, at }, undefined),
       send: (message) => host.send(message.to.node, "replica", message, bytesOf(message)),
+      acceptsProposals: (peer) => Math.min(host.node, peer) > host.settings.olderNodes,
       minInSync: (topic) => Number(topic.configs.get("min.insync.replicas") ?? "1")
     },
     image
@@ -97,7 +98,11 @@ export class ReplicaDriver {
       }
     }
     this.hostedReplicas.touched(hosted)
-    const outcome = replica.append(this.#host.nowMs(), batch.ids.length, batch.bytes, acks === -1)
+    const read = (baseOffset: number, endOffset: number) => ({
+      batches: [{ epoch, baseOffset, endOffset, data: batch }],
+      bytes: batch.bytes
+    })
+    const outcome = replica.append(this.#host.nowMs(), batch.ids.length, read, acks === -1)
     if (outcome._tag === "Refused") {
       const short = outcome.reason === "not-enough-replicas" || outcome.reason === "no-majority"
       return fail(short ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NOT_LEADER_OR_FOLLOWER)

@@ -117,7 +117,7 @@ it(
     const signals = tagsOf<PartitionSignal>({
       ...{ Synced: 0, Configure: 0, Retain: 0, ExpireProducers: 0, BatchRejected: 0, AbandonVerification: 0, Write: 0 },
       ...{ Frame: 0, Assign: 0, Promise: 0, Transfer: 0, Disconnected: 0, Recovered: 0, Send: 0, Tick: 0, Event: 0 },
-      ...{ Exited: 0, ...RESPONSES }
+      ...{ Exited: 0, ProposalEntry: 0, EntryAcknowledged: 0, ...RESPONSES }
     })
     const inputs = [...messages.map((message) => ({ message })), ...signals.map((signal) => ({ signal }))]
     create(scene, "healthy")
@@ -145,7 +145,15 @@ it(
   "a defect at any input of the batch proposer fails all waiting appends and stops the node",
   inCluster((scene) => {
     const node = scene.cluster.node(1)
-    const messages = tagsOf<ProposerMessage>({ Synced: 0, Disconnected: 0, Exited: 0, Tick: 0, Wake: 0, ...RESPONSES })
+    const messages = tagsOf<ProposerMessage>({
+      Synced: 0,
+      Disconnected: 0,
+      Exited: 0,
+      Tick: 0,
+      Wake: 0,
+      ProposalAcknowledgement: 0,
+      ...RESPONSES
+    })
     for (const [n, message] of messages.entries()) {
       create(scene, `t${n}`)
       const proposer = actorOf<ProposerMessage>(node, "batch proposer")
@@ -165,7 +173,11 @@ it(
     const node = scene.cluster.node(1)
     create(scene, "t", [1, 2])
     const replicator = actorOf<ReplicatorMessage>(node, "replicator to node 2")
-    for (const [n, message] of tagsOf<ReplicatorMessage>({ Send: 0, Disconnected: 0 }).entries()) {
+    for (const [n, message] of tagsOf<ReplicatorMessage>({
+      Send: 0,
+      Disconnected: 0,
+      ProposalAcknowledgement: 0
+    }).entries()) {
       const fiber = startOn(scene, node, scene.partition(1, "t")!.appendBatch(batch()))
       plant(node, replicator, { message })
       scene.pass(20)

@@ -10,7 +10,10 @@ import * as RecordBatch from "../record/RecordBatch.ts"
 import type { AppendRequest, Batch } from "../replication/AppendRequest.ts"
 
 /** Returns the reason to reject the request, as a clause for a log message, or undefined if the request is valid. */
-export const appendProblem = ({ batches, epoch }: AppendRequest<Uint8Array>): string | undefined => {
+export const appendProblem = ({
+  batches,
+  epoch
+}: Pick<AppendRequest<Uint8Array>, "batches" | "epoch">): string | undefined => {
   for (const batch of batches) {
     const problem = batchProblem(batch, epoch)
     if (problem !== undefined) return `the batch at offset ${batch.baseOffset} ${problem}`

@@ -1,13 +1,19 @@
 /** A replica hosted on this node: its state machine, its log, and its reports for the controller. */
+
 import type { DeadlineHandle } from "../base/DeadlineHeap.ts"
 import type { PartitionReport } from "../controller/Messages.ts"
 import type { PartitionImage } from "../metadata/MetadataImage.ts"
-import type { AppendRequest, Batch, ReplicaMessage } from "../replication/AppendRequest.ts"
+import type { AppendRequest, ReplicaId, ReplicaMessage } from "../replication/AppendRequest.ts"
 import type { Assignment } from "../replication/Assignment.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 import type { Discard, ReplicaEvent, ReplicaWrite, SaveState } from "../replication/Output.ts"
+import type { ProposalEntry, ReplicationMessage } from "../replication/Proposal.ts"
+import type { OwnEntry } from "../replication/Proposing.ts"
 import type { Replica, SendPlan } from "../replication/Replica.ts"
-import type { ReplicaFailure } from "./ReplicaFailure.ts"
+import type { LogRead } from "../replication/SendPlan.ts"
+import { hasQuorumWithout, type ReplicaFailure } from "./ReplicaFailure.ts"
+
+export type { LogRead }
 
 export type PromiseReply = (
   response:
@@ -18,6 +24,8 @@ export type PromiseReply = (
 /** Everything that `HostedReplicas` asks of one replica. */
 export type ReplicaInput<D> =
   | ReplicaMessage<D>
+  | ProposalEntry<D>
+  | { readonly _tag: "EntryAcknowledged"; readonly from: ReplicaId; readonly entry: OwnEntry<D> }
   | { readonly _tag: "Assign"; readonly assignment: Assignment }
   | { readonly _tag: "Promise"; readonly epoch: number; readonly reply: PromiseReply }
   | { readonly _tag: "Transfer"; readonly target: number }
@@ -28,12 +36,15 @@ export type ReplicaInput<D> =
   /** Handle an event that the state machine emitted in `epoch`. */
   | { readonly _tag: "Event"; readonly event: ReplicaEvent; readonly epoch: number }
 
-/** The batches read from the log for an append request. */
-export interface LogRead<D> {
-  readonly batches: ReadonlyArray<Batch<D>>
-  readonly bytes: number
-  /** Call this once, when the batches have been sent or are no longer needed. */
-  readonly release?: (() => void) | undefined
+/** How the parts of `HostedReplicas` reach its replicas and the other nodes. */
+export interface ReplicaRouter<D, S extends ReplicaShell<D>> {
+  readonly self: ReplicaId
+  readonly get: (topicId: string, partition: number) => HostedReplica<D, S> | undefined
+  readonly deliver: (hosted: HostedReplica<D, S>, input: ReplicaInput<D>) => void
+  readonly deliverToLeaders: (input: ReplicaInput<D>) => void
+  readonly send: (message: ReplicationMessage<D>, sent: (() => void) | undefined) => void
+  readonly nowMs: () => number
+  readonly cover: (state: string) => void
 }
 
 /**
@@ -109,5 +120,13 @@ export class HostedReplica<D, S extends ReplicaShell<D> = ReplicaShell<D>> {
   constructor(replica: Replica<D>, shell: S) {
     this.replica = replica
     this.shell = shell
+  }
+
+  /** Whether to suppress acknowledgements. A damaged replica acknowledges only while the partition cannot commit without it. */
+  get isMuted(): boolean {
+    const { failure, partitionImage } = this
+    return (
+      failure !== undefined && partitionImage !== undefined && hasQuorumWithout(partitionImage, this.replica.self.node)
+    )
   }
 }

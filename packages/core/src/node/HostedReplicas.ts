@@ -21,12 +21,14 @@ import type { AppendRequest, ReplicaId, ReplicaMessage } from "../replication/Ap
 import type { ReplicaOptions } from "../replication/Assignment.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 import type { Discard, Outbox, ReplicaEvent, ReplicaWrite, SaveState } from "../replication/Output.ts"
+import type { ReplicationMessage } from "../replication/Proposal.ts"
 import type { Replica } from "../replication/Replica.ts"
 import { assignmentOf, hasSameAssignment, unavailableNodes } from "./Assignments.ts"
 import { EarlyAppends } from "./EarlyAppends.ts"
-import type { HostedReplica, PromiseReply, ReplicaInput, ReplicaShell } from "./HostedReplica.ts"
+import type { HostedReplica, PromiseReply, ReplicaInput, ReplicaRouter, ReplicaShell } from "./HostedReplica.ts"
+import { type Admission, IncomingProposals } from "./IncomingProposals.ts"
 import type { NodeHost } from "./NodeHost.ts"
-import { hasQuorumWithout, isWorse, lostRecordsFailure, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
+import { isWorse, lostRecordsFailure, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
 import { type PlacementPorts, partitionKey, ReplicaPlacement } from "./ReplicaPlacement.ts"
 import { ReplicaSender } from "./ReplicaSender.ts"
 import { ReplicaTimers } from "./ReplicaTimers.ts"
@@ -34,13 +36,17 @@ import { hasReports, isUrgent, ReportQueue, reportsOf } from "./Reports.ts"
 
 export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> extends PlacementPorts<D, S> {
   /** Sends a message. Must call `sent` once, when the message has been sent or discarded. */
-  readonly send: (message: ReplicaMessage<D>, sent: (() => void) | undefined) => void
+  readonly send: (message: ReplicationMessage<D>, sent: (() => void) | undefined) => void
   /**
    * Returns whether the peer is reachable. If not, data is held back because it would be lost. Call `pump` when this
    * changes.
    */
   readonly reaches?: (peer: number) => boolean
-  /** Asks the peer's replicator to call `sendTo`. Without a replicator, `sendTo` is called directly. */
+  /** Returns whether the peer understands proposals. Earlier releases do not. */
+  readonly acceptsProposals?: (peer: number) => boolean
+  /** Default: every entry of a proposal is admitted. */
+  readonly admission?: Admission<D>
+  /** Asks the peer's replicator to call `ReplicaSender.send`. Without a replicator, that is called directly. */
   readonly replicate?: (peer: number) => void
   /** Returns the effective `min.insync.replicas` of the topic. */
   readonly minInSync: (topic: TopicImage) => number
@@ -54,17 +60,14 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #self: ReplicaId
   readonly #ports: HostedReplicasPorts<D, S>
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
-  readonly #sender: ReplicaSender<D, S>
-  /** Whether `sendTo` has run since `#sendAll` began. */
-  #hasSent = false
-  /**
-   * Peers with no traffic in either direction since `disconnected` was called. Further calls for them are ignored,
-   * because each of a peer's connections reports its own close.
-   */
-  readonly #disconnected = new Set<number>()
+  #isHandlingEvents = false
+  readonly #options: ReplicaOptions
+  readonly #router: ReplicaRouter<D, S>
+  /** A sender lives as long as the process, so that no number of a proposal's entry is used twice. */
+  readonly #senders: Array<ReplicaSender<D, S>> = []
+  readonly #incoming: IncomingProposals<D, S>
   readonly #promises = new Map<string, Array<{ readonly epoch: number; readonly reply: PromiseReply }>>()
   readonly #early: EarlyAppends<D>
-  readonly #exited = new Set<number>()
   readonly #timers: ReplicaTimers<D, S>
   readonly #reportQueue = new ReportQueue<HostedReplica<D, S>>(() => this.hosted.values())
   /** Whether a replica has failed or been repaired since the last `pump`. */
@@ -82,12 +85,44 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#image = image
     this.fenced = unavailableNodes(image)
     this.#timers = new ReplicaTimers(options)
-    this.#sender = new ReplicaSender(ports.reaches ?? (() => true))
+    this.#options = options
+    this.#router = {
+      self: this.#self,
+      get: (topicId, partition) => this.get(topicId, partition),
+      deliver: (hosted, input) => this.#deliver(hosted, input),
+      deliverToLeaders: (input) => {
+        for (const hosted of this.hosted.values()) if (hosted.replica.role === "leader") this.#deliver(hosted, input)
+      },
+      send: (message, sent) => {
+        host.cover(`replica ${message._tag}`)
+        ports.send(message, sent)
+      },
+      nowMs: () => host.nowMs(),
+      cover: (state) => host.cover(state)
+    }
+    const admitAll: Admission<D> = { admits: () => true, receive: (request) => this.receive(request) }
+    this.#incoming = new IncomingProposals(this.#router, ports.admission ?? admitAll)
     this.#early = new EarlyAppends(options.metadataWaitMs)
   }
 
   get(topicId: string, partition: number): HostedReplica<D, S> | undefined {
     return this.#placement.get(topicId, partition)
+  }
+
+  senderTo(peer: number): ReplicaSender<D, S> {
+    for (const sender of this.#senders) if (sender.peer === peer) return sender
+    return this.#addSender(peer)
+  }
+
+  #addSender(peer: number): ReplicaSender<D, S> {
+    const sender = new ReplicaSender(peer, this.#router, {
+      incarnation: this.#host.incarnation,
+      bytesMax: this.#options.inflightBytesMax,
+      isReachable: () => this.#ports.reaches?.(peer) ?? true,
+      acceptsProposals: () => this.#ports.acceptsProposals?.(peer) ?? false
+    })
+    this.#senders.push(sender)
+    return sender
   }
 
   // --- metadata changes
@@ -148,7 +183,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   forget(hosted: HostedReplica<D, S>): void {
     this.#reportQueue.forget(hosted)
     this.touched(hosted)
-    this.#sender.remove(hosted)
+    for (const sender of this.#senders) sender.remove(hosted)
     this.#host.cover("replica dropped")
   }
 
@@ -193,14 +228,6 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#reportQueue.urgent(hosted)
   }
 
-  /**
-   * Returns whether to suppress acknowledgements. A damaged replica acknowledges only while the partition cannot commit
-   * without it.
-   */
-  #isMuted({ failure, partitionImage }: HostedReplica<D, S>): boolean {
-    return failure !== undefined && partitionImage !== undefined && hasQuorumWithout(partitionImage, this.#self.node)
-  }
-
   // --- state machine outputs
 
   write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void {
@@ -209,10 +236,9 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     hosted.shell.write(sequence, write)
   }
 
-  send(replica: Replica<D>, message: ReplicaMessage<D>, sent?: () => void): void {
-    if (message._tag === "Acknowledgement" && this.#isMuted(this.#placement.of(replica)!)) return
-    this.#host.cover(`replica ${message._tag}`)
-    this.#ports.send(message, sent)
+  send(replica: Replica<D>, message: ReplicaMessage<D>): void {
+    if (message._tag === "Acknowledgement" && this.#placement.of(replica)!.isMuted) return
+    this.#router.send(message, undefined)
   }
 
   save(replica: Replica<D>, discard: Discard, frame: AppendRequest<D>): SaveState {
@@ -223,18 +249,25 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#events.push([replica, event, replica.epoch])
   }
 
+  /** Whether a proposal has left something for `pump` that does not wait for a write. */
+  get hasOutput(): boolean {
+    return this.#events.length > 0 || this.#incoming.isReady
+  }
+
   /** Handles pending events and sends whatever may be sent now. Returns whether there was any work. */
   pump(): boolean {
     let didWork = this.#events.length > 0 || this.#healthChanged
     this.#reportsChanged ||= this.#healthChanged
     this.#healthChanged = false
-    this.#sender.beginRound()
+    for (const sender of this.#senders) sender.beginRound()
     this.handleEvents()
-    while (this.#sendAll()) {
+    this.#incoming.acknowledge()
+    const nowMs = this.#host.nowMs()
+    while (this.#sendAll(nowMs)) {
       didWork = true
       this.handleEvents()
     }
-    this.#sender.endRound(this.#host.nowMs())
+    for (const sender of this.#senders) sender.endRound(nowMs)
     return didWork
   }
 
@@ -245,7 +278,9 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   handleEvents(): void {
     while (this.#events.length > 0) {
       const events = this.#events
+      const isNested = this.#isHandlingEvents
       this.#events = []
+      this.#isHandlingEvents = true
       for (const [replica, event, epoch] of events) {
         const hosted = this.#placement.of(replica)
         if (hosted === undefined) continue
@@ -253,7 +288,17 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
         if (event._tag === "Sendable") this.sendable(hosted, event.peer)
         else this.#deliver(hosted, { _tag: "Event", event, epoch })
       }
+      this.#isHandlingEvents = isNested
     }
+  }
+
+  /** Handles a new high watermark within the input that caused it, unless that would overtake another event. */
+  #commitNow(hosted: HostedReplica<D, S>): void {
+    if (this.#events.length !== 1 || this.#isHandlingEvents) return
+    const { 0: replica, 1: event, 2: epoch } = this.#events[0]!
+    if (replica !== hosted.replica || event._tag !== "HighWatermark") return
+    this.#events.pop()
+    this.#handle(hosted, event, epoch)
   }
 
   #handle(hosted: HostedReplica<D, S>, event: ReplicaEvent, epoch: number): void {
@@ -307,30 +352,19 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** Marks the replica as having data for `peer`, to be sent by the next `pump`. */
   sendable(hosted: HostedReplica<D, S>, peer: number): void {
-    this.#sender.add(hosted, peer)
+    this.senderTo(peer).add(hosted)
   }
 
-  #sendAll(): boolean {
-    this.#hasSent = false
-    for (const peer of this.#sender.peers) {
-      if (!this.#sender.maySend(this.#host.nowMs(), peer)) continue
-      if (this.#ports.replicate === undefined) this.sendTo(peer)
-      else this.#ports.replicate(peer)
+  #sendAll(nowMs: number): boolean {
+    let hasSent = false
+    for (const sender of this.#senders) {
+      if (!sender.maySend(nowMs)) continue
+      const { sends } = sender
+      if (this.#ports.replicate === undefined) sender.send()
+      else this.#ports.replicate(sender.peer)
+      hasSent ||= sender.sends > sends
     }
-    return this.#hasSent
-  }
-
-  /** Sends the pending data of all replicas to one peer. */
-  sendTo(node: number): void {
-    const input = { _tag: "Send", node } as const
-    this.#hasSent = true
-    this.#disconnected.delete(node)
-    this.#sender.drain(node, (hosted) => this.#deliver(hosted, input))
-  }
-
-  readonly #sendRequest = (request: AppendRequest<D>, sent: (() => void) | undefined): void => {
-    this.#host.cover("replica Frame")
-    this.#ports.send(request, sent)
+    return hasSent
   }
 
   // --- inputs
@@ -344,10 +378,17 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   step(hosted: HostedReplica<D, S>, input: ReplicaInput<D>, nowMs: number): void {
     const { replica } = hosted
     if (input._tag === "Event") return this.#handle(hosted, input.event, input.epoch)
+    if (input._tag === "ProposalEntry") {
+      replica.appendEntry(input)
+      return this.#commitNow(hosted)
+    }
     this.touched(hosted)
     switch (input._tag) {
+      case "EntryAcknowledged":
+        replica.acknowledgeEntry(nowMs, input.from, input.entry)
+        return this.#commitNow(hosted)
       case "Send":
-        return this.#sender.readFor(nowMs, hosted, input.node, this.#sendRequest)
+        return this.senderTo(input.node).sendRequests(nowMs, hosted)
       case "Tick":
         return replica.tick(nowMs)
       case "Assign":
@@ -367,9 +408,11 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     }
   }
 
-  receive(message: ReplicaMessage<D>): void {
-    this.#disconnected.delete(message.from.node)
-    this.#exited.delete(message.from.node)
+  receive(message: ReplicationMessage<D>): void {
+    const sender = this.senderTo(message.from.node)
+    if (message._tag === "ProposalAcknowledgement") return sender.acknowledge(message)
+    sender.heard()
+    if (message._tag === "Proposal") return this.#incoming.receive(message)
     const hosted = this.get(message.topicId, message.partition)
     if (hosted !== undefined) return this.#deliver(hosted, message)
     this.#host.cover("message for a replica that is not here")
@@ -379,8 +422,9 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Lets a shell report that its writes up to `sequence` are durable. Ignored if the replica has been dropped. */
   durable(hosted: HostedReplica<D, S>, sequence: number, nowMs = this.#host.nowMs()): void {
     if (hosted.dropped) return
-    this.touched(hosted)
+    if (hosted.replica.role === "leader") this.touched(hosted)
     hosted.replica.durable(nowMs, sequence)
+    this.#commitNow(hosted)
   }
 
   /**
@@ -424,24 +468,6 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#deliver(hosted, { _tag: "Transfer", target })
   }
 
-  /** Handles a broken connection. Messages to the node may have been lost, so every leader probes it again. */
-  disconnected(node: number): void {
-    if (this.#disconnected.has(node)) return
-    this.#disconnected.add(node)
-    this.#deliverToLeaders({ _tag: "Disconnected", node })
-  }
-
-  /** Reports that a node's process has exited. Repeated reports are ignored until the node is heard from again. */
-  exited(node: number): void {
-    if (this.#exited.has(node)) return
-    this.#exited.add(node)
-    this.#deliverToLeaders({ _tag: "Exited", node })
-  }
-
-  #deliverToLeaders(input: ReplicaInput<D>): void {
-    for (const hosted of this.hosted.values()) if (hosted.replica.role === "leader") this.#deliver(hosted, input)
-  }
-
   // --- time and reports
 
   /**
@@ -462,7 +488,9 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   nextDeadline(grainMs = 0): number {
     const nowMs = this.#host.nowMs()
     const deadline = this.#timers.next(nowMs)
-    return Math.min(grainMs > 0 ? Math.ceil(deadline / grainMs) * grainMs : deadline, this.#sender.nextDeadline(nowMs))
+    let next = grainMs > 0 ? Math.ceil(deadline / grainMs) * grainMs : deadline
+    for (const sender of this.#senders) next = Math.min(next, sender.nextDeadline(nowMs))
+    return next
   }
 
   /** Returns whether this node accepts requests as the partition's leader. */
@@ -490,17 +518,9 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#reportQueue.queueAll(hasReports, isUrgent)
   }
 
-  /**
-   * Probes recovered nodes immediately. Otherwise a node would be missing from every quorum until its next scheduled
-   * probe, which may be late because of backoff.
-   */
   #probeRecovered(before: MetadataImage["brokers"], image: MetadataImage): void {
     const returned = [...image.brokers.values()].filter((one) => !one.fenced && one !== before.get(one.nodeId))
-    for (const { nodeId } of returned) {
-      this.disconnected(nodeId)
-      this.#exited.delete(nodeId)
-      this.#deliverToLeaders({ _tag: "Recovered", node: nodeId })
-    }
+    for (const { nodeId } of returned) this.senderTo(nodeId).recovered()
     if (returned.length > 0) this.#reportRecovered(image)
   }
 

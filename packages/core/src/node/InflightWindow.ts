@@ -1,85 +1,95 @@
 /**
- * Flow control for replication to each peer. Everything that the replicas have for a peer is sent together, as one
- * in-flight request. While `INFLIGHT_MAX` requests with records are unacknowledged, new data accumulates for the next
- * request. Requests therefore grow as the peer's disk slows down, which makes the overhead per record small. If nothing
- * is in flight, data is sent immediately.
+ * Flow control for replication to one peer. Everything that the replicas have for the peer in one round is sent together,
+ * as one in-flight request. While the window is closed, new data accumulates for the next request. Requests therefore
+ * grow with the load, which makes the overhead per record small.
  *
- * A request holds its slot for at most `WAIT_MS_MAX`, because an append may be lost and other partitions should not
- * wait for its retry.
+ * - At most `INFLIGHT_MAX` requests with records are unacknowledged. A request holds its slot for at most `WAIT_MS_MAX`,
+ *   because an append may be lost and other partitions should not wait for its retry.
+ * - Under load, a fast peer gets one request at a time. A second one would cost it another sync, and save little time.
+ * - Under load, a **spare** peer gets one request per `SPARE_MS`. A peer is spare if it has acknowledged only records
+ *   that were already committed.
  */
-import { clearList } from "../base/Lists.ts"
-import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
-
 export const INFLIGHT_MAX = 2
 export const WAIT_MS_MAX = 50
+/** A request with this many batches shows that the node is under load. */
+export const LOAD_BATCHES_MIN = 8
+/** A peer is fast if its last round trip took less than this. */
+export const FAST_MS = 5
+export const SPARE_MS = 10
 
-/**
- * An in-flight request. Only its last append with records is tracked, because a peer persists appends in the order
- * received.
- */
-interface InflightRequest<H> {
-  readonly sender: H
-  readonly end: OffsetAndEpoch
-  readonly untilMs: number
+interface Request<Append> {
+  /** Only the last append with records is tracked, because a peer persists appends in the order received. */
+  readonly last: Append
+  readonly sentMs: number
+  readonly batches: number
 }
 
-interface Peer<H> {
-  readonly unacknowledged: Array<InflightRequest<H>>
-  isSending: boolean
-  last: { readonly sender: H; readonly end: OffsetAndEpoch } | undefined
-}
+export class InflightWindow<Append> {
+  readonly #unacknowledged: Array<Request<Append>> = []
+  readonly #isAwaited: (append: Append) => boolean
+  /** The request that is being assembled. */
+  #last: Append | undefined
+  #batches = 0
+  #isFast = false
+  #spareUntilMs = Number.NEGATIVE_INFINITY
 
-export class InflightWindow<H> {
-  readonly #peers = new Map<number, Peer<H>>()
-  readonly #sending: Array<Peer<H>> = []
-  readonly #isAwaited: (sender: H, peer: number, end: OffsetAndEpoch) => boolean
-
-  /** `isAwaited` returns whether the peer's acknowledgement of the sender's log up to `end` is still outstanding. */
-  constructor(isAwaited: (sender: H, peer: number, end: OffsetAndEpoch) => boolean) {
+  /** `isAwaited` returns whether the peer's acknowledgement of an append is still outstanding. */
+  constructor(isAwaited: (append: Append) => boolean) {
     this.#isAwaited = isAwaited
   }
 
   /**
-   * Returns whether data may be sent to the peer now. If so, everything sent until the next `endRequests` forms one
-   * request.
+   * Returns whether data may be sent now. If so, everything sent until the next `endRequest` forms one request.
+   * `mayGrow`: whether the waiting data would gain from a larger request.
    */
-  maySend(nowMs: number, node: number): boolean {
-    let peer = this.#peers.get(node)
-    if (peer === undefined) {
-      peer = { unacknowledged: [], isSending: false, last: undefined }
-      this.#peers.set(node, peer)
-    }
-    if (peer.isSending) return true
-    const { unacknowledged } = peer
-    while (unacknowledged.length > 0) {
-      const { sender, end, untilMs } = unacknowledged[0]!
-      if (nowMs < untilMs && this.#isAwaited(sender, node, end)) break
-      unacknowledged.shift()
-    }
-    if (unacknowledged.length >= INFLIGHT_MAX) return false
-    peer.isSending = true
-    this.#sending.push(peer)
-    return true
+  maySend(nowMs: number, mayGrow: boolean): boolean {
+    this.#settle(nowMs)
+    const { length } = this.#unacknowledged
+    if (!mayGrow) return length < INFLIGHT_MAX
+    if (this.isSpare(nowMs) || length >= INFLIGHT_MAX) return false
+    return length === 0 || !this.#isFast || this.#unacknowledged[0]!.batches < LOAD_BATCHES_MIN
   }
 
-  /** Adds an append with records up to `end` to the current request. */
-  sent(node: number, sender: H, end: OffsetAndEpoch): void {
-    this.#peers.get(node)!.last = { sender, end }
+  /** Adds an append with records to the current request. */
+  sent(append: Append, batches: number): void {
+    this.#last = append
+    this.#batches += batches
   }
 
-  /** Closes the requests that are being assembled. */
-  endRequests(nowMs: number): void {
-    for (const peer of this.#sending) {
-      if (peer.last !== undefined)
-        peer.unacknowledged.push({ sender: peer.last.sender, end: peer.last.end, untilMs: nowMs + WAIT_MS_MAX })
-      peer.isSending = false
-      peer.last = undefined
+  endRequest(nowMs: number): void {
+    if (this.#last !== undefined) this.#unacknowledged.push({ last: this.#last, sentMs: nowMs, batches: this.#batches })
+    this.#last = undefined
+    this.#batches = 0
+  }
+
+  /** Records an acknowledgement. `wasNeeded`: whether any of its batches was not committed yet. */
+  acknowledged(nowMs: number, batches: number, wasNeeded: boolean): void {
+    this.#settle(nowMs)
+    if (wasNeeded) this.needed()
+    else if (batches >= LOAD_BATCHES_MIN && !this.isSpare(nowMs)) this.#spareUntilMs = nowMs + SPARE_MS
+  }
+
+  isSpare(nowMs: number): boolean {
+    return nowMs < this.#spareUntilMs
+  }
+
+  /** Records that a commit depends on the peer. */
+  needed(): void {
+    this.#spareUntilMs = Number.NEGATIVE_INFINITY
+  }
+
+  /** Returns the time at which a blocked sender should try again, even if the peer never responds. */
+  unblocksAtMs(nowMs: number): number {
+    if (this.isSpare(nowMs)) return this.#spareUntilMs
+    return this.#unacknowledged.length === 0 ? nowMs : this.#unacknowledged[0]!.sentMs + WAIT_MS_MAX
+  }
+
+  #settle(nowMs: number): void {
+    while (this.#unacknowledged.length > 0) {
+      const { last, sentMs } = this.#unacknowledged[0]!
+      if (nowMs < sentMs + WAIT_MS_MAX && this.#isAwaited(last)) return
+      this.#isFast = nowMs - sentMs < FAST_MS
+      this.#unacknowledged.shift()
     }
-    clearList(this.#sending)
-  }
-
-  /** Returns the time at which sending to a blocked peer may resume, even if the peer never responds. */
-  unblocksAtMs(node: number): number {
-    return this.#peers.get(node)?.unacknowledged[0]?.untilMs ?? Number.NEGATIVE_INFINITY
   }
 }

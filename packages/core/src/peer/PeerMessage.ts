@@ -13,7 +13,7 @@ import type { CommandResult } from "../metadata/MetadataImage.ts"
 import type { ErrorCode } from "../model/ErrorCode.ts"
 import type { Member } from "../raft/Entry.ts"
 import type { Message } from "../raft/Message.ts"
-import type { ReplicaMessage } from "../replication/AppendRequest.ts"
+import type { ReplicationMessage } from "../replication/Proposal.ts"
 import type { SharePartitionId, ShareStateCommand, ShareStateResult } from "../share/StateCommands.ts"
 
 /** The address at which a node listens for peers. */
@@ -167,7 +167,7 @@ export type ControlMessage = ControllerMessage | ForwardMessage | Revision0Messa
 export interface PeerLanes {
   readonly raft: Message
   readonly control: ControlMessage
-  readonly replica: ReplicaMessage<Uint8Array>
+  readonly replica: ReplicationMessage<Uint8Array>
 }
 
 export type PeerLane = keyof PeerLanes

@@ -8,14 +8,24 @@
  *
  * The decoder throws only `ProtocolError`, whatever the input.
  */
+
 import { unreachable } from "../base/Assert.ts"
 import { ProtocolError } from "../protocol/ProtocolError.ts"
 import { Reader } from "../protocol/Reader.ts"
 import type { Writer } from "../protocol/Writer.ts"
-import type { AppendRequest, Batch, EpochStartRecord, ReplicaId, ReplicaMessage } from "../replication/AppendRequest.ts"
+import type { AppendRequest, Batch, EpochStartRecord, ReplicaId } from "../replication/AppendRequest.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
+import type { ProposalEntry, ReplicationMessage } from "../replication/Proposal.ts"
 
-const TAGS = ["Frame", "Acknowledgement", "Mismatch", "Refusal", "NotYet"] as const
+const TAGS = [
+  "Frame",
+  "Acknowledgement",
+  "Mismatch",
+  "Refusal",
+  "NotYet",
+  "Proposal",
+  "ProposalAcknowledgement"
+] as const
 
 /**
  * The value of the `bulk` byte that encodes `AppendRequest.acknowledged`. Older nodes read it as `bulk: true`, which
@@ -26,6 +36,7 @@ const ACKNOWLEDGED = 2
 const BULK_AT = 60
 
 const BATCH_HEADER_BYTES = 24
+const ENTRY_HEADER_BYTES = 64
 const EPOCH_START_BYTES = 13
 const COPIED_BYTES_MAX = 2 * 1024
 
@@ -53,7 +64,7 @@ const readPosition = (input: Reader): OffsetAndEpoch => ({ epoch: input.int32(),
 /** Writes the sender and receiver of all following messages. Call this before the first message. */
 export const encodeSenderAndReceiver = (
   out: Writer,
-  { from, to }: Pick<ReplicaMessage<Uint8Array>, "from" | "to">
+  { from, to }: Pick<ReplicationMessage<Uint8Array>, "from" | "to">
 ): void => {
   writeId(out, from)
   writeId(out, to)
@@ -63,8 +74,13 @@ export const encodeSenderAndReceiver = (
  * Appends a message. `out.finish()` returns the buffers of all messages, with large batches as slices of the caller's
  * memory.
  */
-export const encodeReplicaMessage = (out: Writer, message: ReplicaMessage<Uint8Array>): void => {
+export const encodeReplicaMessage = (out: Writer, message: ReplicationMessage<Uint8Array>): void => {
   out.int8(TAGS.indexOf(message._tag))
+  if (message._tag === "Proposal" || message._tag === "ProposalAcknowledgement") {
+    out.int64(message.incarnation)
+    out.int64(message.first)
+    return message._tag === "Proposal" ? writeEntries(out, message.entries) : out.int64(message.end)
+  }
   out.uuid(message.topicId)
   out.int32(message.partition)
   out.int32(message.epoch)
@@ -105,24 +121,47 @@ const writeAppendRequest = (out: Writer, request: AppendRequest<Uint8Array>): vo
     writePosition(out, epochStart)
     out.bool(epochStart.unclean)
   }
-  out.arrayLength(request.batches.length)
-  for (const { epoch, baseOffset, endOffset, data } of request.batches) {
+  writeBatches(out, request.batches)
+}
+
+const writeEntries = (out: Writer, entries: ReadonlyArray<ProposalEntry<Uint8Array>>): void => {
+  out.arrayLength(entries.length)
+  for (const entry of entries) {
+    out.uuid(entry.topicId)
+    out.int32(entry.partition)
+    out.int32(entry.epoch)
+    out.int32(entry.session)
+    out.int64(entry.baseOffset)
+    out.int64(entry.endOffset)
+    out.int64(entry.highWatermark)
+    out.int64(entry.heldByAll)
+    writeBatches(out, entry.batches)
+  }
+}
+
+const writeBatches = (out: Writer, batches: ReadonlyArray<Batch<Uint8Array>>): void => {
+  out.arrayLength(batches.length)
+  for (const { epoch, baseOffset, endOffset, data } of batches) {
     out.int32(epoch)
     out.int64(baseOffset)
     out.int64(endOffset)
     out.int32(data.length)
   }
   // The batches follow all headers, so that the receiver gets them contiguously, as they will be in its log.
-  for (const { data } of request.batches) {
+  for (const { data } of batches) {
     if (data.length <= COPIED_BYTES_MAX) out.copy(data)
     else out.slice(data)
   }
 }
 
 /** Returns whether the encoded message is a full copy, with no reference to the caller's memory. */
-export const isCopied = (message: ReplicaMessage<Uint8Array>): boolean => {
-  if (message._tag !== "Frame") return true
-  for (const { data } of message.batches) if (data.length > COPIED_BYTES_MAX) return false
+export const isCopied = (message: ReplicationMessage<Uint8Array>): boolean => {
+  if (message._tag === "Proposal") return message.entries.every(hasSmallBatches)
+  return message._tag !== "Frame" || hasSmallBatches(message)
+}
+
+const hasSmallBatches = ({ batches }: Pick<AppendRequest<Uint8Array>, "batches">): boolean => {
+  for (const { data } of batches) if (data.length > COPIED_BYTES_MAX) return false
   return true
 }
 
@@ -134,7 +173,7 @@ export const decodeReplicaMessages = (
   bytes: Uint8Array,
   start: number,
   end: number,
-  onMessage: (message: ReplicaMessage<Uint8Array>) => void
+  onMessage: (message: ReplicationMessage<Uint8Array>) => void
 ): void => {
   const input = new Reader(bytes, start, end)
   const from = readId(input)
@@ -155,8 +194,15 @@ export const ownedAppendRequest = (request: AppendRequest<Uint8Array>): AppendRe
  * Reads one message. Each is built as a single object literal, because merging partial objects costs more than reading
  * the fields.
  */
-const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicaMessage<Uint8Array> => {
+const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicationMessage<Uint8Array> => {
   const tag = TAGS[input.int8()]
+  if (tag === "Proposal" || tag === "ProposalAcknowledgement") {
+    const incarnation = readOffset(input)
+    const first = readOffset(input)
+    return tag === "Proposal"
+      ? { _tag: tag, from, to, incarnation, first, entries: readEntries(input) }
+      : { _tag: tag, from, to, incarnation, first, end: readOffset(input) }
+  }
   const topicId = input.uuid()
   const partition = input.int32()
   const epoch = input.int32()
@@ -198,8 +244,6 @@ const readAppendRequest = (
   to: ReplicaId,
   epoch: number
 ): AppendRequest<Uint8Array> => {
-  const markers: Array<EpochStartRecord> = []
-  const batches: Array<Batch<Uint8Array>> = []
   const kind = input.bytes[input.pos + BULK_AT]
   const request: AppendRequest<Uint8Array> = {
     _tag: "Frame",
@@ -218,23 +262,53 @@ const readAppendRequest = (
     uncleanEpoch: input.int32(),
     bulk: input.bool() && kind !== ACKNOWLEDGED,
     startState: input.nullableByteString()?.slice(),
-    markers,
-    batches
+    markers: readEpochStarts(input),
+    batches: readBatches(input)
   }
+  return kind === ACKNOWLEDGED ? { ...request, acknowledged: true } : request
+}
+
+const readEpochStarts = (input: Reader): ReadonlyArray<EpochStartRecord> => {
+  const markers: Array<EpochStartRecord> = []
   for (let left = input.arrayLength(EPOCH_START_BYTES); left > 0; left--) {
     markers.push({ epoch: input.int32(), offset: readOffset(input), unclean: input.bool() })
   }
-  const count = input.arrayLength(BATCH_HEADER_BYTES)
-  const headers = new Reader(input.bytes, input.pos, input.end)
-  input.advance(count * BATCH_HEADER_BYTES)
-  for (let i = 0; i < count; i++) {
-    const batchEpoch = headers.int32()
-    const baseOffset = readOffset(headers)
-    const endOffset = readOffset(headers)
-    const length = headers.int32()
-    if (length < 0) throw new ProtocolError("a batch has a negative length")
-    const at = input.advance(length)
-    batches.push({ epoch: batchEpoch, baseOffset, endOffset, data: input.bytes.subarray(at, at + length) })
+  return markers
+}
+
+const readEntries = (input: Reader): ReadonlyArray<ProposalEntry<Uint8Array>> => {
+  const entries: Array<ProposalEntry<Uint8Array>> = []
+  for (let left = input.arrayLength(ENTRY_HEADER_BYTES); left > 0; left--) {
+    entries.push({
+      _tag: "ProposalEntry",
+      topicId: input.uuid(),
+      partition: input.int32(),
+      epoch: input.int32(),
+      session: input.int32(),
+      baseOffset: readOffset(input),
+      endOffset: readOffset(input),
+      highWatermark: readOffset(input),
+      heldByAll: readOffset(input),
+      batches: readBatches(input)
+    })
   }
-  return kind === ACKNOWLEDGED ? { ...request, acknowledged: true } : request
+  return entries
+}
+
+const readBatches = (input: Reader): ReadonlyArray<Batch<Uint8Array>> => {
+  const batches = new Array<Batch<Uint8Array>>(input.arrayLength(BATCH_HEADER_BYTES))
+  const start = input.pos + batches.length * BATCH_HEADER_BYTES
+  let at = start
+  for (let i = 0; i < batches.length; i++) {
+    const epoch = input.int32()
+    const baseOffset = readOffset(input)
+    const endOffset = readOffset(input)
+    const length = input.int32()
+    if (length < 0) throw new ProtocolError("a batch has a negative length")
+    batches[i] = { epoch, baseOffset, endOffset, data: input.bytes.subarray(at, at + length) }
+    at += length
+  }
+  // This throws if the batches reach beyond the message.
+  input.advance(at - start)
+  return batches
 }

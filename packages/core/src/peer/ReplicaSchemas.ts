@@ -13,8 +13,21 @@ const Int32 = Int.check(Schema.isBetween({ minimum: -(2 ** 31), maximum: 2 ** 31
 const Uuid = Schema.String.check(Schema.isPattern(/^[A-Za-z0-9_-]{21}[AQgw]$/))
 const ReplicaId = Struct({ node: Int32, directoryId: Schema.String })
 const Position = Struct({ epoch: Int32, offset: Int })
+const Batches = List(Struct({ epoch: Int32, baseOffset: Int, endOffset: Int, data: Bytes }))
 
-const envelope = { from: ReplicaId, to: ReplicaId, topicId: Uuid, partition: Int32, epoch: Int32 }
+const partitionEpoch = { topicId: Uuid, partition: Int32, epoch: Int32 }
+const envelope = { from: ReplicaId, to: ReplicaId, ...partitionEpoch }
+const numbered = { from: ReplicaId, to: ReplicaId, incarnation: Int, first: Int }
+
+const ProposalEntry = TaggedStruct("ProposalEntry", {
+  ...partitionEpoch,
+  session: Int32,
+  baseOffset: Int,
+  endOffset: Int,
+  batches: Batches,
+  highWatermark: Int,
+  heldByAll: Int
+})
 
 const AppendRequest = TaggedStruct("Frame", {
   ...envelope,
@@ -22,7 +35,7 @@ const AppendRequest = TaggedStruct("Frame", {
   previous: Position,
   end: Position,
   markers: List(Struct({ ...Position.fields, unclean: Flag })),
-  batches: List(Struct({ epoch: Int32, baseOffset: Int, endOffset: Int, data: Bytes })),
+  batches: Batches,
   logStartOffset: Int,
   logStartEpoch: Int32,
   highWatermark: Int,
@@ -34,6 +47,8 @@ const AppendRequest = TaggedStruct("Frame", {
 }).check(Schema.makeFilter(({ bulk, acknowledged }) => !(bulk && acknowledged) || "a probe cannot be a bulk transfer"))
 
 export const ReplicaMessageSchema = Schema.Union([
+  TaggedStruct("Proposal", { ...numbered, entries: List(ProposalEntry) }),
+  TaggedStruct("ProposalAcknowledgement", { ...numbered, end: Int }),
   AppendRequest,
   TaggedStruct("Acknowledgement", {
     ...envelope,

@@ -6,11 +6,16 @@
  * replica. A new follower is created for each epoch, so a verified position never outlives the epoch in which it was
  * checked (rule 1).
  */
+
 import { assert } from "../base/Assert.ts"
 import type { AppendRequest, Batch, EpochStartRecord, ReplicaId } from "./AppendRequest.ts"
 import { type Agreement, containsPrevious, hintFor, isWellFormed, lastAgreed } from "./Divergence.ts"
 import { comparePositions, maxPosition, minPosition, NO_POSITION, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
+import { isContiguous, type ProposalEntry } from "./Proposal.ts"
 import type { ReplicaContext } from "./ReplicaContext.ts"
+
+/** Whether an appended entry of a proposal may be acknowledged now, later or never. */
+export type EntryState = "durable" | "writing" | "withdrawn"
 
 export class Follower<D> {
   readonly leader: ReplicaId
@@ -84,6 +89,37 @@ export class Follower<D> {
     this.#commit(request)
     this.#pendingAckEnd = maxPosition(this.#pendingAckEnd ?? NO_POSITION, request.end)
     this.#acknowledge(false)
+  }
+
+  /** Returns whether the entry starts at the log end, and all of the log is verified in its epoch and session. */
+  continuesWith(entry: ProposalEntry<D>): boolean {
+    const verified = this.#verified
+    if (entry.epoch !== this.epoch || entry.session !== this.#session) return false
+    if (verified?.epoch !== entry.epoch || verified.offset !== entry.baseOffset) return false
+    const hasReachedLeader = this.#caughtUpOffset < Number.POSITIVE_INFINITY
+    return hasReachedLeader && this.#context.log.end.offset === entry.baseOffset && isContiguous(entry)
+  }
+
+  appendEntry(entry: ProposalEntry<D>): void {
+    const { log } = this.#context
+    assert(
+      entry.epoch === log.promised && entry.epoch === log.end.epoch && entry.baseOffset === log.end.offset,
+      "an entry must continue the log, in the promised epoch"
+    )
+    if (entry.batches.length > 0) log.appendBatches(entry.batches, entry.endOffset)
+    this.#verified = log.end
+    this.heldByAll = entry.heldByAll
+    const committed = Math.min(entry.highWatermark, entry.endOffset)
+    if (log.committed(committed)) this.#context.event({ _tag: "HighWatermark", offset: committed })
+  }
+
+  /** Applies the conditions of an acknowledgement to an entry that ends at this position (rule 41). */
+  stateOf(epoch: number, endOffset: number): EntryState {
+    const verified = this.#verified
+    if (epoch !== this.epoch || verified?.epoch !== epoch || verified.offset < endOffset) return "withdrawn"
+    const { durableSequence, durablePosition } = this.#context.log.writes
+    const isDurable = durablePosition.epoch === epoch && durablePosition.offset >= endOffset
+    return isDurable && durableSequence >= this.#acknowledgeAfter ? "durable" : "writing"
   }
 
   /** Sends one acknowledgement for all requests that have just become durable. */

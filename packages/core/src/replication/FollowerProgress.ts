@@ -11,7 +11,7 @@
  * restarted from an empty log. Lowering it is always safe.
  */
 import { assert } from "../base/Assert.ts"
-import type { Acknowledgement, ReplicaId } from "./AppendRequest.ts"
+import type { ReplicaId } from "./AppendRequest.ts"
 import type { ReplicaOptions } from "./Assignment.ts"
 import { comparePositions, maxPosition, NO_POSITION, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 
@@ -23,13 +23,15 @@ type Watermarks = { readonly highWatermark: number; readonly logStartOffset: num
  */
 const DOUBLINGS_MAX = 3
 
-interface InflightAppend {
+export interface InflightAppend {
   readonly end: OffsetAndEpoch
   readonly bytes: number
   /** The high watermark that the follower will at least have once it has processed this request (rule 3). */
   readonly highWatermark: number
   /** The log start offset that the follower will at least have once it has processed this request. */
   readonly logStart: number
+  /** False for an entry that waits for the next proposal. */
+  readonly isSent: boolean
 }
 
 export class FollowerProgress {
@@ -130,6 +132,28 @@ export class FollowerProgress {
   }
 
   sent(nowMs: number, end: OffsetAndEpoch, bytes: number, log: Watermarks, options: ReplicaOptions): void {
+    const highWatermark = Math.min(log.highWatermark, end.offset)
+    const logStart = Math.min(log.logStartOffset, end.offset)
+    this.track(nowMs, { end, bytes, highWatermark, logStart, isSent: true }, options)
+  }
+
+  /**
+   * Returns whether the follower has acknowledged the start of `epoch` and the log start, and has been sent everything
+   * up to `offset`. It then needs nothing but the records from there on (rule 39).
+   */
+  isSteadyAt(epoch: number, offset: number, logStartOffset: number): boolean {
+    if (this.mode !== "replicate" || this.sendable || !this.counted) return false
+    return this.match?.epoch === epoch && this.next.offset === offset && this.logStartHeld >= logStartOffset
+  }
+
+  /** Records that the last request in flight has grown. */
+  extended(end: OffsetAndEpoch, bytes: number): void {
+    this.next = end
+    this.inflightBytes += bytes
+  }
+
+  track(nowMs: number, request: InflightAppend, options: ReplicaOptions): void {
+    const { end, bytes } = request
     assert(comparePositions(end, this.next) >= 0, "an append request must not end before it starts")
     assert(this.inflight.length < options.inflightRequestsMax, "the number of in-flight requests must be bounded")
     assert(
@@ -137,18 +161,15 @@ export class FollowerProgress {
       "only one probe may be in flight at a time (rule 8)"
     )
     this.#sentAtMs = nowMs
-    if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * 2 ** this.#timeouts
-    const highWatermark = Math.min(log.highWatermark, end.offset)
-    this.inflight.push({ end, bytes, highWatermark, logStart: Math.min(log.logStartOffset, end.offset) })
+    if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * (1 << this.#timeouts)
+    this.inflight.push(request)
     this.inflightBytes += bytes
     if (this.mode === "replicate") this.next = end
   }
 
-  acknowledged(nowMs: number, message: Acknowledgement, options: ReplicaOptions): void {
-    const { verified } = message
-    // Use the latest values, not the maximum, because a follower that restarted may have lower values than before.
-    this.highWatermarkHeld = message.highWatermark
-    this.logStartHeld = message.logStartOffset
+  acknowledged(nowMs: number, verified: OffsetAndEpoch, highWatermark: number, options: ReplicaOptions): void {
+    // Use the latest value, not the maximum, because a follower that restarted may have a lower one than before.
+    this.highWatermarkHeld = highWatermark
     const advanced = this.match === undefined || comparePositions(verified, this.match) > 0
     this.match = maxPosition(this.match ?? verified, verified)
     while (this.inflight.length > 0 && this.#isAcknowledged(this.inflight[0]!, this.match)) {

@@ -6,6 +6,7 @@
  * This class never decides which replica leads. `Replica` creates it when an epoch starts and drops it when the epoch
  * ends, so nothing learned in one epoch counts in another (rule 1).
  */
+
 import { assert } from "../base/Assert.ts"
 import type { Acknowledgement, AppendRequest, Batch, Mismatch, NotYet, ReplicaId } from "./AppendRequest.ts"
 import type { Assignment } from "./Assignment.ts"
@@ -24,6 +25,7 @@ import { FollowerProgress } from "./FollowerProgress.ts"
 import { InSyncSet } from "./InSync.ts"
 import { LeadershipTransfer } from "./LeadershipTransfer.ts"
 import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
+import { type OwnEntry, propose, type ReadAppended } from "./Proposing.ts"
 import { QuorumWatch } from "./QuorumWatch.ts"
 import { type ReplicaContext, sameReplica } from "./ReplicaContext.ts"
 import type { SendPlan } from "./SendPlan.ts"
@@ -173,7 +175,7 @@ export class Leader<D> {
   }
 
   /** Reserves `count` offsets at the log end. Returns the write's sequence number. */
-  append(nowMs: number, count: number): number {
+  append(nowMs: number, count: number, read: ReadAppended<D> | undefined): number {
     const { log } = this.#context
     assert(log.promised === this.epoch, "an append must be made in an epoch at or above the promise (rule 9)")
     assert(!this.paused, "an append must not be made while appends are paused")
@@ -181,8 +183,21 @@ export class Leader<D> {
     for (const follower of this.#followers) if (this.#offsetOf(follower) >= before) follower.lastCaughtUpMs = nowMs
     const sequence = log.appendOwn(count)
     this.#watch.uncommitted(nowMs)
-    this.#wakeAll(nowMs)
+    this.#replicate(nowMs, before, read)
     return sequence
+  }
+
+  /** Passes a new batch to the followers. It may wait for a spare follower only if the others can commit it at once. */
+  #replicate(nowMs: number, baseOffset: number, read: ReadAppended<D> | undefined): void {
+    const { heldByAll } = this
+    const context = this.#context
+    let prompt = 1
+    for (const follower of this.#followers) {
+      if (!propose(nowMs, context, follower, baseOffset, heldByAll, read)) this.#wake(nowMs, follower)
+      else if (context.senderTo(follower.replica.node)?.window.isSpare(nowMs) === false) prompt++
+    }
+    if (prompt >= this.quorum && this.#assignment.pending === undefined) return
+    for (const { replica } of this.#followers) context.senderTo(replica.node)?.window.needed()
   }
 
   /** Notifies the followers that the log start offset has advanced. */
@@ -197,7 +212,7 @@ export class Leader<D> {
   }
 
   acknowledge(nowMs: number, message: Acknowledgement): void {
-    const follower = this.#respondingFollower(nowMs, message)
+    const follower = this.#respondingFollower(nowMs, message.from, message)
     if (follower === undefined) return
     const { log } = this.#context
     const { verified } = message
@@ -205,15 +220,27 @@ export class Leader<D> {
       verified.offset <= log.watermarks.logStartOffset || log.contains(verified),
       "a position verified against this leader must be in its log"
     )
-    follower.acknowledged(nowMs, message, this.#context.options)
+    follower.logStartHeld = message.logStartOffset
     this.#reportedStart = Math.max(this.#reportedStart, message.logStartOffset)
+    this.#count(nowMs, follower, verified, message.highWatermark)
+  }
+
+  /** Counts an entry like an acknowledgement of its end, in its epoch and session (rule 41). */
+  acknowledgeEntry(nowMs: number, from: ReplicaId, entry: OwnEntry<D>): void {
+    const follower = this.#respondingFollower(nowMs, from, entry)
+    if (follower !== undefined) this.#count(nowMs, follower, entry.end, entry.highWatermark)
+  }
+
+  #count(nowMs: number, follower: FollowerProgress, verified: OffsetAndEpoch, highWatermark: number): void {
+    const { log, options } = this.#context
+    follower.acknowledged(nowMs, verified, highWatermark, options)
     follower.updateCaughtUp(nowMs, this.#offsetOf(follower) !== NOT_HELD, log.end.offset)
     this.#advance(nowMs)
     this.#wakeAll(nowMs)
   }
 
   mismatch(nowMs: number, message: Mismatch): void {
-    const follower = this.#respondingFollower(nowMs, message)
+    const follower = this.#respondingFollower(nowMs, message.from, message)
     if (follower === undefined) return
     if (follower.match !== undefined && comparePositions(message.previous, follower.match) <= 0) {
       // Ignore a response to an earlier request. The position has been verified since.
@@ -232,7 +259,7 @@ export class Leader<D> {
   }
 
   notYet(nowMs: number, message: NotYet): void {
-    const follower = this.#respondingFollower(nowMs, message)
+    const follower = this.#respondingFollower(nowMs, message.from, message)
     if (follower === undefined) return
     follower.pause(nowMs + this.#context.options.retryMs)
   }
@@ -370,9 +397,13 @@ export class Leader<D> {
    * Records a response and returns its follower. A response counts only if it is for this epoch and from the assigned
    * directory (rule 1).
    */
-  #respondingFollower(nowMs: number, message: Acknowledgement | Mismatch | NotYet): FollowerProgress | undefined {
+  #respondingFollower(
+    nowMs: number,
+    from: ReplicaId,
+    message: Pick<Acknowledgement, "epoch" | "session">
+  ): FollowerProgress | undefined {
     if (message.epoch !== this.epoch) return undefined
-    const follower = this.#followerOf(message.from)
+    const follower = this.#followerOf(from)
     // A response with an earlier session comes from an earlier assignment of the replica, whose log is gone.
     if (follower === undefined || message.session !== follower.session) return undefined
     follower.onResponse(nowMs)
@@ -550,6 +581,7 @@ export class Leader<D> {
   #wake(nowMs: number, follower: FollowerProgress): void {
     const { log, options } = this.#context
     if (follower.sendable || !follower.hasWork(nowMs, log.end, log.watermarks, options)) return
+    if (propose(nowMs, this.#context, follower, log.end.offset, this.heldByAll, undefined)) return
     follower.sendable = true
     this.#context.event({ _tag: "Sendable", peer: follower.replica.node })
   }

@@ -7,8 +7,10 @@
  * the shell copies the batch before handling any other input. Messages may be sent immediately, because the state
  * machine holds back any message that depends on a write until that write is durable.
  */
+
 import type { AppendRequest, Batch, EpochStartRecord, ReplicaMessage } from "./AppendRequest.ts"
 import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
+import type { PeerChannel } from "./Proposing.ts"
 import type { Replica } from "./Replica.ts"
 
 export type ReplicaWrite<D> =
@@ -147,5 +149,7 @@ export interface Outbox<D> {
   /** Called before a follower truncates records. Committed records are truncated only after they are saved. */
   save?(replica: Replica<D>, discard: Discard, request: AppendRequest<D>): SaveState
   send(replica: Replica<D>, message: ReplicaMessage<D>): void
+  /** Without this, a leader sends only append requests. */
+  senderTo?(peer: number): PeerChannel<D>
   event(replica: Replica<D>, event: ReplicaEvent): void
 }

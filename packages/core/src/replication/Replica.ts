@@ -41,14 +41,18 @@
  * | 22 rolling back producer state | the `Truncate` write |
  * | 23 committing an epoch | `Leader` (`#advance`), `serves` |
  * | 30 reports carry (epoch, configVersion) | `Leader`, `InSync` |
+ * | 39 to 41 proposals | `Proposing`, `Follower` (`continuesWith`, `stateOf`), `node/*Proposals` |
  */
+
 import { assert, unreachable } from "../base/Assert.ts"
 import type { AppendRequest, Batch, EpochStartRecord, Rejection, ReplicaId, ReplicaMessage } from "./AppendRequest.ts"
 import { type Assignment, type RecoveredReplica, type ReplicaOptions, sameAssignment } from "./Assignment.ts"
-import { Follower } from "./Follower.ts"
+import { type EntryState, Follower } from "./Follower.ts"
 import { Leader } from "./Leader.ts"
 import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { Outbox, ReplicaEvent } from "./Output.ts"
+import type { ProposalEntry } from "./Proposal.ts"
+import type { OwnEntry, ReadAppended } from "./Proposing.ts"
 import { type ReplicaContext, type ResponseBody, sameReplica } from "./ReplicaContext.ts"
 import { ReplicaLog } from "./ReplicaLog.ts"
 import type { SendPlan } from "./SendPlan.ts"
@@ -117,6 +121,7 @@ export class Replica<D> {
       log: this.#log,
       event: (event) => outbox.event(this, event),
       save: (discard, request) => outbox.save?.(this, discard, request) ?? "not-saved",
+      senderTo: (peer) => outbox.senderTo?.(peer),
       respond: (to, body) => this.#respond(to, body)
     }
   }
@@ -266,6 +271,10 @@ export class Replica<D> {
     if (follower === undefined || follower.inflight.length === 0) return false
     return follower.match === undefined || comparePositions(follower.match, end) < 0
   }
+  /** Returns whether this leader has neither seen the entry acknowledged nor given it up. */
+  isInFlight(entry: OwnEntry<D>): boolean {
+    return this.#leader?.progress(entry.to.node)?.inflight.includes(entry) === true
+  }
   /** The number of queued items: writes that are not durable, requests in flight, and a held request. */
   get memory(): number {
     return (
@@ -332,13 +341,19 @@ export class Replica<D> {
   /**
    * Reserves `count` offsets on the leader. The shell must patch and write the batch before any other input. With
    * `requireInSync` (acks=all), the append is rejected if the in-sync set is smaller than `min.insync.replicas`. Only
-   * acks=0 does without `requireMajority` (rule 38).
+   * acks=0 does without `requireMajority` (rule 38). With `read`, the batch can be proposed at once.
    */
-  append(nowMs: number, count: number, _bytes: number, requireInSync = false, requireMajority = true): AppendResult {
+  append(
+    nowMs: number,
+    count: number,
+    read: ReadAppended<D> | undefined,
+    requireInSync = false,
+    requireMajority = true
+  ): AppendResult {
     const reason = this.rejection(requireInSync, requireMajority)
     if (reason !== undefined) return { _tag: "Refused", reason }
     const baseOffset = this.logEndOffset
-    return { _tag: "Appended", baseOffset, sequence: this.#leader!.append(nowMs, count) }
+    return { _tag: "Appended", baseOffset, sequence: this.#leader!.append(nowMs, count, read) }
   }
 
   receive(nowMs: number, message: ReplicaMessage<D>): void {
@@ -359,6 +374,30 @@ export class Replica<D> {
       default:
         return unreachable(message)
     }
+  }
+
+  /** Returns whether this replica follows `from`, and can append the entry without comparing logs (rule 40). */
+  continuesWith(from: ReplicaId, entry: ProposalEntry<D>): boolean {
+    const follower = this.#follower
+    return (
+      follower !== undefined &&
+      sameReplica(follower.leader, from) &&
+      follower.continuesWith(entry) &&
+      !this.isEarly(entry)
+    )
+  }
+
+  /** Appends an entry that has passed `continuesWith`. The caller acknowledges it, according to `stateOf`. */
+  appendEntry(entry: ProposalEntry<D>): void {
+    this.#follower?.appendEntry(entry)
+  }
+
+  stateOf(epoch: number, endOffset: number): EntryState {
+    return this.#follower?.stateOf(epoch, endOffset) ?? "withdrawn"
+  }
+
+  acknowledgeEntry(nowMs: number, from: ReplicaId, entry: OwnEntry<D>): void {
+    this.#leader?.acknowledgeEntry(nowMs, from, entry)
   }
 
   /** Reports that all writes up to `sequence` are durable. */
@@ -521,7 +560,7 @@ export class Replica<D> {
    * removed and added again. Its log will then be reset, and anything that it acknowledged now would be lost. The same
    * holds for every request while `Assignment.awaitsRegistration` is set.
    */
-  isEarly(request: AppendRequest<D>): boolean {
+  isEarly(request: AppendRequest<D> | ProposalEntry<D>): boolean {
     const { epoch } = this
     if (this.#assignment?.awaitsRegistration === true) return true
     return (

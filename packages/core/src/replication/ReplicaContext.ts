@@ -3,6 +3,7 @@
 import type { Acknowledgement, AppendRequest, Mismatch, NotYet, Rejection, ReplicaId } from "./AppendRequest.ts"
 import type { ReplicaOptions } from "./Assignment.ts"
 import type { Discard, ReplicaEvent, SaveState } from "./Output.ts"
+import type { PeerChannel } from "./Proposing.ts"
 import type { ReplicaLog } from "./ReplicaLog.ts"
 
 type Response = Acknowledgement | Mismatch | Rejection | NotYet
@@ -19,6 +20,7 @@ export interface ReplicaContext<D> {
   readonly log: ReplicaLog<D>
   readonly event: (event: ReplicaEvent) => void
   readonly save: (discard: Discard, frame: AppendRequest<D>) => SaveState
+  readonly senderTo: (peer: number) => PeerChannel<D> | undefined
   readonly respond: (to: ReplicaId, body: ResponseBody) => void
 }
 

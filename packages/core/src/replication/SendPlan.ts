@@ -2,7 +2,7 @@
  * A plan for the leader's next request to one follower. `planSend` creates the plan, the shell (the code that does the
  * I/O) reads the batches, and `confirmSend` builds the request.
  */
-import type { EpochStartRecord } from "./AppendRequest.ts"
+import type { Batch, EpochStartRecord } from "./AppendRequest.ts"
 import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 
 export interface SendPlan {
@@ -31,4 +31,12 @@ export interface SendPlan {
    * Whether there is nothing to read. The request then carries only the watermarks and any epochs that start at `from`.
    */
   readonly watermarkOnly: boolean
+}
+
+/** The batches read from the log for an append request. */
+export interface LogRead<D> {
+  readonly batches: ReadonlyArray<Batch<D>>
+  readonly bytes: number
+  /** Call this once, when the batches have been sent or are no longer needed. */
+  readonly release?: (() => void) | undefined
 }

@@ -7,11 +7,11 @@ import { replay } from "../../src/metadata/Replay.ts"
 import { EarlyAppends } from "../../src/node/EarlyAppends.ts"
 import type { HostedReplica, ReplicaShell } from "../../src/node/HostedReplica.ts"
 import { HostedReplicas } from "../../src/node/HostedReplicas.ts"
-import type { AppendRequest, Batch, ReplicaMessage } from "../../src/replication/AppendRequest.ts"
+import type { AppendRequest, Batch, ReplicationMessage } from "../../src/replication/AppendRequest.ts"
 import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 import type { ReplicaWrite } from "../../src/replication/Output.ts"
 
-type Message = ReplicaMessage<string>
+type Message = ReplicationMessage<string>
 
 /** An in-memory log whose writes are durable immediately. */
 class Shell implements ReplicaShell<string> {
@@ -115,7 +115,7 @@ describe("a new partition", () => {
     exchange()
     for (const node of nodes.slice(1)) for (const [image, delta] of history()) node.hostedReplicas.applied(image, delta)
     exchange()
-    const appended = leader.hosted.replica.append(0, 1, 1, true)
+    const appended = leader.hosted.replica.append(0, 1, undefined, true)
     expect(appended).toMatchObject({ _tag: "Appended", baseOffset: 0 })
     if (appended._tag !== "Appended") return
     leader.hosted.shell.write(appended.sequence, {

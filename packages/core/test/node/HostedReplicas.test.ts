@@ -43,7 +43,7 @@ const leaderOfAll = (ask: (partition: number) => void, reaches = () => true) => 
       since: () => 0,
       created: nobody,
       dropped: nobody,
-      send: ({ partition }) => ask(partition),
+      send: (message) => ask(message._tag === "Frame" ? message.partition : -1),
       reaches,
       minInSync: () => 1
     },
@@ -76,7 +76,7 @@ it("a disconnected peer costs no request or timer, and is probed each time that 
   )
   for (const times of [0, 1]) {
     isConnected = false
-    hostedReplicas.disconnected(2)
+    hostedReplicas.senderTo(2).disconnected()
     hostedReplicas.pump()
     expect(asked).toBe(times * PARTITIONS)
     expect(hostedReplicas.nextDeadline()).toBeGreaterThanOrEqual(defaultReplicaOptions.retryMs)
@@ -90,7 +90,7 @@ it("a response between a peer's disconnects does not count for its next process"
   const asked = new Set<number>()
   const hostedReplicas = leaderOfAll((partition) => asked.add(partition))
   while (hostedReplicas.pump());
-  hostedReplicas.disconnected(2)
+  hostedReplicas.senderTo(2).disconnected()
   hostedReplicas.receive({
     _tag: "Acknowledgement",
     topicId: "t".repeat(22),
@@ -103,7 +103,7 @@ it("a response between a peer's disconnects does not count for its next process"
     highWatermark: 0,
     logStartOffset: 0
   })
-  hostedReplicas.disconnected(2)
+  hostedReplicas.senderTo(2).disconnected()
   asked.clear()
   while (hostedReplicas.pump());
   expect(asked.size).toBe(PARTITIONS)

@@ -1,18 +1,16 @@
 import { expect, it } from "vitest"
-import { INFLIGHT_MAX, InflightWindow, WAIT_MS_MAX } from "../../src/node/InflightWindow.ts"
-
-const end = (offset: number) => ({ epoch: 0, offset })
+import { FAST_MS, INFLIGHT_MAX, InflightWindow, LOAD_BATCHES_MIN, WAIT_MS_MAX } from "../../src/node/InflightWindow.ts"
 
 /** In-flight requests to node 2, for one log that node 2 has confirmed up to `confirmed`. */
 class Sender {
   confirmed = 0
-  readonly flights = new InflightWindow<string>((_sender, _peer, { offset }) => this.confirmed < offset)
+  readonly flights = new InflightWindow<number>((offset) => this.confirmed < offset)
 
   /** Sends one request with records up to `offset`, if the window allows it. */
-  send(nowMs: number, offset: number): boolean {
-    if (!this.flights.maySend(nowMs, 2)) return false
-    this.flights.sent(2, "log", end(offset))
-    this.flights.endRequests(nowMs)
+  send(nowMs: number, offset: number, batches = 1): boolean {
+    if (!this.flights.maySend(nowMs, true)) return false
+    this.flights.sent(offset, batches)
+    this.flights.endRequest(nowMs)
     return true
   }
 }
@@ -24,24 +22,22 @@ it("sends immediately to an idle peer, and batches while requests are in flight"
   sender.confirmed = 1
   expect(sender.send(0, 10)).toBe(true)
   expect(sender.send(0, 11)).toBe(false)
-  // Each peer has its own window.
-  expect(sender.flights.maySend(0, 3)).toBe(true)
 })
 
 it("counts everything sent before it ends as one in-flight request", () => {
   const { flights } = new Sender()
   for (let offset = 1; offset < 100; offset++) {
-    expect(flights.maySend(0, 2)).toBe(true)
-    flights.sent(2, "log", end(offset))
+    expect(flights.maySend(0, true)).toBe(true)
+    flights.sent(offset, 1)
   }
-  flights.endRequests(0)
-  expect(flights.maySend(0, 2)).toBe(true)
+  flights.endRequest(0)
+  expect(flights.maySend(0, true)).toBe(true)
 })
 
 it("waits for a response no longer than its timeout", () => {
   const sender = new Sender()
   for (let i = 0; i < INFLIGHT_MAX; i++) sender.send(i, i + 1)
-  expect(sender.flights.unblocksAtMs(2)).toBe(WAIT_MS_MAX)
+  expect(sender.flights.unblocksAtMs(0)).toBe(WAIT_MS_MAX)
   expect(sender.send(WAIT_MS_MAX - 1, 10)).toBe(false)
   expect(sender.send(WAIT_MS_MAX, 10)).toBe(true)
 })
@@ -49,7 +45,23 @@ it("waits for a response no longer than its timeout", () => {
 it("counts only requests with records", () => {
   const { flights } = new Sender()
   for (let i = 0; i < 100; i++) {
-    expect(flights.maySend(0, 2)).toBe(true)
-    flights.endRequests(0)
+    expect(flights.maySend(0, true)).toBe(true)
+    flights.endRequest(0)
   }
 })
+
+it.each([
+  { roundTripMs: FAST_MS - 1, batches: LOAD_BATCHES_MIN, mayGrow: true, isOpen: false },
+  { roundTripMs: FAST_MS, batches: LOAD_BATCHES_MIN, mayGrow: true, isOpen: true },
+  { roundTripMs: FAST_MS - 1, batches: LOAD_BATCHES_MIN - 1, mayGrow: true, isOpen: true },
+  { roundTripMs: FAST_MS - 1, batches: LOAD_BATCHES_MIN, mayGrow: false, isOpen: true }
+])(
+  "holds a second request only if it is small, for a fast peer, under load: %j",
+  ({ roundTripMs, batches, mayGrow, isOpen }) => {
+    const sender = new Sender()
+    sender.send(0, 1)
+    sender.confirmed = 1
+    sender.send(roundTripMs, 2, batches)
+    expect(sender.flights.maySend(roundTripMs, mayGrow)).toBe(isOpen)
+  }
+)

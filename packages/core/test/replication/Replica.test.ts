@@ -154,7 +154,7 @@ describe("Replica", () => {
       minInSync: 1,
       mayLead: true
     })
-    for (let i = 0; i < 5; i++) replica.append(0, 1, 1)
+    for (let i = 0; i < 5; i++) replica.append(0, 1, undefined)
     expect(counted).toEqual([1, 2])
   })
 

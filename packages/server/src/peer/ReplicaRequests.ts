@@ -4,7 +4,7 @@
  */
 import { encodeReplicaMessage, encodeSenderAndReceiver, isCopied } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
-import type { ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
+import type { ReplicationMessage } from "@chronik-effect/core/replication/Proposal.ts"
 import { sameReplica } from "@chronik-effect/core/replication/ReplicaContext.ts"
 import type { EndOfTickTask, EventLoopTick } from "../io/EventLoopTick.ts"
 import type { PeerLink } from "./PeerLink.ts"
@@ -14,7 +14,7 @@ import type { PeerLink } from "./PeerLink.ts"
  */
 const BATCH_BYTES_MAX = 128 * 1024
 
-type Message = ReplicaMessage<Uint8Array>
+type Message = ReplicationMessage<Uint8Array>
 
 export class ReplicaRequests implements EndOfTickTask {
   readonly #link: PeerLink

@@ -50,6 +50,11 @@ export class AppendQueue {
     return this.#queuedBytes
   }
 
+  /** Whether new records can be written without waiting. */
+  get isOpen(): boolean {
+    return !this.#writes.isWaiting && this.#wal.problem() === undefined
+  }
+
   receive(request: PeerAppend): void {
     if (this.#isDropped(request)) return
     if (this.#queued.size === 0 && this.#mayProceed(request)) return this.#accept(request)

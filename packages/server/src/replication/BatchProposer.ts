@@ -12,7 +12,9 @@
  *
  * **A defect** has the same effect as a failed WAL, because a lost notification would leave appends waiting forever.
  */
+
 import type { AppendRequest, ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
+import type { ProposalAcknowledgement } from "@chronik-effect/core/replication/Proposal.ts"
 import { Cause, Context, Deferred, Effect, Exit, Layer } from "effect"
 import { Actor, type Behavior, type Rejection } from "../actor/Actor.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
@@ -29,6 +31,7 @@ export interface LogOwner {
 
 /** The inputs that only a cluster node has. They keep their order, so no response overtakes a disconnect. */
 export type QuorumMessage =
+  | ProposalAcknowledgement
   | Exclude<ReplicaMessage<Uint8Array>, AppendRequest<Uint8Array>>
   | { readonly _tag: "Disconnected"; readonly peer: number }
   | { readonly _tag: "Exited"; readonly peer: number }

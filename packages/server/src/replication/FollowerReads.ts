@@ -46,6 +46,7 @@ interface DiskRead {
 
 /** The delay before a failed read is retried. */
 const READ_RETRY_MS = 1_000
+const COPIED_BYTES_MAX = 4 * 1024
 
 const EMPTY_READ: LogRead<Uint8Array> = { batches: [], bytes: 0 }
 
@@ -81,7 +82,7 @@ export class FollowerReads implements CatchUpReader {
     const isCatchUp = from < this.#state.watermarks.highWatermark
     const { history, throttle } = this.#parts
     if (isCatchUp && (throttle?.isThrottled(this, node) || !history.mayRead(this, node))) return undefined
-    const newest = isCatchUp ? undefined : this.#readNewestBatch(from, limit)
+    const newest = isCatchUp ? undefined : this.readNewest(from, limit)
     if (newest !== undefined) return newest
     // Verify data that has to be resent, because the follower may have rejected it as damaged.
     const isRepeated = from <= (this.#readFrom.get(node) ?? -1)
@@ -122,18 +123,20 @@ export class FollowerReads implements CatchUpReader {
    * The fast path for what a follower nearly always needs: only the most recent batch, which is still in the commit
    * ring.
    */
-  #readNewestBatch(baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined {
+  readonly readNewest = (baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined => {
     const { index } = this.#store
     const i = index.size - 1
     if (i < 0 || index.baseOffset(i) !== baseOffset || index.endOffsetOf(i) !== endOffset) return undefined
     const { wal } = this.#state
-    const data = wal.view(index.address(i), index.length(i))
+    const view = wal.view(index.address(i), index.length(i))
     // The ordinary read reports the damage.
-    if (data !== undefined && this.#store.context.verifiesRecent && !verifyCrc(data, 0)) return undefined
-    const lease = data && wal.lease(index.address(i))
-    if (data === undefined || lease === undefined) return undefined
+    if (view === undefined || (this.#store.context.verifiesRecent && !verifyCrc(view, 0))) return undefined
+    const lease = wal.lease(index.address(i))
+    // A node with little memory gives no leases. The ordinary read copies a large batch into a pooled buffer.
+    if (lease === undefined && view.length > COPIED_BYTES_MAX) return undefined
+    const data = lease === undefined ? new Uint8Array(view) : view
     const batch = { epoch: partitionLeaderEpoch(data, 0), baseOffset, endOffset, data }
-    return { batches: [batch], bytes: data.length, release: lease.release }
+    return { batches: [batch], bytes: data.length, release: lease?.release }
   }
 
   /** Called when a read for the peer can be retried, because the data that it had to wait for is available. */

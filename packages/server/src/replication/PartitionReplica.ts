@@ -165,7 +165,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     const result = replica.append(
       this.#parts.msAt(append.appendedMicros),
       endOffset - baseOffset,
-      append.end - append.start,
+      this.#reads.readNewest,
       acks === -1,
       acks !== 0
     )
@@ -205,8 +205,15 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   }
 
   onSignal(signal: ReplicaSignal, nowMicros: number): void {
-    if (signal._tag === "Write") this.#writer.run(signal)
-    else this.#parts.node.hostedReplicas.step(this.#hosted, signal, this.#parts.msAt(nowMicros))
+    if (signal._tag === "Write") return this.#writer.run(signal)
+    if (signal._tag === "EntryAcknowledged") this.#record(signal.from.node, signal.entry.endOffset, nowMicros)
+    else if (signal._tag === "Acknowledgement") this.#record(signal.from.node, signal.verified.offset, nowMicros)
+    this.#parts.node.hostedReplicas.step(this.#hosted, signal, this.#parts.msAt(nowMicros))
+  }
+
+  /** Stores an acknowledgement in the flight recorder, before the state machine can respond to a client. */
+  #record(node: number, endOffset: number, nowMicros: number): void {
+    this.#parts.recorder.acknowledged(this.partition.logId, node, endOffset, nowMicros, this.matchOffsetOf(node))
   }
 
   /** Schedules the processing of the state machine's outputs and of its next deadline. */

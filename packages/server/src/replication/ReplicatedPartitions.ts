@@ -94,7 +94,6 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     history,
     options: { ...defaultReplicaOptions, lagTimeMaxMs: broker.integer("replica.lag.time.max.ms") },
     image: metadata.image(),
-    recorder,
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)
   })

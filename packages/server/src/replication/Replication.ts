@@ -8,18 +8,19 @@
  * Memory per peer is bounded: if a peer stops reading, `CatchUpThrottle` stops reading the logs for it. Incoming append
  * requests that cannot be accepted yet wait in `AppendQueue`.
  */
+
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { appendProblem } from "@chronik-effect/core/node/AppendCheck.ts"
 import { HostedReplicas, type HostedReplicasPorts } from "@chronik-effect/core/node/HostedReplicas.ts"
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
-import type { Acknowledgement, AppendRequest, ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
+import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
+import type { ReplicationMessage } from "@chronik-effect/core/replication/Proposal.ts"
 import { Effect } from "effect"
 import type { Actor, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
-import type { Recorder } from "../observe/Recorder.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
 import type { BatchProposer, ProposerMessage, QuorumMessage } from "./BatchProposer.ts"
@@ -63,7 +64,7 @@ const NOT_STARTED: ControllerLink = {
 
 export interface ReplicationParts {
   readonly host: ReplicationHost
-  readonly peers: Pick<Peers["Service"], "send" | "isConnected">
+  readonly peers: Pick<Peers["Service"], "send" | "isConnected" | "revisionOf">
   readonly proposer: BatchProposer["Service"]
   readonly spawn: Spawn
   readonly frames: AppendQueue
@@ -71,9 +72,11 @@ export interface ReplicationParts {
   readonly options: ReplicaOptions
   readonly image: MetadataImage
   readonly report: (message: string) => void
-  readonly recorder: Recorder
   readonly ports: Omit<HostedReplicasPorts<Uint8Array, PartitionReplica>, "send" | "reaches" | "replicate">
 }
+
+/** The revision of the peer protocol that added proposals. */
+const PROPOSALS_REVISION = 1
 
 const WAKE = { _tag: "Wake" } as const
 const SEND = { _tag: "Send" } as const
@@ -99,11 +102,16 @@ export class Replication {
       ...parts.ports,
       send: (message, sent) => peers.send(message.to.node, "replica", message, sent),
       reaches: (peer) => peers.isConnected(peer) && this.#replicatorOf(peer).state.isUp,
+      acceptsProposals: (peer) => peers.revisionOf(peer) >= PROPOSALS_REVISION,
+      admission: {
+        admits: (entry) => parts.frames.isOpen && appendProblem(entry) === undefined,
+        receive: (request) => parts.frames.receive(request)
+      },
       replicate: (peer) => this.#replicatorOf(peer).actor.tell(SEND)
     }
     this.hostedReplicas = new HostedReplicas(host, parts.options, ports, parts.image)
     this.#tellProposer = proposer.join({
-      receive: (message, nowMicros) => this.#onProposerMessage(message, nowMicros),
+      receive: (message) => this.#onProposerMessage(message),
       afterRound: () => this.#afterRound()
     })
     this.#alarm = host.alarm(() => this.#tell({ _tag: "Tick" }))
@@ -119,9 +127,12 @@ export class Replication {
 
   // --- inputs
 
-  receive(message: ReplicaMessage<Uint8Array>): void {
-    if (message._tag === "Frame") this.#parts.frames.receive(message)
-    else this.#tell(message)
+  receive(message: ReplicationMessage<Uint8Array>): void {
+    if (message._tag === "Frame") return this.#parts.frames.receive(message)
+    if (message._tag !== "Proposal") return this.#tell(message)
+    // If the entries wait for a group commit, that commit starts the next round.
+    this.hostedReplicas.receive(message)
+    if (this.hostedReplicas.hasOutput) this.wake()
   }
 
   /** Passes a leader's request to its partition. `AppendQueue` calls this when the request may proceed. */
@@ -175,7 +186,7 @@ export class Replication {
     this.#tellProposer(message)
   }
 
-  #onProposerMessage(message: ProposerMessage, nowMicros: number): void {
+  #onProposerMessage(message: ProposerMessage): void {
     this.#isRoundDue = true
     switch (message._tag) {
       case "Synced":
@@ -183,12 +194,13 @@ export class Replication {
         return
       case "Tick":
         return this.hostedReplicas.tick()
+      case "ProposalAcknowledgement":
+        return this.#replicators.get(message.from.node)?.actor.tell(message)
       case "Disconnected":
         return this.#replicators.get(message.peer)?.actor.tell(message)
       case "Exited":
-        return this.hostedReplicas.exited(message.peer)
+        return this.hostedReplicas.senderTo(message.peer).exited()
       default:
-        if (message._tag === "Acknowledgement") this.#recordAcknowledgement(message, nowMicros)
         return this.hostedReplicas.receive(message)
     }
   }
@@ -221,15 +233,6 @@ export class Replication {
       this.#replicators.delete(peer)
     }
     for (const peer of brokers.keys()) if (peer !== this.#parts.host.node) this.#replicatorOf(peer)
-  }
-
-  /** Stores an acknowledgement in the flight recorder, before the state machine can respond to a client. */
-  #recordAcknowledgement({ topicId, partition, from, verified }: Acknowledgement, nowMicros: number): void {
-    const hosted = this.hostedReplicas.get(topicId, partition)
-    if (hosted === undefined) return
-    const { logId } = hosted.shell.partition
-    const previous = hosted.replica.matchOffsetOf(from.node)
-    this.#parts.recorder.acknowledged(logId, from.node, verified.offset, nowMicros, previous)
   }
 
   /**

@@ -1,11 +1,15 @@
 /**
- * A replicator is the actor that sends this node's records to one peer. In each round it collects what every partition
- * has for that peer, so the append requests share one socket write. The peer's responses go to the batch proposer.
+ * A replicator is the actor that sends this node's records to one peer. Its `ReplicaSender` holds the window and the
+ * proposed entries of all partitions. It sends them as one proposal per round, and turns the peer's acknowledgement into
+ * each leader's progress. That acknowledgement comes through the batch proposer, which keeps all responses in order.
  *
  * **After a defect**, the replicator restarts with backoff and continues as after a broken connection: every leader
  * probes the peer again. Until then the peer gets nothing, and partitions commit with their other replicas.
  */
+
 import type { HostedReplicas } from "@chronik-effect/core/node/HostedReplicas.ts"
+import type { ReplicaSender } from "@chronik-effect/core/node/ReplicaSender.ts"
+import type { ProposalAcknowledgement } from "@chronik-effect/core/replication/Proposal.ts"
 import { Effect } from "effect"
 import type { Behavior } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
@@ -15,13 +19,14 @@ import type { PartitionReplica } from "./PartitionReplica.ts"
 export type ReplicatorMessage =
   /** Flow control allows another request, and some partition has data for the peer. */
   | { readonly _tag: "Send" }
+  | ProposalAcknowledgement
   /** The connection broke, so earlier requests may have been lost. */
   | { readonly _tag: "Disconnected" }
 
 export class Replicator implements Behavior<ReplicatorMessage> {
   readonly name: string
   readonly part = "peers"
-  /** Messages are handled as they are sent, and none are sent during a restart. */
+  /** Messages are handled as they are sent, and a restart makes up for any that are rejected. */
   readonly capacity = 16
   readonly wake = "now"
   readonly relaysSignals = true
@@ -29,12 +34,14 @@ export class Replicator implements Behavior<ReplicatorMessage> {
   /** False from a defect until the restart. */
   isUp = true
   readonly #peer: number
+  readonly #sender: ReplicaSender<Uint8Array, PartitionReplica>
   readonly #replicas: HostedReplicas<Uint8Array, PartitionReplica>
   readonly #wakeProposer: () => void
 
   constructor(peer: number, replicas: HostedReplicas<Uint8Array, PartitionReplica>, wakeProposer: () => void) {
     this.name = `replicator to node ${peer}`
     this.#peer = peer
+    this.#sender = replicas.senderTo(peer)
     this.#replicas = replicas
     this.#wakeProposer = wakeProposer
   }
@@ -42,13 +49,14 @@ export class Replicator implements Behavior<ReplicatorMessage> {
   readonly start = Effect.sync(() => {
     if (this.isUp) return
     this.isUp = true
-    this.#replicas.disconnected(this.#peer)
+    this.#sender.disconnected()
     this.#wakeProposer()
   })
 
   receive(message: ReplicatorMessage): undefined {
-    if (message._tag === "Send") this.#replicas.sendTo(this.#peer)
-    else this.#replicas.disconnected(this.#peer)
+    if (message._tag === "Send") this.#sender.send()
+    else if (message._tag === "ProposalAcknowledgement") this.#sender.acknowledge(message)
+    else this.#sender.disconnected()
   }
 
   /** No sender waits. Unsent data stays marked, and the restart makes up for a lost `Disconnected`. */

@@ -1,0 +1,96 @@
+/**
+ * A leader's side of proposals. While a follower has been sent the whole log, each new batch goes straight into the next
+ * proposal to its node. Otherwise the leader plans append requests, and reads the log for them.
+ */
+import type { Batch, ReplicaId } from "./AppendRequest.ts"
+import type { FollowerProgress, InflightAppend } from "./FollowerProgress.ts"
+import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
+import type { ProposalEntry } from "./Proposal.ts"
+import type { ReplicaContext } from "./ReplicaContext.ts"
+import type { LogRead } from "./SendPlan.ts"
+
+/** An entry takes no more batches beyond this size, so that the follower can begin before everything has arrived. */
+const ENTRY_BYTES_MAX = 256 * 1024
+
+/** The entries that wait for the next proposal to one peer. */
+export interface ProposalQueue<D> {
+  /** Whether the peer understands proposals, and keeps up with them. */
+  readonly isOpen: boolean
+  add(entry: OwnEntry<D>): void
+  /** Takes over a read whose batches were added to a waiting entry. */
+  hold(read: LogRead<D>): void
+}
+
+/** What a leader sees of the replicator for one peer. */
+export interface PeerChannel<D> {
+  readonly proposals: ProposalQueue<D>
+  /** The entries for a spare peer wait for a larger proposal, until a leader needs the peer. */
+  readonly window: { isSpare(nowMs: number): boolean; needed(): void }
+}
+
+/** Reads the batch that is being appended. Returns undefined if it is not in memory. */
+export type ReadAppended<D> = (baseOffset: number, endOffset: number) => LogRead<D> | undefined
+
+/** An entry on its leader. It is in flight from its creation, and grows until it is sent. */
+export interface OwnEntry<D> extends ProposalEntry<D>, InflightAppend {
+  readonly to: ReplicaId
+  readonly batches: Array<Batch<D>>
+  end: OffsetAndEpoch
+  endOffset: number
+  bytes: number
+  isSent: boolean
+}
+
+/**
+ * Proposes the log from `baseOffset` to its end, or only the high watermark if `read` is undefined. Returns false if the
+ * follower needs an append request instead (rule 39).
+ */
+export function propose<D>(
+  nowMs: number,
+  context: ReplicaContext<D>,
+  follower: FollowerProgress,
+  baseOffset: number,
+  heldByAll: number,
+  read: ReadAppended<D> | undefined
+): boolean {
+  const { options } = context
+  const { end, watermarks } = context.log
+  if (!follower.isSteadyAt(end.epoch, baseOffset, watermarks.logStartOffset)) return false
+  const { inflight } = follower
+  const last = inflight.length === 0 ? undefined : inflight[inflight.length - 1]
+  const open = last?.isSent === false && last.bytes < ENTRY_BYTES_MAX ? (last as OwnEntry<D>) : undefined
+  if (open === undefined && inflight.length >= options.inflightRequestsMax) return false
+  const queue = context.senderTo(follower.replica.node)?.proposals
+  if (queue?.isOpen !== true || follower.inflightBytes >= options.inflightBytesMax) return false
+  const appended = read?.(baseOffset, end.offset)
+  if (appended === undefined && baseOffset < end.offset) return false
+  if (appended !== undefined) queue.hold(appended)
+  if (open !== undefined && appended !== undefined) {
+    open.batches.push(appended.batches[0]!)
+    open.end = end
+    open.endOffset = end.offset
+    open.bytes += appended.bytes
+    follower.extended(end, appended.bytes)
+    return true
+  }
+  const entry: OwnEntry<D> = {
+    _tag: "ProposalEntry",
+    topicId: context.topicId,
+    partition: context.partition,
+    epoch: end.epoch,
+    session: follower.session,
+    baseOffset,
+    endOffset: end.offset,
+    batches: appended === undefined ? [] : [appended.batches[0]!],
+    highWatermark: watermarks.highWatermark,
+    heldByAll,
+    to: follower.replica,
+    end,
+    bytes: appended?.bytes ?? 0,
+    logStart: -1,
+    isSent: false
+  }
+  follower.track(nowMs, entry, options)
+  queue.add(entry)
+  return true
+}
