@@ -72,7 +72,7 @@ describe("Replica", () => {
     expect(bench.writes.slice(writes).map(([, write]) => write._tag)).toEqual(["Promise"])
     expect(a.live.confirmSend(0, plan, 3, 3, a.model.batches)).toBeUndefined()
     expect(a.live.planSend(0, 2, 0)).toBeUndefined()
-    expect(a.live.append(0, 1, 1)).toEqual({ _tag: "Refused", reason: "not-leader" })
+    expect(a.live.append(0, 1, undefined)).toEqual({ _tag: "Refused", reason: "not-leader" })
   })
 
   it("planning changes nothing, and an outdated plan is rejected", () => {
@@ -111,7 +111,7 @@ describe("Replica", () => {
     a!.live.assign(0, { ...assignment, configVersion: 1, counted, learners: [learner] })
     const each = 2_000
     for (let ms = 1; ms < 5_000; ms++) {
-      a!.live.append(ms, each, each)
+      a!.live.append(ms, each, undefined)
       a!.live.tick(ms)
       // Both followers respond every millisecond, acknowledging the log as it was 5 ms earlier.
       const verified = { epoch: 0, offset: Math.max(0, ms - 5) * each }

@@ -248,7 +248,7 @@ export class World {
 
   /** Appends one batch of `count` offsets. Returns the reason if the append is rejected. */
   append(node: Node, count: number, requireInSync: boolean): string | undefined {
-    const result = node.live.append(this.now, count, count, requireInSync)
+    const result = node.live.append(this.now, count, undefined, requireInSync)
     if (result._tag === "Refused") return result.reason
     const { baseOffset, sequence } = result
     const batch = { epoch: node.live.epoch, baseOffset, endOffset: baseOffset + count, data: `r${++this.#batches}` }

@@ -39,14 +39,14 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   seenBy("a damaged replica that is not needed acknowledges nothing")(
     "a damaged replica keeps acknowledging",
-    "core/src/node/HostedReplicas.ts",
+    "core/src/node/HostedReplica.ts",
     "failure !== undefined && partitionImage !== undefined && ",
     "false && "
   ),
   seenBy("a new controller replaces a replica that was needed before")(
     "a damaged replica is silent although the quorum needs it",
-    "core/src/node/HostedReplicas.ts",
-    " && hasQuorumWithout(partitionImage, this.#self.node)",
+    "core/src/node/HostedReplica.ts",
+    " && hasQuorumWithout(partitionImage, this.replica.self.node)",
     ""
   ),
   seenBy("damage is not sent to a follower")(

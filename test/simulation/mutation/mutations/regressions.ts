@@ -104,8 +104,8 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 3",
     what: "A high watermark counts as received once it is sent.",
     file: `${REPLICATION}/FollowerProgress.ts`,
-    find: "this.inflightBytes += bytes\n",
-    replace: "this.inflightBytes += bytes\n    this.highWatermarkHeld = log.highWatermark\n",
+    find: "this.inflight.push(request)\n",
+    replace: "this.inflight.push(request)\n    this.highWatermarkHeld = request.highWatermark\n",
     also: [
       {
         file: `${REPLICATION}/FollowerProgress.ts`,
@@ -119,7 +119,7 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
       },
       {
         file: `${REPLICATION}/FollowerProgress.ts`,
-        find: "this.highWatermarkHeld = message.highWatermark",
+        find: "this.highWatermarkHeld = highWatermark",
         replace: ""
       }
     ],
@@ -130,8 +130,8 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 3",
     what: "The highest high watermark that a follower has reported counts, not the latest.",
     file: `${REPLICATION}/FollowerProgress.ts`,
-    find: "this.highWatermarkHeld = message.highWatermark",
-    replace: "this.highWatermarkHeld = this.#most = Math.max(this.#most, message.highWatermark)",
+    find: "this.highWatermarkHeld = highWatermark",
+    replace: "this.highWatermarkHeld = this.#most = Math.max(this.#most, highWatermark)",
     also: [
       {
         file: `${REPLICATION}/FollowerProgress.ts`,
