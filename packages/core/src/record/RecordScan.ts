@@ -86,8 +86,6 @@ export class RecordScan {
       if (bytes[pos] === 0) pos++
       else pos = this.skipHeaders(pos, recordEnd)
       if (pos !== recordEnd) return false
-      // The values are equal, but this one is known earlier, so the CPU can start on the next record.
-      pos = recordEnd
     }
     if (pos !== end) return false
     this.timestampDeltaMin = deltaMin
