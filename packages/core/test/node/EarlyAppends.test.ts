@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest"
 import { EarlyAppends } from "../../src/node/EarlyAppends.ts"
-import type { AppendRequest, Batch } from "../../src/replication/AppendRequest.ts"
+import type { AppendRequest } from "../../src/replication/AppendRequest.ts"
 import { exchange, Node } from "./MemoryNodes.ts"
 
 describe("a new partition", () => {
