@@ -147,7 +147,14 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
       wasNeeded ||= entry.bytes > 0 && entry.endOffset > hosted.replica.highWatermark
       this.#router.deliver(hosted, { _tag: "EntryAcknowledged", from, entry })
     }
-    this.window.acknowledged(this.#router.nowMs(), batches, wasNeeded)
+    const nowMs = this.#router.nowMs()
+    this.window.acknowledged(nowMs, batches, wasNeeded)
+    if (!this.window.isSpare(nowMs)) return
+    this.#router.cover("peer spare")
+    // The waiting entries may be from before the peer became spare, when their leaders counted on it.
+    for (const { topicId, partition } of this.proposals.waiting) {
+      if (this.#router.get(topicId, partition)?.replica.needs(nowMs, this.peer) === true) return this.window.needed()
+    }
   }
 
   /** Notes a message from the peer. */

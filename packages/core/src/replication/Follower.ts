@@ -27,7 +27,7 @@ export class Follower<D> {
    */
   #verified: OffsetAndEpoch | undefined
   #acknowledged: OffsetAndEpoch = NO_POSITION
-  /** The end of the latest request that has not been fully acknowledged. */
+  /** The verified position after the latest request, until it is acknowledged. */
   #pendingAckEnd: OffsetAndEpoch | undefined
   /** The highest `AppendRequest.session` received. Requests from an older session may still arrive. */
   #session = 0
@@ -87,7 +87,8 @@ export class Follower<D> {
     if (request.end.offset >= request.highWatermark)
       this.#caughtUpOffset = Math.min(this.#caughtUpOffset, request.highWatermark)
     this.#commit(request)
-    this.#pendingAckEnd = maxPosition(this.#pendingAckEnd ?? NO_POSITION, request.end)
+    // This includes entries that are still being written, or a probe's response would make the leader resend them.
+    this.#pendingAckEnd = this.#verified
     this.#acknowledge(false)
   }
 

@@ -200,6 +200,19 @@ export class Leader<D> {
     for (const { replica } of this.#followers) context.senderTo(replica.node)?.window.needed()
   }
 
+  /** Returns whether a transfer or a commit would wait if `node` were spare. */
+  needs(nowMs: number, node: number): boolean {
+    const { end, watermarks } = this.#context.log
+    if (this.#transfer.target === node || this.#assignment.pending !== undefined) return true
+    if (watermarks.highWatermark === end.offset) return false
+    let prompt = 1
+    for (const other of this.#followers) {
+      if (other.replica.node === node || !other.isSteadyAt(end.epoch, end.offset, watermarks.logStartOffset)) continue
+      if (this.#context.senderTo(other.replica.node)?.window.isSpare(nowMs) === false) prompt++
+    }
+    return prompt < this.quorum
+  }
+
   /** Notifies the followers that the log start offset has advanced. */
   onLogStartAdvanced(nowMs: number): void {
     this.#wakeAll(nowMs)
@@ -365,6 +378,7 @@ export class Leader<D> {
   }
 
   transfer(nowMs: number, target: number): void {
+    this.#context.senderTo(target)?.window.needed()
     this.#transfer.start(nowMs, target)
     this.#checkTransfer()
   }

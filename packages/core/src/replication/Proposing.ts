@@ -37,6 +37,7 @@ export interface OwnEntry<D> extends ProposalEntry<D>, InflightAppend {
   readonly batches: Array<Batch<D>>
   end: OffsetAndEpoch
   endOffset: number
+  highWatermark: number
   bytes: number
   isSent: boolean
 }
@@ -69,6 +70,7 @@ export function propose<D>(
     open.batches.push(appended.batches[0]!)
     open.end = end
     open.endOffset = end.offset
+    open.highWatermark = watermarks.highWatermark
     open.bytes += appended.bytes
     follower.extended(end, appended.bytes)
     return true

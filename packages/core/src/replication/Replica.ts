@@ -275,6 +275,10 @@ export class Replica<D> {
   isInFlight(entry: OwnEntry<D>): boolean {
     return this.#leader?.progress(entry.to.node)?.inflight.includes(entry) === true
   }
+  /** See `Leader.needs`. */
+  needs(nowMs: number, node: number): boolean {
+    return this.#leader?.needs(nowMs, node) === true
+  }
   /** The number of queued items: writes that are not durable, requests in flight, and a held request. */
   get memory(): number {
     return (

@@ -163,6 +163,15 @@ describe("rule 41: an acknowledgement", () => {
     expect(committed(leader)).toEqual([1, 1, 0])
   })
 
+  it("that is late because of a slow disk does not make the leader send the records again", () => {
+    const { leader, two, propose } = steady()
+    two.receive(propose(0)[0])
+    leader.nowMs += retryMs
+    const [probe] = leader.receive()
+    expect(two.receive(probe!)).toEqual([])
+    expect([leader.receive(...two.sync()), committed(leader)]).toEqual([[], [1, 0, 0]])
+  })
+
   it("leaves out a replica that has promised or failed before the sync", () => {
     const { two, propose } = steady()
     two.receive(propose(0, 1, 2)[0])
@@ -212,6 +221,40 @@ describe("the slower follower", () => {
     const { leader, propose } = afterLoad()
     leader.hostedReplicas.senderTo(2).disconnected()
     expect(summary(propose(0))).toContain("Proposal to 3")
+  })
+
+  it.each([
+    ["has no quorum without it", 3, ["Proposal to 3"]],
+    ["commits without it", 1, []]
+  ])("becomes spare unless it is needed, if a waiting batch %s", (_, partition, sent) => {
+    const { leader, two, three, propose } = afterLoad(1)
+    const [toTwo, toThree] = propose(...new Array<number>(LOAD_BATCHES_MIN).fill(0))
+    leader.receive(...two.sync(toTwo))
+    expect(summary(propose(partition))).not.toContain("Proposal to 3")
+    expect(summary(leader.receive(...three.sync(toThree)))).toEqual(sent)
+  })
+
+  it("does not wait if it is the target of a leadership transfer", () => {
+    const { nodes, leader, propose } = afterLoad()
+    exchange(nodes, ...propose(0))
+    leader.hostedReplicas.transfer("T", 0, 0, 3)
+    expect(summary(leader.receive())).toEqual(["Proposal to 3"])
+  })
+
+  it("does not become spare during a leadership transfer to it", () => {
+    const { nodes, leader, three, propose } = afterLoad(1)
+    const [toTwo, toThree] = propose(...new Array<number>(LOAD_BATCHES_MIN).fill(0))
+    exchange(nodes, toTwo, ...propose(0))
+    leader.hostedReplicas.transfer("T", 0, 0, 3)
+    expect(summary(leader.receive(...three.sync(toThree)))).toEqual(["Proposal to 3"])
+  })
+
+  it("gets the high watermark of an entry's last append", () => {
+    const { nodes, leader, three, propose } = afterLoad()
+    for (let i = 0; i < 3; i++) exchange(nodes, ...propose(1))
+    leader.nowMs += SPARE_MS
+    exchange(nodes)
+    expect(committed(three)[1]).toBe(2)
   })
 
   it("does not wait with a large proposal", () => {
