@@ -31,6 +31,7 @@ export const EXPECTED_STATES: ReadonlyArray<string> = [
   ...prefixed("replica ", "Frame Acknowledgement Mismatch Refusal NotYet Proposal ProposalAcknowledgement"),
   "proposal entry becomes a request",
   "proposal entry withdrawn",
+  "peer spare",
   "partition leader",
   "partition election",
   "partition offline",

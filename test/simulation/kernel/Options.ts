@@ -79,6 +79,8 @@ export interface Options {
   readonly tailBatches: number
   /** The nodes up to this id neither send nor receive proposals, like earlier releases. */
   readonly olderNodes: number
+  /** The simulated clients are too few to reach the default. */
+  readonly loadBatchesMin: number
   // clients
   readonly producers: number
   readonly consumers: number
@@ -320,6 +322,7 @@ const drawReplicas = (from: Sources) => ({
   highWatermarkDelayMs: from.pick("highWatermarkDelayMs", [0, 20, 200]),
   highWatermarkNoteOffsets: from.pick("highWatermarkNoteOffsets", [1, 5, 100]),
   tailBatches: from.pick("tailBatches", [2, 8, 1_000]),
+  loadBatchesMin: from.pick("loadBatchesMin", [1, 1, 1, 2, 8]),
   olderNodes: from.pick("olderNodes", [0, 0, 0, 0, 1, 2, 9])
 })
 

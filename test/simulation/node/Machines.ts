@@ -46,6 +46,7 @@ const replicaOptions = (options: Options): ReplicaOptions => ({
   transferMs: options.transferMs,
   inflightBytesMax: windowOf(options, options.inflightBytesMax),
   inflightRequestsMax: options.inflightFramesMax,
+  loadBatchesMin: options.loadBatchesMin,
   caughtUpOffsets: options.caughtUpOffsets,
   retryMs: options.retryMs,
   highWatermarkDelayMs: options.highWatermarkDelayMs,

@@ -5,6 +5,7 @@
  * kept. A node that fails by itself (its disk fails, its log is full) exits as the real process does, and is restarted.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { ClusterTiming } from "@chronik-effect/server/actor/ClusterTiming.ts"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import {
@@ -162,10 +163,12 @@ export class ServerNode {
         `${logLevel}: ${Array.isArray(message) ? message.join(" ") : message}`.replace(/\n\s+at .*/g, "")
       )
     })
+    const timing = { ...ClusterTiming.defaultValue(), replicas: { loadBatchesMin: kernel.options.loadBatchesMin } }
     const layerOf = (config: NodeConfigShape): Layer.Layer<Services, unknown, NodeConfig | LogLevels> =>
       peers === undefined ? layerStandaloneNode(config, ground) : layerClusterNode(config, life, ground)
     return Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
       Layer.provideMerge(NodeConfig.layer(values)),
+      Layer.provide(Layer.succeed(ClusterTiming, timing)),
       Layer.provide(Layer.mergeAll(Logger.layer([lines]), Layer.succeed(LogLevels, makeLogLevels("info"))))
     )
   }

@@ -118,6 +118,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const sender = new ReplicaSender(peer, this.#router, {
       incarnation: this.#host.incarnation,
       bytesMax: this.#options.inflightBytesMax,
+      loadBatchesMin: this.#options.loadBatchesMin,
       isReachable: () => this.#ports.reaches?.(peer) ?? true,
       acceptsProposals: () => this.#ports.acceptsProposals?.(peer) ?? false
     })

@@ -11,8 +11,6 @@
  */
 export const INFLIGHT_MAX = 2
 export const WAIT_MS_MAX = 50
-/** A request with this many batches shows that the node is under load. */
-export const LOAD_BATCHES_MIN = 8
 /** A peer is fast if its last round trip took less than this. */
 export const FAST_MS = 5
 export const SPARE_MS = 10
@@ -27,6 +25,7 @@ interface Request<Append> {
 export class InflightWindow<Append> {
   readonly #unacknowledged: Array<Request<Append>> = []
   readonly #isAwaited: (append: Append) => boolean
+  readonly #loadBatchesMin: number
   /** The request that is being assembled. */
   #last: Append | undefined
   #batches = 0
@@ -34,7 +33,8 @@ export class InflightWindow<Append> {
   #spareUntilMs = Number.NEGATIVE_INFINITY
 
   /** `isAwaited` returns whether the peer's acknowledgement of an append is still outstanding. */
-  constructor(isAwaited: (append: Append) => boolean) {
+  constructor(isAwaited: (append: Append) => boolean, loadBatchesMin: number) {
+    this.#loadBatchesMin = loadBatchesMin
     this.#isAwaited = isAwaited
   }
 
@@ -47,7 +47,7 @@ export class InflightWindow<Append> {
     const { length } = this.#unacknowledged
     if (!mayGrow) return length < INFLIGHT_MAX
     if (this.isSpare(nowMs) || length >= INFLIGHT_MAX) return false
-    return length === 0 || !this.#isFast || this.#unacknowledged[0]!.batches < LOAD_BATCHES_MIN
+    return length === 0 || !this.#isFast || this.#unacknowledged[0]!.batches < this.#loadBatchesMin
   }
 
   /** Adds an append with records to the current request. */
@@ -66,7 +66,7 @@ export class InflightWindow<Append> {
   acknowledged(nowMs: number, batches: number, wasNeeded: boolean): void {
     this.#settle(nowMs)
     if (wasNeeded) this.needed()
-    else if (batches >= LOAD_BATCHES_MIN && !this.isSpare(nowMs)) this.#spareUntilMs = nowMs + SPARE_MS
+    else if (batches >= this.#loadBatchesMin && !this.isSpare(nowMs)) this.#spareUntilMs = nowMs + SPARE_MS
   }
 
   isSpare(nowMs: number): boolean {

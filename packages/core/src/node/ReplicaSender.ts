@@ -29,6 +29,7 @@ export interface SenderOptions {
   readonly incarnation: number
   /** The limit on the proposed records that the peer has not acknowledged. */
   readonly bytesMax: number
+  readonly loadBatchesMin: number
   readonly isReachable: () => boolean
   readonly acceptsProposals: () => boolean
 }
@@ -60,7 +61,7 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     this.peer = peer
     this.#router = router
     this.#isReachable = isReachable
-    this.window = new InflightWindow(isAwaited)
+    this.window = new InflightWindow(isAwaited, options.loadBatchesMin)
     this.proposals = new OutgoingProposals({ self, incarnation, bytesMax, isAccepted, isInFlight, send })
   }
 

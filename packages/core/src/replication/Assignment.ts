@@ -73,6 +73,8 @@ export interface ReplicaOptions {
   /** The maximum unacknowledged bytes per follower. */
   readonly inflightBytesMax: number
   readonly inflightRequestsMax: number
+  /** A proposal with this many batches shows that the node is under load; see `InflightWindow`. */
+  readonly loadBatchesMin: number
   /** The maximum lag, in offsets, at which a learner may be promoted to a counted replica. */
   readonly caughtUpOffsets: number
   /**
@@ -97,6 +99,7 @@ export const defaultReplicaOptions: ReplicaOptions = {
   transferMs: 500,
   inflightBytesMax: 8 * 1024 * 1024,
   inflightRequestsMax: 8,
+  loadBatchesMin: 8,
   caughtUpOffsets: 1_000,
   caughtUpMs: 500,
   retryMs: 500,

@@ -1,10 +1,12 @@
 import { expect, it } from "vitest"
-import { FAST_MS, INFLIGHT_MAX, InflightWindow, LOAD_BATCHES_MIN, WAIT_MS_MAX } from "../../src/node/InflightWindow.ts"
+import { FAST_MS, INFLIGHT_MAX, InflightWindow, WAIT_MS_MAX } from "../../src/node/InflightWindow.ts"
+
+const LOAD_BATCHES_MIN = 8
 
 /** In-flight requests to node 2, for one log that node 2 has confirmed up to `confirmed`. */
 class Sender {
   confirmed = 0
-  readonly flights = new InflightWindow<number>((offset) => this.confirmed < offset)
+  readonly flights = new InflightWindow<number>((offset) => this.confirmed < offset, LOAD_BATCHES_MIN)
 
   /** Sends one request with records up to `offset`, if the window allows it. */
   send(nowMs: number, offset: number, batches = 1): boolean {

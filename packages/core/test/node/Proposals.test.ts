@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest"
-import { LOAD_BATCHES_MIN, SPARE_MS } from "../../src/node/InflightWindow.ts"
+import { SPARE_MS } from "../../src/node/InflightWindow.ts"
 import { GROWTH_BYTES_MAX } from "../../src/node/ReplicaSender.ts"
 import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 import type { Proposal, ProposalAcknowledgement } from "../../src/replication/Proposal.ts"
 import { exchange, type Message, Node } from "./MemoryNodes.ts"
 
-const { highWatermarkDelayMs, inflightBytesMax, retryMs } = defaultReplicaOptions
+const { highWatermarkDelayMs, inflightBytesMax, loadBatchesMin, retryMs } = defaultReplicaOptions
 
 /** Node 1 leads partitions 0 to 2 with both followers, and partition 3 with node 3 only. All logs are empty and verified. */
 const steady = () => {
@@ -196,23 +196,23 @@ describe("rule 41: an acknowledgement", () => {
 })
 
 describe("the slower follower", () => {
-  const afterLoad = (batches = LOAD_BATCHES_MIN) => {
+  const afterLoad = (batches = loadBatchesMin) => {
     const cluster = steady()
     exchange(cluster.nodes, ...cluster.propose(...new Array<number>(batches).fill(0)))
     return cluster
   }
 
   it("gets every proposal at once under a light load", () => {
-    expect(summary(afterLoad(LOAD_BATCHES_MIN - 1).propose(0))).toEqual(["Proposal to 2", "Proposal to 3"])
+    expect(summary(afterLoad(loadBatchesMin - 1).propose(0))).toEqual(["Proposal to 2", "Proposal to 3"])
   })
 
   it("is spare under load, and takes over when the other one stalls", () => {
     const { leader, three, propose } = afterLoad()
-    expect(summary(propose(...new Array<number>(LOAD_BATCHES_MIN).fill(1)))).toEqual(["Proposal to 2"])
+    expect(summary(propose(...new Array<number>(loadBatchesMin).fill(1)))).toEqual(["Proposal to 2"])
     leader.nowMs += SPARE_MS
     expect(leader.hostedReplicas.nextDeadline()).toBe(leader.nowMs)
     leader.receive(...three.sync(...leader.receive()))
-    expect(committed(leader)[1]).toBe(LOAD_BATCHES_MIN)
+    expect(committed(leader)[1]).toBe(loadBatchesMin)
     expect(summary(propose(1))).toContain("Proposal to 3")
   })
 
@@ -228,7 +228,7 @@ describe("the slower follower", () => {
     ["commits without it", 1, []]
   ])("becomes spare unless it is needed, if a waiting batch %s", (_, partition, sent) => {
     const { leader, two, three, propose } = afterLoad(1)
-    const [toTwo, toThree] = propose(...new Array<number>(LOAD_BATCHES_MIN).fill(0))
+    const [toTwo, toThree] = propose(...new Array<number>(loadBatchesMin).fill(0))
     leader.receive(...two.sync(toTwo))
     expect(summary(propose(partition))).not.toContain("Proposal to 3")
     expect(summary(leader.receive(...three.sync(toThree)))).toEqual(sent)
@@ -243,7 +243,7 @@ describe("the slower follower", () => {
 
   it("does not become spare during a leadership transfer to it", () => {
     const { nodes, leader, three, propose } = afterLoad(1)
-    const [toTwo, toThree] = propose(...new Array<number>(LOAD_BATCHES_MIN).fill(0))
+    const [toTwo, toThree] = propose(...new Array<number>(loadBatchesMin).fill(0))
     exchange(nodes, toTwo, ...propose(0))
     leader.hostedReplicas.transfer("T", 0, 0, 3)
     expect(summary(leader.receive(...three.sync(toThree)))).toEqual(["Proposal to 3"])

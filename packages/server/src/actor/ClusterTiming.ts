@@ -1,4 +1,5 @@
 /** The time by which the nodes of a cluster judge each other: elections, sessions and the lag of replicas. */
+import type { ReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Context } from "effect"
 
 export interface ClusterTiming {
@@ -6,6 +7,8 @@ export interface ClusterTiming {
   readonly msAt: (micros: number) => number
   /** The timeouts of the metadata log. */
   readonly raft: { readonly electionTimeoutMs: number; readonly heartbeatMs: number }
+  /** Overrides the defaults of the partitions' replicas. */
+  readonly replicas?: Partial<ReplicaOptions>
   /** How long a new node without peers waits for a connection from an existing cluster. */
   readonly listenMs: number
 }

@@ -82,6 +82,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const { wal, proposer, metadata, stores, spawn, fork } = registry.parts
   const broker = metadata.brokerConfig()
   const recorder = yield* FlightRecorder
+  const { msAt, replicas } = yield* ClusterTiming
   const history = new CatchUpThrottle()
   const writes = new ReplicaWrites(wal, yield* Queue.unbounded<void>(), () => replication.wake())
   const frames = new AppendQueue(wal, writes, yield* Queue.unbounded<void>(), (request) => replication.accept(request))
@@ -92,14 +93,14 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     spawn,
     frames,
     history,
-    options: { ...defaultReplicaOptions, lagTimeMaxMs: broker.integer("replica.lag.time.max.ms") },
+    options: { ...defaultReplicaOptions, ...replicas, lagTimeMaxMs: broker.integer("replica.lag.time.max.ms") },
     image: metadata.image(),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)
   })
   const parts: ReplicaParts = {
     node: replication,
-    msAt: (yield* ClusterTiming).msAt,
+    msAt,
     // Hold appends for at most a session timeout, which is how long the cluster takes to detect a failed node and elect
     // another leader.
     pauseMsMax: broker.integer("broker.session.timeout.ms"),
