@@ -3,6 +3,8 @@
  * commit ring (the in-memory buffer of the newest WAL records) or of file buffers, and a lease keeps that memory from
  * being reused until the request has been sent.
  */
+
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { LogRead } from "@chronik-effect/core/node/HostedReplica.ts"
 import {
@@ -13,12 +15,15 @@ import {
   verifyCrc
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
+import type { ReadAppended } from "@chronik-effect/core/replication/Proposing.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Cause, Effect } from "effect"
 import { logAssertion } from "../actor/Assertions.ts"
 import { emptyRead, type Read } from "../storage/log/LogReader.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
+import type { PooledBuffer, SegmentFileBuffers } from "../storage/segment/SegmentFileBuffers.ts"
 import { StorageError } from "../storage/segment/StorageError.ts"
+import type { Append } from "./Append.ts"
 import type { Fork } from "./Appender.ts"
 import { type CatchUpReader, type CatchUpThrottle, CHUNK_BYTES } from "./CatchUpThrottle.ts"
 import type { PartitionState } from "./PartitionState.ts"
@@ -82,7 +87,7 @@ export class FollowerReads implements CatchUpReader {
     const isCatchUp = from < this.#state.watermarks.highWatermark
     const { history, throttle } = this.#parts
     if (isCatchUp && (throttle?.isThrottled(this, node) || !history.mayRead(this, node))) return undefined
-    const newest = isCatchUp ? undefined : this.readNewest(from, limit)
+    const newest = isCatchUp ? undefined : this.#readNewest(from, limit)
     if (newest !== undefined) return newest
     // Verify data that has to be resent, because the follower may have rejected it as damaged.
     const isRepeated = from <= (this.#readFrom.get(node) ?? -1)
@@ -123,7 +128,7 @@ export class FollowerReads implements CatchUpReader {
    * The fast path for what a follower nearly always needs: only the most recent batch, which is still in the commit
    * ring.
    */
-  readonly readNewest = (baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined => {
+  readonly #readNewest = (baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined => {
     const { index } = this.#store
     const i = index.size - 1
     if (i < 0 || index.baseOffset(i) !== baseOffset || index.endOffsetOf(i) !== endOffset) return undefined
@@ -137,6 +142,13 @@ export class FollowerReads implements CatchUpReader {
     const data = lease === undefined ? new Uint8Array(view) : view
     const batch = { epoch: partitionLeaderEpoch(data, 0), baseOffset, endOffset, data }
     return { batches: [batch], bytes: data.length, release: lease?.release }
+  }
+
+  /** Returns the function that reads the batch that is being appended. It is valid until the append is released. */
+  readerOf({ bytes, start, end }: Append): ReadAppended<Uint8Array> {
+    const { index, context } = this.#store
+    // Only a direct write leaves the log without batches in the WAL.
+    return index.size > 0 ? this.#readNewest : sharedCopy(context.buffers, bytes.subarray(start, end))
   }
 
   /** Called when a read for the peer can be retried, because the data that it had to wait for is available. */
@@ -210,6 +222,29 @@ export class FollowerReads implements CatchUpReader {
     state.decode(producers.encode())
     state.truncateTo(logStartOffset)
     return state.encode()
+  }
+}
+
+/** Gives all followers one copy of a directly written batch, which each would otherwise read back from its file. */
+export const sharedCopy = (buffers: SegmentFileBuffers, batch: Uint8Array): ReadAppended<Uint8Array> => {
+  let buffer: PooledBuffer
+  let readers = 0
+  return (baseOffset, endOffset) => {
+    assert(baseOffsetOf(batch, 0) === baseOffset, "a direct write must set the base offset in the producer's batch")
+    if (readers++ === 0) {
+      buffer = buffers.lease(batch.length)
+      buffer.bytes.set(batch)
+    }
+    let isHeld = true
+    const data = buffer.bytes.subarray(0, batch.length)
+    return {
+      batches: [{ epoch: partitionLeaderEpoch(data, 0), baseOffset, endOffset, data }],
+      bytes: data.length,
+      release: () => {
+        if (isHeld && --readers === 0) buffer.release()
+        isHeld = false
+      }
+    }
   }
 }
 

@@ -165,7 +165,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     const result = replica.append(
       this.#parts.msAt(append.appendedMicros),
       endOffset - baseOffset,
-      this.#reads.readNewest,
+      this.#reads.readerOf(append),
       acks === -1,
       acks !== 0
     )
