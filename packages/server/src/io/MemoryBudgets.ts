@@ -49,7 +49,7 @@ export const divideMemory = (totalBytes: number) => {
 
     // ---- Storage and replication
     /** The chunks of 16 MiB that the commit ring keeps, and those that slow readers may keep besides. */
-    ringChunks: bytes >= 1024 * MIB ? 4 : 2,
+    ringChunks: isPlenty ? 5 : bytes >= 1024 * MIB ? 4 : 2,
     leasedRingChunks: isPlenty ? 4 : Number(bytes >= 512 * MIB),
     /** Read buffers of 1 MiB, which also limits the concurrent reads from disk. */
     readBuffers: share(64 * MIB, 16),

@@ -8,7 +8,7 @@ it("gives a host with 2 GiB the full budgets", () => {
     requestBytes: 256 * MIB,
     responseBytes: 256 * MIB,
     registryBodyBytes: 64 * MIB,
-    ringChunks: 4,
+    ringChunks: 5,
     leasedRingChunks: 4,
     readBuffers: 16,
     indexBytes: 24 * MIB,

@@ -1,9 +1,9 @@
 /**
- * The commit ring keeps the newest 48 to 64 MiB of the write-ahead log (WAL) in memory, in four chunks that are used in
+ * The commit ring keeps the newest 64 to 80 MiB of the write-ahead log (WAL) in memory, in five chunks that are used in
  * rotation.
  *
  * It serves as commit buffer, replication buffer and tail cache at once: bytes are copied in once and read as views. An
- * address is in chunk `floor(address / chunkBytes) % 4`, at position `address % chunkBytes`. A chunk is allocated on
+ * address is in chunk `floor(address / chunkBytes) % 5`, at position `address % chunkBytes`. A chunk is allocated on
  * first use, and its pages are touched as it fills.
  *
  * A view is valid until the ring wraps around to its chunk. A reader that needs the view longer takes a lease. When the
@@ -18,7 +18,8 @@ import { MEMORY } from "../../io/MemoryBudgets.ts"
 import type { Lease } from "../../io/Slabs.ts"
 import { type ChunkMemory, freshChunks } from "./SpareChunks.ts"
 
-export const RING_CHUNKS = 4
+/** One more than a segment has, so that a segment that was just sealed can be flushed without a read per batch. */
+export const RING_CHUNKS = 5
 export const DETACHED_CHUNKS_MAX: number = MEMORY.leasedRingChunks
 
 interface Chunk {
@@ -66,14 +67,14 @@ export class CommitRing {
   }
 
   holds(address: number, length: number): boolean {
-    const chunk = this.#chunks[(address / this.chunkBytes) & (RING_CHUNKS - 1)]
+    const chunk = this.#chunks[this.#slotOf(address)]
     return chunk !== undefined && address >= chunk.base && address + length <= chunk.base + this.chunkBytes
   }
 
-  /** Starts the chunk at `base`. It replaces the chunk four positions earlier, whose bytes must already be on disk. */
+  /** Starts the chunk at `base`. It replaces the chunk five positions earlier, whose bytes must already be on disk. */
   enter(base: number, durableAddress = 0): void {
     assert(base % this.chunkBytes === 0, "the ring must be entered at the start of a chunk")
-    const slot = (base / this.chunkBytes) & (RING_CHUNKS - 1)
+    const slot = this.#slotOf(base)
     const old = this.#chunks[slot] ?? this.#takeOldest(durableAddress)
     assert(old === undefined || old.base < base, "the ring must replace only an older chunk")
     if (old !== undefined && old.leases > 0) {
@@ -126,8 +127,12 @@ export class CommitRing {
     this.#memory.giveBack(chunk.bytes, alignUp(end) - chunk.base)
   }
 
+  #slotOf(address: number): number {
+    return Math.floor(address / this.chunkBytes) % RING_CHUNKS
+  }
+
   #chunkOf(address: number): Chunk {
-    const chunk = this.#chunks[(address / this.chunkBytes) & (RING_CHUNKS - 1)]
+    const chunk = this.#chunks[this.#slotOf(address)]
     assert(chunk !== undefined, "a chunk of the ring must be entered before it is used")
     return chunk
   }

@@ -8,7 +8,7 @@
  * running.
  *
  * **Addresses** An address is one monotonic number: `segment sequence * segmentBytes + position`. A record's payload
- * lies entirely within one 16 MiB chunk of the ring, which mirrors the last 48 to 64 MiB of the WAL.
+ * lies entirely within one 16 MiB chunk of the ring, which mirrors the last 64 to 80 MiB of the WAL.
  *
  * **Failure** A failed write or sync is never retried. Everything in flight and everything later fails,
  * `WalEvents.failed` is called once, and the node must exit (rule 34).
