@@ -148,7 +148,7 @@ export class PartitionRegistry {
     const partition = new Partition({ internal, state, commit, spawn, fork })
     const { actor } = partition
     store.listen({
-      isLeader: () => partition.isLeader,
+      isLeader: () => partition.leads,
       highWatermark: () => partition.highWatermark,
       lastStableOffset: () => partition.lastStableOffset,
       heldByAll: () => partition.heldByAll,
