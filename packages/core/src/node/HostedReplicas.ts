@@ -44,6 +44,8 @@ export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> extends Place
   readonly reaches?: (peer: number) => boolean
   /** Returns whether the peer understands proposals. Earlier releases do not. */
   readonly acceptsProposals?: (peer: number) => boolean
+  /** The limit on one peer's unacknowledged proposals. Default: the limit for one follower. */
+  readonly proposedBytesMax?: number
   /** Default: every entry of a proposal is admitted. */
   readonly admission?: Admission<D>
   /** Asks the peer's replicator to call `ReplicaSender.send`. Without a replicator, that is called directly. */
@@ -117,7 +119,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #addSender(peer: number): ReplicaSender<D, S> {
     const sender = new ReplicaSender(peer, this.#router, {
       incarnation: this.#host.incarnation,
-      bytesMax: this.#options.inflightBytesMax,
+      bytesMax: this.#ports.proposedBytesMax ?? this.#options.inflightBytesMax,
       loadBatchesMin: this.#options.loadBatchesMin,
       isReachable: () => this.#ports.reaches?.(peer) ?? true,
       acceptsProposals: () => this.#ports.acceptsProposals?.(peer) ?? false

@@ -21,6 +21,7 @@ import type { ReplicationMessage } from "@chronik-effect/core/replication/Propos
 import { Effect } from "effect"
 import type { Actor, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
+import { MEMORY } from "../io/MemoryBudgets.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
 import type { BatchProposer, ProposerMessage, QuorumMessage } from "./BatchProposer.ts"
@@ -102,6 +103,7 @@ export class Replication {
       ...parts.ports,
       send: (message, sent) => peers.send(message.to.node, "replica", message, sent),
       reaches: (peer) => peers.isConnected(peer) && this.#replicatorOf(peer).state.isUp,
+      proposedBytesMax: MEMORY.replicationBytes / 2,
       acceptsProposals: (peer) => peers.revisionOf(peer) >= PROPOSALS_REVISION,
       admission: {
         admits: (entry) => parts.frames.isOpen && appendProblem(entry) === undefined,
