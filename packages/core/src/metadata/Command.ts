@@ -116,6 +116,11 @@ export interface CreateTopic extends Identified {
   /** The full replica assignment. Nodes create the replicas only when they apply this command. */
   readonly partitions: ReadonlyArray<NewPartition>
   readonly configs: ReadonlyArray<readonly [name: string, value: string]>
+  /**
+   * The offset of the image that the command was built from, if that image may have been stale. The controller rejects
+   * the command unless the image is current. The log does not store this field.
+   */
+  readonly decidedAt?: number
 }
 
 export interface DeleteTopic extends Identified {

@@ -7,6 +7,8 @@ import type { TopicImage } from "./MetadataImage.ts"
 
 export interface MetadataDelta {
   readonly topicsCreated: ReadonlyArray<TopicImage>
+  /** The id of the command that created the topic, if it has one. */
+  readonly creationId?: string | undefined
   readonly topicsDeleted: ReadonlyArray<TopicImage>
   /** `from` is the first new partition. */
   readonly partitionsAdded: ReadonlyArray<{ readonly topic: TopicImage; readonly from: number }>

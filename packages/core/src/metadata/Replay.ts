@@ -149,7 +149,7 @@ const createTopic = (image: MetadataImage, command: CreateTopic, endOffset: numb
       normalizedNames: HashMap.set(normalizedNames, normalizedName(topic.name), topic.name),
       nextLogId: image.nextLogId + topic.partitions.length
     },
-    delta: { ...EMPTY_DELTA, topicsCreated: [topic] },
+    delta: { ...EMPTY_DELTA, topicsCreated: [topic], creationId: command.commandId ?? undefined },
     result: APPLIED
   }
 }

@@ -288,6 +288,7 @@ export class ControllerDriver {
         return this.#ports.replicas.transfer(message.topicId, message.partition, message.epoch, message.target)
       case "AskServing":
       case "Serving":
+      case "TopicStarted":
         return this.#topics.receive(from, message)
       case "Knock":
       case "Acquainted":

@@ -9,7 +9,7 @@
  * A command that has timed out may still be applied. This module does not track the leader or interpret commands.
  */
 import type { Command } from "../metadata/Command.ts"
-import type { CommandResult } from "../metadata/MetadataImage.ts"
+import type { CommandResult, MetadataImage } from "../metadata/MetadataImage.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { ControlMessage, ForwardMessage } from "../peer/PeerMessage.ts"
 import type { Member } from "../raft/Entry.ts"
@@ -58,6 +58,9 @@ interface Write<Trace> {
   applied: boolean
 }
 
+/** Returns the node that gave a command this id. */
+export const originOf = (commandId: string): number => Number.parseInt(commandId, 10)
+
 export class Forwarding<Trace = never> {
   readonly #host: ForwardingHost<Trace>
   readonly #ports: ForwardingPorts<Trace>
@@ -103,7 +106,9 @@ export class Forwarding<Trace = never> {
       this.#ports.writeHere(write.command, (...outcome) => this.#onResult(write.id, ...outcome), write.trace)
     } else if (leader !== undefined) {
       this.#host.cover("write forwarded")
-      this.#host.send(leader.node, { _tag: "ForwardWrite", id: write.id, command: write.command }, write.trace)
+      const { id, command, trace } = write
+      const condition = "decidedAt" in command ? { decidedAt: command.decidedAt } : {}
+      this.#host.send(leader.node, { _tag: "ForwardWrite", id, command, ...condition }, trace)
     }
   }
 
@@ -111,10 +116,22 @@ export class Forwarding<Trace = never> {
     if (message._tag === "ForwardAnswer") {
       return this.#onResult(message.id, message.errorCode, message.result, message.endOffset)
     }
-    const respond: WriteCallback = (errorCode, result, endOffset) =>
-      this.#host.send(from, { _tag: "ForwardAnswer", id: message.id, errorCode, result, endOffset })
-    if (this.#ports.leads()) this.#ports.writeHere(message.command, respond, trace, from)
+    const { id, decidedAt } = message
+    const respond: WriteCallback = (errorCode, result, endOffset) => {
+      if (decidedAt !== undefined && result?._tag === "Applied") return
+      this.#host.send(from, { _tag: "ForwardAnswer", id, errorCode, result, endOffset })
+    }
+    const command = decidedAt === undefined ? message.command : { ...message.command, decidedAt }
+    if (this.#ports.leads()) this.#ports.writeHere(command, respond, trace, from)
     else respond(ErrorCode.NOT_CONTROLLER, null, -1)
+  }
+
+  /** Completes the applied writes that have a `decidedAt`. The leader responds to such a write only if it fails. */
+  applied(image: MetadataImage): void {
+    for (const write of this.#writes.values()) {
+      const found = "decidedAt" in write.command ? image.appliedCommand(write.command.commandId!) : undefined
+      if (found !== undefined) this.#complete(write, ErrorCode.NONE, found.result, image.offset)
+    }
   }
 
   #onResult(id: number, errorCode: ErrorCode, result: CommandResult | null, endOffset: number): void {

@@ -53,6 +53,8 @@ export const partitionHealth = <D>(
     const progress = replica.progress(node)
     // The leader itself.
     if (progress === undefined) return true
+    // A new partition has nothing that a follower could lack, and may not have probed it yet.
+    if (progress.awaitsFirstProbe) return true
     // Count a follower as lagging if it has not responded in this epoch, or since its connection broke.
     if (progress.mode === "probe" || progress.match?.epoch !== replica.epoch) return false
     return progress.match.offset === replica.logEndOffset || nowMs - progress.lastCaughtUpMs <= FOLLOWER_LAG_MS_MAX

@@ -5,10 +5,13 @@
  * Each leader is asked once, and again if the message may have been lost or the leaders have changed. A leader responds
  * once it has caught up to the requester's metadata and leads all partitions assigned to it. A topic that was found to
  * be served is not checked again until it changes.
+ *
+ * The node that created the topic skips its first request, because the leaders notify it when they apply the creation.
  */
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
 import type { ControllerMessage } from "../peer/PeerMessage.ts"
+import { originOf } from "./Forwarding.ts"
 import type { NodeHost } from "./NodeHost.ts"
 
 export interface TopicWatchPorts {
@@ -18,6 +21,7 @@ export interface TopicWatchPorts {
 }
 
 type ServingRequest = Extract<ControllerMessage, { readonly _tag: "AskServing" }>
+type WatchMessage = Extract<ControllerMessage, { readonly _tag: "AskServing" | "Serving" | "TopicStarted" }>
 
 interface AwaitedTopic {
   readonly id: number
@@ -47,6 +51,10 @@ export class TopicWatch {
   readonly #ports: TopicWatchPorts
   readonly #awaited = new Map<number, AwaitedTopic>()
   readonly #served = new WeakSet<TopicImage>()
+  /** The topics that this node created, in their initial state. A notification is valid only for that state. */
+  readonly #created = new WeakSet<TopicImage>()
+  /** The leaders that have sent `TopicStarted`, by topic id, oldest first. They may be ahead of this node's image. */
+  readonly #started = new Map<string, Set<number>>()
   #pending: Array<PendingRequest> = []
   #next: number
 
@@ -92,22 +100,25 @@ export class TopicWatch {
     return { topic: topic.name, nodes: late.map(([node]) => node) }
   }
 
-  #check(awaited: AwaitedTopic): void {
+  #check(awaited: AwaitedTopic, isRetry = false): void {
     const { id, topicId, asked, serving } = awaited
     const image = this.#ports.image()
     const topic = image.topicById(topicId)
     if (topic === undefined || this.#served.has(topic)) return this.#end(awaited, true)
     awaited.waitsForLocalReplica = !this.#leadsAll(topic)
     let isWaiting = awaited.waitsForLocalReplica
+    const isCreator = this.#created.has(topic)
     for (const [node, epoch] of leadersOf(topic)) {
+      if (isCreator && this.#started.get(topicId)?.has(node) === true) serving.set(node, epoch)
       if (node === this.#host.node || serving.get(node) === epoch) continue
       isWaiting = true
-      if (asked.get(node) === epoch) continue
+      if (asked.get(node) === epoch || (isCreator && !isRetry && this.#knowsNotifications(node))) continue
       asked.set(node, epoch)
       this.#host.send(node, { _tag: "AskServing", id, topicId, epoch, metadataOffset: image.offset })
     }
     if (isWaiting) return
     this.#served.add(topic)
+    this.#started.delete(topicId)
     this.#end(awaited, true)
   }
 
@@ -121,7 +132,25 @@ export class TopicWatch {
     )
   }
 
-  receive(from: number, message: ServingRequest | Extract<ControllerMessage, { readonly _tag: "Serving" }>): void {
+  #knowsNotifications(node: number): boolean {
+    return (this.#host.revisionOf?.(node) ?? 0) > 0
+  }
+
+  #onCreated(topic: TopicImage, creator: number): void {
+    const { node } = this.#host
+    if (creator === node) this.#created.add(topic)
+    else if (this.#knowsNotifications(creator) && leadersOf(topic).has(node) && this.#leadsAll(topic))
+      this.#host.send(creator, { _tag: "TopicStarted", topicId: topic.topicId })
+  }
+
+  #onStarted(from: number, topicId: string): void {
+    this.#started.set(topicId, (this.#started.get(topicId) ?? new Set<number>()).add(from))
+    if (this.#started.size > PENDING_MAX) this.#started.delete(this.#started.keys().next().value!)
+    for (const awaited of this.#awaited.values()) if (awaited.topicId === topicId) this.#check(awaited)
+  }
+
+  receive(from: number, message: WatchMessage): void {
+    if (message._tag === "TopicStarted") return this.#onStarted(from, message.topicId)
     if (message._tag === "Serving") {
       const awaited = this.#awaited.get(message.id)
       awaited?.serving.set(from, message.epoch)
@@ -141,8 +170,12 @@ export class TopicWatch {
     return true
   }
 
-  /** Rechecks the awaited topics that have changed leaders or were deleted. */
-  applied({ partitionsChanged, topicsDeleted }: MetadataDelta): void {
+  /**
+   * Notifies a new topic's creator, and rechecks the awaited topics that have changed leaders or were deleted. The
+   * local replicas must have seen the change.
+   */
+  applied({ topicsCreated, creationId, partitionsChanged, topicsDeleted }: MetadataDelta): void {
+    if (creationId !== undefined) this.#onCreated(topicsCreated[0]!, originOf(creationId))
     if (this.#awaited.size === 0 || partitionsChanged.length + topicsDeleted.length === 0) return
     const changed = new Set([...topicsDeleted, ...partitionsChanged.map(({ topic }) => topic)].map((t) => t.topicId))
     for (const awaited of [...this.#awaited.values()]) if (changed.has(awaited.topicId)) this.#check(awaited)
@@ -164,7 +197,7 @@ export class TopicWatch {
       else if (awaited.retryMs <= nowMs) {
         awaited.retryMs = nowMs + RETRY_MS
         awaited.asked.clear()
-        this.#check(awaited)
+        this.#check(awaited, true)
       }
     }
   }

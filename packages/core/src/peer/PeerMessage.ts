@@ -25,7 +25,8 @@ export interface PeerAddress {
 
 /** A metadata write forwarded to the controller, and its response. */
 export type ForwardMessage =
-  | { readonly _tag: "ForwardWrite"; readonly id: number; readonly command: Command }
+  /** For `decidedAt`, see `CreateTopic`. Peers of revision 0 ignore it. */
+  | { readonly _tag: "ForwardWrite"; readonly id: number; readonly command: Command; readonly decidedAt?: number }
   | {
       readonly _tag: "ForwardAnswer"
       readonly id: number
@@ -97,6 +98,8 @@ export type ControllerMessage =
       readonly metadataOffset: number
     }
   | { readonly _tag: "Serving"; readonly id: number; readonly epoch: number }
+  /** Tells the node that created a topic that the sender leads its partitions of it. Needs revision 1. */
+  | { readonly _tag: "TopicStarted"; readonly topicId: string }
   /**
    * Sent to all reachable peers by a node without a cluster, without a leader or with a changed directory. Receivers
    * forward it to the controller. Older releases neither send nor forward `claim`.

@@ -227,6 +227,7 @@ export const ControlMessageSchema = Union([
   Struct({ _tag: Schema.tag("HandOver"), topicId: Text, partition: Int, epoch: Int, target: Int }),
   Struct({ _tag: Schema.tag("AskServing"), id: Int, topicId: Text, epoch: Int, metadataOffset: Int }),
   Struct({ _tag: Schema.tag("Serving"), id: Int, epoch: Int }),
+  Struct({ _tag: Schema.tag("TopicStarted"), topicId: Text }),
   Struct({ _tag: Schema.tag("Knock"), caller: Address, claim: Schema.optionalKey(DirectoryClaim) }),
   Struct({
     _tag: Schema.tag("Acquainted"),
@@ -238,7 +239,7 @@ export const ControlMessageSchema = Union([
   Struct({ _tag: Schema.tag("OrderAnswer"), id: Int, errorCode: KafkaError }),
   Struct({ _tag: Schema.tag("TransactionQuestion"), id: Int, question: TransactionRequestSchema }),
   Struct({ _tag: Schema.tag("TransactionCodes"), id: Int, errorCodes: List(KafkaError) }),
-  Struct({ _tag: Schema.tag("ForwardWrite"), id: Int, command: MetadataCommand }),
+  Struct({ _tag: Schema.tag("ForwardWrite"), id: Int, command: MetadataCommand, decidedAt: Schema.optionalKey(Int) }),
   Struct({ _tag: Schema.tag("ForwardAnswer"), id: Int, errorCode: KafkaError, result: NullOr(Result), endOffset: Int }),
   Struct({ _tag: Schema.tag("ShareCall"), id: Int, call: ShareCallSchema }),
   Struct({ _tag: Schema.tag("ShareReply"), id: Int, reply: ShareReplySchema })

@@ -53,11 +53,14 @@ export function onAppend(p: Participant, m: Append): void {
   if (verifiedEnd > following.verifiedIndex) following.verifiedIndex = verifiedEnd
   // Rule 3: the commit index advances only over entries that this request has verified.
   const commit = Math.min(m.commit, verifiedEnd)
+  // A request that only announces a commit needs no response, because the leader would learn nothing from it.
+  const isCommitOnly = m.entries.length === 0 && commit > p.log.commitIndex
   if (commit > p.log.commitIndex) p.log.commitTo(commit)
   dropPassedAssembly(p)
   // Respond now if the entries are already durable; otherwise `advance` responds once they are. A new round (a numbered
   // broadcast from the leader) is also acknowledged immediately, so that a slow disk does not look like a failed node.
-  if (verifiedEnd <= p.persistence.persistedIndex || m.round > following.acknowledgedRound) following.owesAppend = true
+  const isDurable = verifiedEnd <= p.persistence.persistedIndex
+  if ((isDurable && !isCommitOnly) || m.round > following.acknowledgedRound) following.owesAppend = true
   respondToLeader(p)
 }
 

@@ -36,7 +36,8 @@ function sendTo(p: Participant, leadership: Leadership, peer: Progress, broadcas
   const sent = !peer.unresponsive && sendLog(p, leadership, peer)
   if (sent) return
   // Send a new commit index immediately, even without entries, because the follower's readers are waiting for it.
-  const hasNewCommit = peer.state === "replicate" && Math.min(p.log.commitIndex, peer.match) > peer.commitSent
+  const hasNewCommit =
+    peer.state === "replicate" && !peer.unresponsive && Math.min(p.log.commitIndex, peer.next - 1) > peer.commitSent
   if (broadcast || hasNewCommit) sendAppend(p, leadership, peer, [])
 }
 

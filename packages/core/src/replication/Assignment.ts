@@ -89,6 +89,11 @@ export interface ReplicaOptions {
    * append during that time carries the high watermark instead.
    */
   readonly highWatermarkDelayMs: number
+  /**
+   * The longest time for which a new partition's first probes wait for its first record. An empty log has nothing to
+   * replicate, and the probes would delay the response to the topic's creation.
+   */
+  readonly firstProbeDelayMs: number
   /** The high watermark is written to the WAL after it has advanced by this many offsets. */
   readonly highWatermarkNoteOffsets: number
 }
@@ -104,6 +109,7 @@ export const defaultReplicaOptions: ReplicaOptions = {
   caughtUpMs: 500,
   retryMs: 500,
   highWatermarkDelayMs: 20,
+  firstProbeDelayMs: 0,
   highWatermarkNoteOffsets: 10_000
 }
 

@@ -66,6 +66,8 @@ export class FollowerProgress {
   /** Whether the follower has asked the leader to wait. No probe is sent before `retryAtMs`. */
   paused = false
   retryAtMs = Number.POSITIVE_INFINITY
+  /** Until when the first probe waits while the log is empty. Undefined if it does not wait, or was sent. */
+  firstProbeMs: number | undefined
   inSync: boolean
   /** Whether the follower is out of sync, and has been behind for `lagTimeMaxMs` while this leader tracked it. */
   lags = false
@@ -111,6 +113,7 @@ export class FollowerProgress {
   /** Returns whether there is something to send and a request may be sent now. */
   hasWork(nowMs: number, logEnd: OffsetAndEpoch, log: Watermarks, options: ReplicaOptions): boolean {
     if (this.paused) return false
+    if (this.firstProbeMs !== undefined && nowMs < this.firstProbeMs && logEnd.offset === 0) return false
     if (this.mode === "probe") return this.inflight.length === 0
     if (this.inflight.length >= options.inflightRequestsMax || this.inflightBytes >= options.inflightBytesMax)
       return false
@@ -160,6 +163,7 @@ export class FollowerProgress {
       this.mode === "replicate" || this.inflight.length === 0,
       "only one probe may be in flight at a time (rule 8)"
     )
+    this.firstProbeMs = undefined
     this.#sentAtMs = nowMs
     if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * (1 << this.#timeouts)
     this.inflight.push(request)

@@ -82,6 +82,9 @@ export class Leader<D> {
     context.event({ _tag: "Leads", epoch })
     if (this.#epochCommitted) context.event({ _tag: "EpochCommitted", epoch })
     this.#setFollowers(nowMs, before, assignment.isr ?? (epoch === 0 ? allOf(assignment) : []), 0)
+    const delayMs = epoch === 0 ? context.options.firstProbeDelayMs : 0
+    // Round the time, so that the topics that are created in a row share their messages.
+    if (delayMs > 0) for (const follower of this.#followers) follower.firstProbeMs = nowMs - (nowMs % delayMs) + delayMs
     this.#advance(nowMs)
     this.#wakeAll(nowMs)
   }
@@ -385,6 +388,7 @@ export class Leader<D> {
 
   tick(nowMs: number): void {
     for (const follower of this.#followers) {
+      if (nowMs >= (follower.firstProbeMs ?? nowMs)) follower.firstProbeMs = undefined
       if (nowMs >= follower.retryAtMs) follower.retry()
       this.#wake(nowMs, follower)
     }
@@ -401,7 +405,7 @@ export class Leader<D> {
     )
     const { log, options } = this.#context
     for (const follower of this.#followers) {
-      deadline = Math.min(deadline, follower.retryAtMs)
+      deadline = Math.min(deadline, follower.retryAtMs, follower.firstProbeMs ?? deadline)
       if (!follower.sendable) deadline = Math.min(deadline, follower.watermarksDueMs(log.watermarks, options))
     }
     return deadline

@@ -73,6 +73,8 @@ export interface ProgressView {
   readonly inflightBytes: number
   /** When the follower last had the leader's whole log. Meaningful only while it lacks records. */
   readonly lastCaughtUpMs: number
+  /** See `ReplicaOptions.firstProbeDelayMs`. */
+  readonly awaitsFirstProbe: boolean
 }
 
 /** A held append request for an epoch or config version that is not in the local metadata yet. */
@@ -257,7 +259,7 @@ export class Replica<D> {
     const follower = this.#leader?.progress(node)
     if (follower === undefined) return undefined
     const { mode, match, next, inflightBytes, lastCaughtUpMs } = follower
-    return { mode, match, next, inflightBytes, lastCaughtUpMs }
+    return { mode, match, next, inflightBytes, lastCaughtUpMs, awaitsFirstProbe: follower.firstProbeMs !== undefined }
   }
   /** On the leader, returns the offset up to which the follower's durable log matches, or -1 if that is unknown. */
   matchOffsetOf(node: number): number {

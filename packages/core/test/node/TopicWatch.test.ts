@@ -46,6 +46,7 @@ class Node {
   image: MetadataImage = emptyImage("cluster")
   leads = true
   nowMs = 0
+  revision = 1
   readonly sent: Array<Sent> = []
   readonly watch: TopicWatch
 
@@ -56,6 +57,7 @@ class Node {
       incarnation: 1,
       nowMs: () => this.nowMs,
       send: (_, message) => void this.sent.push(message),
+      revisionOf: () => this.revision,
       cover: () => {}
     }
     this.watch = new TopicWatch(host, 0, { image: () => this.image, leads: () => this.leads })
@@ -72,7 +74,8 @@ class Node {
 
   take(from: number, messages: Array<Sent>): void {
     for (const message of messages.splice(0)) {
-      if (message._tag === "AskServing" || message._tag === "Serving") this.watch.receive(from, message)
+      if (message._tag === "AskServing" || message._tag === "Serving" || message._tag === "TopicStarted")
+        this.watch.receive(from, message)
     }
   }
 }
@@ -84,6 +87,41 @@ const twoNodes = () => {
   one.watch.wait("orders-id", 2_000, (serves) => void served.push(serves))
   return { one, two, served }
 }
+
+describe("the node that created a topic", () => {
+  const created = (revision = 1) => {
+    const [one, two] = [new Node(1), new Node(2)]
+    for (const node of [one, two]) {
+      node.revision = revision
+      node.apply(registration(1), registration(2), { ...TOPIC, commandId: "1.1.7" })
+    }
+    const served: Array<boolean> = []
+    return { one, two, served, wait: () => one.watch.wait("orders-id", 2_000, (serves) => void served.push(serves)) }
+  }
+
+  it("asks a leader only if its notification does not arrive", () => {
+    const { one, wait } = created()
+    wait()
+    expect(one.sent).toEqual([])
+    one.watch.tick(one.watch.nextDeadline())
+    expect(one.sent).toMatchObject([{ _tag: "AskServing" }])
+  })
+
+  it("exchanges no notifications with an older release", () => {
+    const { one, two, wait } = created(0)
+    wait()
+    expect([one.sent, two.sent]).toMatchObject([[{ _tag: "AskServing" }], []])
+  })
+
+  it("does not count a notification for partitions that were added later", () => {
+    const { one, two, served, wait } = created()
+    one.take(2, two.sent)
+    const partitions = [{ replicas: [2], isr: [2], leader: 2 }]
+    one.apply({ _tag: "CreatePartitions", topicId: "orders-id", from: 2, partitions })
+    wait()
+    expect([served, one.sent]).toMatchObject([[], [{ _tag: "AskServing" }]])
+  })
+})
 
 describe("waiting until a new topic is served", () => {
   it("lasts until the remote leader has learned of it and leads", () => {

@@ -54,6 +54,18 @@ class Bench {
 }
 
 describe("Replica", () => {
+  it.each([
+    ["its first record", ({ world }: Bench) => world.append(world.node("A"), 1, true)],
+    ["a delay", ({ world }: Bench) => world.pass(100)]
+  ])("probes the followers of a new partition after %s", (_, trigger) => {
+    const bench = new Bench({ firstProbeDelayMs: 100 })
+    const leader = bench.node("A").live
+    expect([bench.sent, leader.nextDeadline()]).toEqual([[], 100])
+    trigger(bench)
+    bench.world.settle()
+    expect([leader.confirmed, leader.nextDeadline()]).toEqual([true, Number.POSITIVE_INFINITY])
+  })
+
   it("leaves an epoch before it reports the next (rule 5)", () => {
     const bench = new Bench()
     const from = bench.events.length

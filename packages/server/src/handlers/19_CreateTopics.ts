@@ -1,6 +1,9 @@
 /**
  * CreateTopics (key 19): creates topics. Each topic is validated separately, and all valid topics are proposed together
- * and share a commit. A topic's result is ready when its partitions are serving on this node.
+ * and share a commit. A topic's result is ready when all its leaders are serving.
+ *
+ * In a cluster, topics are validated against current metadata. A single topic is first proposed on the condition that
+ * this node's metadata is current, which saves two round trips. Otherwise the node catches up (replication rule 24).
  *
  * Versions: v5 flexible, and the response includes the new topic's partition count, replication factor and configs
  * (KIP-525); v6 THROTTLING_QUOTA_EXCEEDED; v7 topic id.
@@ -15,7 +18,13 @@
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
-import { NEW_PARTITIONS_MAX, type Rejection } from "@chronik-effect/core/metadata/Decide.ts"
+import {
+  type Decision,
+  NEW_PARTITIONS_MAX,
+  type Rejection,
+  type TopicRequest
+} from "@chronik-effect/core/metadata/Decide.ts"
+import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   CreateTopicsApi,
@@ -23,13 +32,15 @@ import {
   type CreateTopicsResponse
 } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { Effect, Result } from "effect"
+import { AccessControl } from "../access/AccessControl.ts"
 import { logLoweredSizes } from "../metadata/ConfigChanges.ts"
 import { topicEntries } from "../metadata/ConfigEntries.ts"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
-import { commit, decide, type NewTopic } from "../metadata/TopicCreation.ts"
+import { commit, decide, randomUuid } from "../metadata/TopicCreation.ts"
 import { ClientQuotas, type MutationQuota } from "../quota/ClientQuotas.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import type { Handler } from "./Handler.ts"
+import type { AnyHandler, Handler } from "./Handler.ts"
+import { TIMEOUT_MS, withCurrentMetadata } from "./MetadataCatchUp.ts"
 
 type RequestedTopic = CreateTopicsRequest["topics"][number]
 type TopicResponse = CreateTopicsResponse["topics"][number]
@@ -40,52 +51,91 @@ type TopicResponse = CreateTopicsResponse["topics"][number]
  */
 const CREATIONS_AT_ONCE = 1_000
 
-export const make = Effect.gen(function* () {
+/** The handler catches up with the controller by itself, unless its guard already needs current ACLs. */
+export const beforeGuard = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore> =>
+  Effect.flatMap(AccessControl, ({ authorizer }) =>
+    authorizer === undefined ? Effect.succeed(handler) : withCurrentMetadata()(handler)
+  )
+
+/** What the topics of one request share. */
+interface Creation {
+  readonly timeoutMs: number
+  readonly validateOnly: boolean
+  readonly quota: MutationQuota
+}
+
+const makeSteps = Effect.gen(function* () {
   const store = yield* MetadataStore
   const partitions = yield* Partitions
-  const quotas = yield* ClientQuotas
 
-  const create = Effect.fnUntraced(function* (
-    requested: RequestedTopic,
-    timeoutMs: number,
-    validateOnly: boolean,
-    quota: MutationQuota
-  ) {
-    const decision = yield* decide(store, requestOf(requested))
-    if (Result.isFailure(decision)) return rejected(requested.name, decision.failure)
-    const command = decision.success
-    if (!quota.take(command.partitions.length)) return rejected(requested.name, QUOTA_EXCEEDED)
-    if (validateOnly) return created(command, store.brokerConfig())
-    const made = yield* commit(store, command, timeoutMs)
-    if (Result.isFailure(made)) return rejected(requested.name, made.failure)
-    yield* logLoweredSizes(requested.name, requested.configs)
-    return yield* partitions.awaitServing(command.topicId).pipe(
-      Effect.map(() => created(command, store.brokerConfig())),
-      Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.succeed(notServing(requested.name, timeoutMs)) })
+  const respond = (request: TopicRequest, decision: Decision<TopicImage>, timeoutMs: number) => {
+    // An attempt that was rejected as stale may have been sent twice, and have created the topic after all.
+    const topic = store.image().topicById(request.topicId)
+    const made: Decision<TopicImage> = topic === undefined ? decision : Result.succeed(topic)
+    if (Result.isFailure(made)) return Effect.succeed(rejected(request.name, made.failure))
+    return logLoweredSizes(request.name, request.configs).pipe(
+      Effect.andThen(partitions.awaitServing(request.topicId)),
+      Effect.as(created(made.success, store.brokerConfig())),
+      Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.succeed(notServing(request.name, timeoutMs)) })
     )
-  })
+  }
+
+  const create = (
+    request: TopicRequest,
+    { timeoutMs, validateOnly, quota }: Creation
+  ): Effect.Effect<TopicResponse> => {
+    const decision = decide(store, request)
+    if (Result.isFailure(decision)) return respond(request, Result.fail(decision.failure), timeoutMs)
+    const command = decision.success
+    if (!quota.take(command.partitions.length)) return Effect.succeed(rejected(request.name, QUOTA_EXCEEDED))
+    if (validateOnly) return Effect.succeed(created(command, store.brokerConfig()))
+    return Effect.flatMap(commit(store, command, timeoutMs), (made) => respond(request, made, timeoutMs))
+  }
+
+  /** Creates a topic from metadata that may be stale. Returns undefined if that takes current metadata. */
+  const attempt = (request: TopicRequest, timeoutMs: number): Effect.Effect<TopicResponse | undefined> => {
+    const decision = decide(store, request)
+    if (Result.isFailure(decision)) return Effect.undefined
+    return Effect.flatMap(commit(store, { ...decision.success, decidedAt: store.image().offset }, timeoutMs), (made) =>
+      Result.isFailure(made) && made.failure.errorCode === ErrorCode.STALE_CONTROLLER_EPOCH
+        ? Effect.undefined
+        : respond(request, made, timeoutMs)
+    )
+  }
+  return { create, attempt }
+})
+
+export const make = Effect.gen(function* () {
+  const store = yield* MetadataStore
+  const quotas = yield* ClientQuotas
+  const { create, attempt } = yield* makeSteps
+  const shared = (yield* AccessControl).authorizer === undefined ? store.shared : undefined
+  // Concurrent creations would make each other stale, and share one catch-up instead.
+  const mayAttempt = ({ topics, validateOnly }: CreateTopicsRequest): boolean =>
+    topics.length === 1 && !validateOnly && !quotas.active.mutations && store.partitionsInFlight() === 0
 
   const handler: Handler<CreateTopicsRequest, CreateTopicsResponse> = {
     api: CreateTopicsApi,
-    handle: (request, client) => {
-      const quota = quotas.mutations(client, client.apiVersion >= 6)
+    handle: Effect.fnUntraced(function* (request, client) {
       const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : PROPOSE_TIMEOUT_MS
       const { once, twice } = splitDuplicates(request.topics)
-      const tooMany = partitionsOf(once, store.brokerConfig()) > NEW_PARTITIONS_MAX
-      return Effect.forEach(
-        once,
-        (topic) =>
-          tooMany
-            ? Effect.succeed(rejected(topic.name, TOO_MANY))
-            : create(topic, timeoutMs, request.validateOnly, quota),
-        { concurrency: CREATIONS_AT_ONCE }
-      ).pipe(
-        Effect.map((topics) => ({
-          throttleTimeMs: quota.throttleMs(),
-          topics: [...topics, ...twice.map((name) => rejected(name, DUPLICATE))]
-        }))
-      )
-    }
+      const duplicates = twice.map((name) => rejected(name, DUPLICATE))
+      if (partitionsOf(once, store.brokerConfig()) > NEW_PARTITIONS_MAX)
+        return { throttleTimeMs: 0, topics: [...once.map(({ name }) => rejected(name, TOO_MANY)), ...duplicates] }
+      const requests: Array<TopicRequest> = []
+      for (const topic of once) requests.push(requestOf(topic, yield* randomUuid))
+      if (shared?.checksDecisions() === true && mayAttempt(request)) {
+        const response = yield* attempt(requests[0]!, timeoutMs)
+        if (response !== undefined) return { throttleTimeMs: 0, topics: [response] }
+      }
+      if (shared !== undefined) yield* shared.awaitCurrent(TIMEOUT_MS)
+      const quota = quotas.mutations(client, client.apiVersion >= 6)
+      const creation = { timeoutMs, validateOnly: request.validateOnly, quota }
+      const topics = yield* Effect.forEach(requests, (topic) => Effect.suspend(() => create(topic, creation)), {
+        concurrency: CREATIONS_AT_ONCE
+      })
+      return { throttleTimeMs: quota.throttleMs(), topics: [...topics, ...duplicates] }
+    })
   }
   return handler
 })
@@ -124,7 +174,8 @@ const partitionsOf = (topics: ReadonlyArray<RequestedTopic>, broker: BrokerConfi
   }, 0)
 }
 
-const requestOf = (requested: RequestedTopic): NewTopic => ({
+const requestOf = (requested: RequestedTopic, topicId: string): TopicRequest => ({
+  topicId,
   name: requested.name,
   numPartitions: requested.numPartitions,
   replicationFactor: requested.replicationFactor,
@@ -154,7 +205,7 @@ const notServing = (name: string, timeoutMs: number): TopicResponse =>
       "topic's metadata."
   })
 
-const created = (command: CreateTopic, broker: BrokerConfig): TopicResponse => ({
+const created = (command: CreateTopic | TopicImage, broker: BrokerConfig): TopicResponse => ({
   name: command.name,
   topicId: command.topicId,
   errorCode: ErrorCode.NONE,

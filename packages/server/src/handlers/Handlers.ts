@@ -126,7 +126,6 @@ const handlers = Effect.gen(function* () {
     yield* DescribeProducers.make
   ]
   const administration = [
-    yield* CreateTopics.make,
     yield* DeleteTopics.make,
     yield* DescribeConfigs.make,
     yield* AlterConfigs.make,
@@ -176,6 +175,7 @@ const handlers = Effect.gen(function* () {
   const { administration: ofSecurity, credentials } = yield* security
   const forked = [
     ...(yield* wrapAll([yield* Metadata.make], metadataWaits)),
+    ...(yield* wrapAll([yield* CreateTopics.make], CreateTopics.beforeGuard)),
     ...(yield* wrapAll([...administration, ...ofSecurity], withCurrentMetadata())),
     ...(yield* wrapAll(records, retryOnUnknownTopic)),
     ...(yield* wrapAll([...others, ...credentials], Effect.succeed))

@@ -17,7 +17,7 @@ import { firstErrorIn } from "./ResponseErrors.ts"
  * How long to wait for current metadata. Clients retry by themselves, so a wrong "unknown topic" is better than no
  * response while the metadata log has no leader.
  */
-const TIMEOUT_MS = 1_000
+export const TIMEOUT_MS = 1_000
 
 /**
  * Calls back when the metadata includes everything that was committed before the call. Undefined on a standalone node,

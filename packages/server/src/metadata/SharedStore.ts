@@ -48,6 +48,8 @@ export interface SharedStore {
    * could not be confirmed in time. Concurrent callers share one request.
    */
   readonly awaitCurrent: (timeoutMs: number) => Effect.Effect<boolean>
+  /** Whether the log has a reachable leader that checks `CreateTopic.decidedAt`. */
+  readonly checksDecisions: () => boolean
   /** Tells the recipient whenever the log's leader may have changed, until the scope closes. */
   readonly watchLeader: (recipient: Recipient<LeaderChanged>) => Effect.Effect<void, never, Scope.Scope>
 }
@@ -62,6 +64,7 @@ export const sharedStoreOf = ({ actor, leaderWatchers }: StoreActor, log: Shared
     ),
   changeMembership: (change) => actor.ask((reply) => ({ _tag: "ChangeMembership", change, reply })),
   awaitCurrent: (timeoutMs) => actor.ask((reply) => ({ _tag: "Read", expiresMs: host.nowMs() + timeoutMs, reply })),
+  checksDecisions: () => log.leads() || (host.revisionOf?.(log.leader()?.node ?? -1) ?? 0) > 0,
   watchLeader: (recipient) =>
     Effect.suspend(() => {
       leaderWatchers.add(recipient)
@@ -72,6 +75,12 @@ export const sharedStoreOf = ({ actor, leaderWatchers }: StoreActor, log: Shared
 const RETRY_MS = 25
 const RESPONSE_MS = 400
 const WRITES_MAX = 16_384
+
+const STALE_DECISION: CommandResult = {
+  _tag: "Rejected",
+  errorCode: ErrorCode.STALE_CONTROLLER_EPOCH,
+  message: "The metadata has changed since the request was validated."
+}
 
 const codeOf = (error: MetadataError): ErrorCode => {
   switch (error.reason) {
@@ -182,6 +191,7 @@ export class Forwarder {
    */
   #writeHere(command: Command, ended: WriteCallback, origin: Origin): void {
     const { image } = this.#state
+    if ("decidedAt" in command && !this.#isCurrent(command.decidedAt)) return ended(ErrorCode.NONE, STALE_DECISION, 0)
     const isRegistration = command._tag === "RegisterNode"
     const changesDirectory =
       isRegistration && (image.brokers.get(command.nodeId) ?? command).directoryId !== command.directoryId
@@ -208,9 +218,18 @@ export class Forwarder {
     else ended(ErrorCode.NOT_CONTROLLER, null, -1)
   }
 
-  /** Sets the alarm for the next retry or timeout. Call it after each round. */
-  setAlarm(): void {
+  /**
+   * Returns whether an image includes every acknowledged change (rule 24). A deposed leader may be wrong, but cannot
+   * commit the command. With `metadata.acks=leader`, an acknowledged change may not be committed yet.
+   */
+  #isCurrent(offset: number): boolean {
+    return this.#policy === "quorum" && this.#log.leadsAndCommittedBelow(offset)
+  }
+
+  /** Completes the applied writes, and sets the alarm for the next retry or timeout. */
+  afterRound(): void {
     if (this.#state.stopped !== undefined) return
+    this.#forwarding.applied(this.#state.image)
     this.#alarm.set(Math.min(this.#forwarding.nextDeadline(), this.#barrier.nextDeadline()))
   }
 

@@ -183,7 +183,7 @@ export class StoreActor implements Behavior<StoreMessage, StoreMessage> {
   afterRound(): Effect.Effect<unknown> | undefined {
     const { state, log, snapshotDue } = this.#parts
     const problems = state.unapplied > 0 ? state.applyCommitted() : []
-    this.#forwarder?.setAlarm()
+    this.#forwarder?.afterRound()
     if (log.bytesSinceSnapshot() > this.#snapshotBytes || log.shared?.snapshotWanted())
       Queue.offerUnsafe(snapshotDue, undefined)
     return problems.length === 0 ? undefined : Effect.forEach(problems, (problem) => Effect.logError(problem))

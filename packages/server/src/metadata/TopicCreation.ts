@@ -21,21 +21,19 @@ import type { MetadataError, MetadataStore } from "./MetadataStore.ts"
 export type NewTopic = Omit<TopicRequest, "topicId">
 
 /** A UUID from Effect's Random service, which simulations can seed. */
-const randomUuid: Effect.Effect<string> = Effect.gen(function* () {
-  const bytes = new Uint8Array(16)
-  for (let i = 0; i < 16; i++) bytes[i] = yield* Random.nextIntBetween(0, 255)
-  return makeUuid(bytes)
-})
+export const randomUuid: Effect.Effect<string> = Effect.map(Random.Random, (random) =>
+  makeUuid(new Uint8Array(16).map(() => random.nextDoubleUnsafe() * 256))
+)
 
-/** Validates the request against the current metadata, and chooses the topic id and assignments. Changes nothing. */
-export const decide = (store: MetadataStore["Service"], request: NewTopic): Effect.Effect<Decision<CreateTopic>> =>
-  Effect.map(randomUuid, (topicId) => {
-    const image = store.image()
-    return decideCreateTopic(
-      { ...request, topicId },
-      { image, broker: store.brokerConfig(), start: image.nextLogId - 1 + store.partitionsInFlight() }
-    )
+/** Validates the request against the current metadata, and chooses the assignments. Changes nothing. */
+export const decide = (store: MetadataStore["Service"], request: TopicRequest): Decision<CreateTopic> => {
+  const image = store.image()
+  return decideCreateTopic(request, {
+    image,
+    broker: store.brokerConfig(),
+    start: image.nextLogId - 1 + store.partitionsInFlight()
   })
+}
 
 /**
  * Proposes a validated creation and waits until it is applied.
@@ -75,11 +73,12 @@ export const createTopic = (
   request: NewTopic,
   timeoutMs?: number
 ): Effect.Effect<Decision<TopicImage>> =>
-  Effect.flatMap(decide(store, request), (decision) =>
-    Result.isFailure(decision)
+  Effect.flatMap(randomUuid, (topicId) => {
+    const decision = decide(store, { ...request, topicId })
+    return Result.isFailure(decision)
       ? Effect.succeed(Result.fail(decision.failure))
       : commit(store, decision.success, timeoutMs)
-  )
+  })
 
 /** Maps a failed proposal to the error that the client receives. */
 export const rejectionOf = (error: MetadataError): Rejection => {

@@ -24,6 +24,8 @@ import { recoveredReplica } from "./ReplicaWriter.ts"
 import { ReplicaWrites } from "./ReplicaWrites.ts"
 import { makeSavedRecords } from "./SavedRecords.ts"
 
+const FIRST_PROBE_DELAY_MS = 250
+
 const makeThrottle = Effect.fnUntraced(function* ({ nowMs, alarm }: ReplicationHost) {
   const metadata = yield* MetadataStore
   const throttle = new ReassignmentThrottle<FollowerReads>({
@@ -81,6 +83,8 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const registry = yield* PartitionRegistry.make
   const { wal, proposer, metadata, stores, spawn, fork } = registry.parts
   const broker = metadata.brokerConfig()
+  const lagTimeMaxMs = broker.integer("replica.lag.time.max.ms")
+  const firstProbeDelayMs = Math.min(FIRST_PROBE_DELAY_MS, lagTimeMaxMs / 10)
   const recorder = yield* FlightRecorder
   const { msAt, replicas } = yield* ClusterTiming
   const history = new CatchUpThrottle()
@@ -93,7 +97,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     spawn,
     frames,
     history,
-    options: { ...defaultReplicaOptions, ...replicas, lagTimeMaxMs: broker.integer("replica.lag.time.max.ms") },
+    options: { ...defaultReplicaOptions, firstProbeDelayMs, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)

@@ -101,6 +101,33 @@ export const SERVER_REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
     scene: "partitions that are created at the same time are spread over the nodes"
   }),
   once({
+    name: "a topic is placed with stale metadata",
+    rule: "24",
+    what: "The controller accepts a decision from any image.",
+    file: "packages/server/src/metadata/SharedStore.ts",
+    find: " && this.#log.leadsAndCommittedBelow(offset)",
+    replace: "",
+    scene: "a topic's creation waits for current metadata and for its leaders"
+  }),
+  once({
+    name: "a creation does not wait for the other leaders",
+    rule: "24",
+    what: "One leader's notification counts for all.",
+    file: "packages/core/src/node/TopicWatch.ts",
+    find: "this.#started.get(topicId)?.has(node) === true",
+    replace: "this.#started.has(topicId)",
+    scene: "a topic's creation waits for current metadata and for its leaders"
+  }),
+  once({
+    name: "a creation conflicts with itself",
+    rule: "24",
+    what: "The second attempt does not recognize the topic of the first.",
+    file: "packages/server/src/handlers/19_CreateTopics.ts",
+    find: "topic === undefined ? decision : Result.succeed(topic)",
+    replace: "decision",
+    scene: "a topic's creation that is forwarded twice succeeds"
+  }),
+  once({
     name: "a partition is reset while its replica may return",
     rule: "reset",
     what: "A node that is merely down counts as removed.",

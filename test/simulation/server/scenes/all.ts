@@ -7,6 +7,7 @@ import { BOOTSTRAP_SCENES } from "./bootstrap.ts"
 import { CATCH_UP_SCENES } from "./catchUp.ts"
 import { CHANGED_DIRECTORY_SCENES } from "./changedDirectories.ts"
 import { CONTROLLER_DEFECT_SCENES } from "./controllerDefects.ts"
+import { CREATION_SCENES } from "./creation.ts"
 import { DAMAGE_SCENES } from "./damage.ts"
 import { DAMAGED_DIRECTORY_SCENES } from "./damagedDirectories.ts"
 import { DEFAULT_SCENES } from "./defaults.ts"
@@ -40,6 +41,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...NODE_SCENES,
   ...STATUS_SCENES,
   ...METADATA_SCENES,
+  ...CREATION_SCENES,
   ...REPLICA_SCENES,
   ...REASSIGNMENT_SCENES,
   ...GROUP_SCENES,

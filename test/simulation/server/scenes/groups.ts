@@ -156,7 +156,12 @@ export const GROUP_SCENES: ReadonlyArray<Play> = [
   { name: "an isolated coordinator returns no stale offsets", nodes: 3, play: cutOff },
   { name: "a commit that no other node has is not acknowledged", nodes: 3, play: unheard },
   { name: "an isolated coordinator resumes when the others are back", nodes: 3, play: alone },
-  { name: "a coordinator that was isolated during a write resumes without a request", nodes: 3, play: unasked },
+  {
+    name: "a coordinator that was isolated during a write resumes without a request",
+    nodes: 3,
+    sets: ["fsyncJitterMs=0"],
+    play: unasked
+  },
   {
     name: "a new node whose clock is a year ahead expires no record and no offset",
     nodes: 3,
