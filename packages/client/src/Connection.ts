@@ -64,10 +64,12 @@ export interface ResponseHandler {
   readonly failed: (error: ClientError) => void
 }
 
-interface Pending extends ResponseHandler {
+interface Pending {
+  readonly response: ResponseHandler
   readonly correlationId: number
   readonly dueMs: number
   readonly deadlineMs: number
+  next: Pending | undefined
 }
 
 export interface VersionBounds {
@@ -85,13 +87,15 @@ export class Connection {
   readonly clientId: string
   /** The versions that the broker supports, by API key. Empty until they are negotiated. */
   offered: ReadonlyMap<number, VersionBounds> = new Map()
+  /** The number of requests that wait for their responses. */
+  inFlight = 0
   /** Set if the SASL session expires. */
   reauthentication: Reauthentication | undefined
   private readonly timeoutMs: number
   private readonly clock: Clock.Clock
-  private readonly pending: Array<Pending | undefined> = []
-  /** The index of the oldest pending request. It avoids shifting `pending` for every response. */
-  private head = 0
+  /** The ends of the list of requests that wait for their responses. */
+  private oldest: Pending | undefined
+  private newest: Pending | undefined
   private nextCorrelationId = 1
   private socket: ClientSocket | undefined
   private closedBy: ClientError | undefined
@@ -110,15 +114,11 @@ export class Connection {
 
   /** Whether a request is waiting for its response. A long poll counts only if it has taken much longer than it asked. */
   get isWaiting(): boolean {
-    return (this.pending[this.head]?.dueMs ?? Number.POSITIVE_INFINITY) <= this.clock.currentTimeMillisUnsafe()
+    return (this.oldest?.dueMs ?? Number.POSITIVE_INFINITY) <= this.clock.currentTimeMillisUnsafe()
   }
 
   get isOpen(): boolean {
     return this.closedBy === undefined
-  }
-
-  get inFlight(): number {
-    return this.pending.length - this.head
   }
 
   attach(socket: ClientSocket): void {
@@ -169,14 +169,12 @@ export class Connection {
       return
     }
     const nowMs = this.clock.currentTimeMillisUnsafe()
-    this.pending.push({
-      correlationId,
-      dueMs: nowMs + 1.25 * waitMs,
-      deadlineMs: nowMs + waitMs + this.timeoutMs,
-      received: response.received,
-      failed: response.failed
-    })
-    if (this.inFlight === 1) Deferred.doneUnsafe(this.busy, Effect.void)
+    const deadlineMs = nowMs + waitMs + this.timeoutMs
+    const entry: Pending = { response, correlationId, dueMs: nowMs + 1.25 * waitMs, deadlineMs, next: undefined }
+    if (this.newest === undefined) this.oldest = entry
+    else this.newest.next = entry
+    this.newest = entry
+    if (++this.inFlight === 1) Deferred.doneUnsafe(this.busy, Effect.void)
     this.socket!.write(parts)
   }
 
@@ -192,7 +190,7 @@ export class Connection {
   }
 
   receive(bytes: Uint8Array, start: number, end: number): void {
-    const entry = this.pending[this.head]
+    const entry = this.oldest
     const correlationId = readInt32(bytes, start)
     if (entry === undefined || entry.correlationId !== correlationId) {
       this.close(
@@ -203,27 +201,22 @@ export class Connection {
       )
       return
     }
-    // Clear the slot now. Its callbacks refer to the request's bytes, which would otherwise stay in memory until the
-    // next splice.
-    this.pending[this.head++] = undefined
-    if (this.head === this.pending.length) {
-      this.pending.length = 0
-      this.head = 0
-    } else if (this.head > 1024) {
-      this.pending.splice(0, this.head)
-      this.head = 0
-    }
-    entry.received(bytes, start, end)
+    this.takeOldest(entry).received(bytes, start, end)
+  }
+
+  private takeOldest(entry: Pending): ResponseHandler {
+    this.oldest = entry.next
+    // `watch` may still refer to the entry, which must not keep all later requests in memory.
+    entry.next = undefined
+    if (--this.inFlight === 0) this.newest = undefined
+    return entry.response
   }
 
   close(error: ClientError): void {
     if (this.closedBy !== undefined) return
     this.closedBy = error
     this.socket?.close()
-    const waiting = this.pending.splice(this.head)
-    this.pending.length = 0
-    this.head = 0
-    for (const entry of waiting) entry!.failed(error)
+    while (this.oldest !== undefined) this.takeOldest(this.oldest).failed(error)
     // The held requests fail when they are sent.
     this.reauthentication?.restart()
     Deferred.doneUnsafe(this.busy, Effect.void)
@@ -282,7 +275,7 @@ export class Connection {
   /** Closes the connection when its oldest request times out. Runs as long as the connection is open. */
   readonly watch: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
     while (this.isOpen) {
-      const oldest = this.pending[this.head]
+      const { oldest } = this
       if (oldest === undefined) {
         this.busy = Deferred.makeUnsafe()
         yield* Deferred.await(this.busy)

@@ -7,6 +7,7 @@
  */
 
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
+import { writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -45,6 +46,9 @@ export interface ProduceTarget {
 
 const NO_RESPONSE: Omit<Appended, "partition"> = { baseOffset: -1, logAppendTimeMs: -1 }
 
+/** The correlation id follows a request's length, API key and version. */
+const CORRELATION_ID_AT = 8
+
 /** Sends batches to one partition over one connection, with any number of requests in flight. */
 export class ProduceLane {
   readonly connection: Connection
@@ -52,6 +56,8 @@ export class ProduceLane {
   private readonly acks: Acks
   private readonly timeoutMs: number
   private readonly version: number
+  /** The parts of the last request that got its response, which the socket therefore no longer reads. */
+  private spare: ReadonlyArray<Uint8Array> | undefined
 
   constructor(connection: Connection, target: ProduceTarget, acks: Acks, timeoutMs: number, version: number) {
     this.connection = connection
@@ -68,17 +74,7 @@ export class ProduceLane {
   send(batch: Uint8Array, appended: (response: Appended) => void, failed: (error: ClientError) => void): void {
     const { connection, target } = this
     const correlationId = connection.allocateCorrelationId()
-    const parts = encodeRequestFrame(ProduceApi, this.version, correlationId, connection.clientId, {
-      acks: this.acks,
-      timeoutMs: this.timeoutMs,
-      topicData: [
-        {
-          name: target.topic,
-          topicId: target.topicId,
-          partitionData: [{ index: target.partition, records: batch }]
-        }
-      ]
-    })
+    const parts = this.encode(batch, correlationId)
     if (this.acks === 0) {
       connection.whenAuthenticated(() => {
         const error = connection.submitOneWay(parts)
@@ -89,6 +85,7 @@ export class ProduceLane {
     }
     connection.submit(parts, correlationId, this.timeoutMs, {
       received: (bytes, start, end) => {
+        this.spare = parts
         const response = this.read(bytes, start, end)
         if (response instanceof ClientError) failed(response)
         else appended(response)
@@ -105,6 +102,22 @@ export class ProduceLane {
         (response) => resume(Effect.succeed(response)),
         (error) => resume(Effect.fail(error))
       )
+    })
+  }
+
+  /** A request refers to its batch. If the caller has refilled the same buffer, only the correlation id has to change. */
+  private encode(batch: Uint8Array, correlationId: number): ReadonlyArray<Uint8Array> {
+    const { spare } = this
+    this.spare = undefined
+    if (spare?.[1] === batch) {
+      writeInt32(spare[0]!, CORRELATION_ID_AT, correlationId)
+      return spare
+    }
+    const { topic, topicId, partition } = this.target
+    return encodeRequestFrame(ProduceApi, this.version, correlationId, this.connection.clientId, {
+      acks: this.acks,
+      timeoutMs: this.timeoutMs,
+      topicData: [{ name: topic, topicId, partitionData: [{ index: partition, records: batch }] }]
     })
   }
 

@@ -57,15 +57,15 @@ class Run {
     this.sending = false
   }
 
-  private isOver(): boolean {
-    return !this.sending || performance.now() >= this.drive.meter.endMs
+  private isOver(nowMs: number = performance.now()): boolean {
+    return !this.sending || nowMs >= this.drive.meter.endMs
   }
 
   /**
    * Sends one batch that was due at `dueMs`. `next` runs when the batch completes, and is never called synchronously
    * unless acks=0.
    */
-  private sendBatch(lane: Lane, dueMs: number, next: () => void): void {
+  private sendBatch(lane: Lane, dueMs: number, next: (nowMs: number) => void): void {
     const { meter, ledger, arrivals } = this.drive
     const { source, sink } = lane
     const start = source.nextSequence
@@ -74,8 +74,9 @@ class Run {
     const settle = () => {
       if (--waiting > 0) return
       this.inFlight--
-      meter.done(dueMs, performance.now(), source.records, batch.length)
-      next()
+      const nowMs = performance.now()
+      meter.done(dueMs, nowMs, source.records, batch.length)
+      next(nowMs)
     }
     this.inFlight++
     arrivals?.expect(lane, start + source.records - 1, settle)
@@ -90,18 +91,18 @@ class Run {
         this.inFlight--
         ledger.unconfirmed(lane.index, start, source.records)
         meter.failed(error)
-        if (sink.connection.isOpen) next()
+        if (sink.connection.isOpen) next(performance.now())
         else this.ended()
       }
     )
   }
 
   private loop(lane: Lane): void {
-    const again = () => {
-      if (this.isOver()) this.ended()
-      else this.sendBatch(lane, performance.now(), again)
+    const again = (nowMs: number) => {
+      if (this.isOver(nowMs)) this.ended()
+      else this.sendBatch(lane, nowMs, again)
     }
-    again()
+    again(performance.now())
   }
 
   /** Sends with acks=0, as fast as the kernel accepts data. */

@@ -80,7 +80,7 @@ export const openLanes = (
   const open = (partition: number) =>
     Effect.gen(function* () {
       const index = ledger.openLane(partition)
-      const connection = yield* client.dedicated(yield* client.leaderAddress(topic, partition))
+      const connection = yield* client.dedicated(yield* client.leaderAddress(topic, partition), { reuseFrames: true })
       const sink = yield* produceLane(connection, { topic, topicId, partition }, plan.acks, client.timeoutMs)
       const source = new BatchSource(plan, ledger.tag, index, recordsPerBatch)
       if (plan.idempotent) source.setProducer(yield* initProducerId(client))

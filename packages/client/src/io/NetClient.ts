@@ -1,7 +1,7 @@
 /**
  * An outgoing TCP connection with a plain callback interface.
  *
- * Each chunk passed to `data` is freshly allocated by Node and belongs to the receiver. This module deliberately has no
+ * Each chunk passed to `data` belongs to the receiver, unless `reuseFrames` is set. This module deliberately has no
  * framing, no retries, and no Effect after the connect: the caller decides how to handle a broken connection.
  */
 
@@ -104,6 +104,8 @@ export interface ConnectOptions {
   readonly timeoutMs: number
   /** The cache that resolves `host`. If it is set, `timeoutMs` starts once the address is known. */
   readonly names?: NameCache | undefined
+  /** Whether the next read may overwrite the chunk that was passed to `data`. */
+  readonly reuseFrames?: boolean | undefined
 }
 
 export type Connect = (
@@ -120,7 +122,8 @@ const connectTcp: Connect = (options, handlers) =>
     const { host, port, timeoutMs, tls, names } = options
     const lookup = names !== undefined && net.isIP(host) === 0 ? lookupIn(names) : undefined
     const target = { host, port, ...(lookup === undefined ? {} : { lookup }) }
-    const socket = tls === undefined ? net.connect({ ...target, noDelay: true }) : connectTls(target, tls)
+    const reading = options.reuseFrames === true ? { onread: intoOneBuffer(handlers) } : {}
+    const socket = tls === undefined ? net.connect({ ...target, ...reading, noDelay: true }) : connectTls(target, tls)
     const fail = (code: string) => {
       socket.destroy()
       resume(Effect.fail(new ConnectFailed({ host, port, code })))
@@ -136,6 +139,20 @@ const connectTcp: Connect = (options, handlers) =>
     })
     return Effect.sync(() => socket.destroy())
   })
+
+const READ_BYTES = 64 * 1024
+
+/** Bypasses Node's stream, which allocates a buffer and schedules a tick for each read. */
+const intoOneBuffer = ({ data }: ClientSocketHandlers): net.OnReadOpts => {
+  const buffer = new Uint8Array(READ_BYTES)
+  let chunk = buffer
+  const callback = (count: number): boolean => {
+    if (chunk.length !== count) chunk = buffer.subarray(0, count)
+    data(chunk)
+    return true
+  }
+  return { buffer, callback }
+}
 
 const lookupIn =
   (names: NameCache): net.LookupFunction =>
