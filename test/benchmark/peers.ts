@@ -4,7 +4,7 @@
  * Each round of a row measures every candidate once, in alternating order, so that changes in the host's speed affect all
  * of them alike. The run ends with a Markdown table.
  *
- *   --only KINDS          start, create, produce, fetch, e2e, clients (one node) and failover (three nodes, without Kafka)
+ *   --only KINDS          start, create, produce, fetch, e2e, bench, clients (one node) and failover (three nodes, without Kafka)
  *   --nodes 1,3           cluster sizes                   --match TEXT       only rows whose title contains TEXT
  *   --rounds 5            rounds per row                  --all              adds more connection and partition counts
  *   --seconds 2           length of a measurement         --megabytes 100    events per measurement of the kind clients
@@ -20,6 +20,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { dirname, join } from "node:path"
 import { exitOnSignals } from "../kafka/Children.ts"
 import { missingForKafka } from "../kafka/Jars.ts"
+import { BENCH_ROW, runBenchLoad } from "./BenchLoad.ts"
 import { KAFKA } from "./Candidates.ts"
 import { CLIENT_ROWS, type ClientRow, runClientLoads } from "./ClientLoads.ts"
 import { brokerStarts, type Comparison, inOrderOf } from "./Comparison.ts"
@@ -35,6 +36,7 @@ import { type Row, rowsFor } from "./Rows.ts"
 interface Plan {
   readonly nodes: number
   readonly start: boolean
+  readonly bench: boolean
   readonly create: boolean
   readonly loads: ReadonlyArray<Row>
   readonly clients: ReadonlyArray<ClientRow>
@@ -52,6 +54,7 @@ function plansOf({ nodes: sizes, only, match, all }: Options): ReadonlyArray<Pla
   return sizes.map((nodes) => ({
     nodes,
     start: selected(START_ROW),
+    bench: selected(BENCH_ROW),
     create: selected(CREATION_ROW),
     loads: rowsFor(nodes, all).filter(selected),
     clients: nodes === 1 ? CLIENT_ROWS.filter(selected) : [],
@@ -88,7 +91,7 @@ async function main(options: Options): Promise<void> {
   console.log(JSON.stringify(record.host))
   mkdirSync(dirname(options.out), { recursive: true })
   try {
-    for (const { nodes, start, create, loads, clients, failovers } of plansOf(options)) {
+    for (const { nodes, start, bench, create, loads, clients, failovers } of plansOf(options)) {
       const report: Comparison["report"] = (title, lines, rounds) => {
         const result = { nodes, title, lines, rounds }
         record.results.push(result)
@@ -100,6 +103,7 @@ async function main(options: Options): Promise<void> {
       if (start) await runStarts(comparison)
       if (create) await runCreations(comparison)
       if (loads.length > 0) await runGeneratorLoads(loads, comparison)
+      if (bench) await runBenchLoad(comparison)
       if (clients.length > 0) await runClientLoads(clients, comparison)
       await runFailovers(failovers, comparison)
       rmSync(comparison.folder, { recursive: true })
@@ -115,7 +119,7 @@ function problemsOf(options: Options): ReadonlySet<string> {
   const { before, without } = options
   const plans = plansOf(options)
   const compares = plans.some(
-    ({ start, create, loads, clients }) => start || create || loads.length + clients.length > 0
+    ({ start, bench, create, loads, clients }) => start || bench || create || loads.length + clients.length > 0
   )
   const withClients = plans.flatMap(({ clients, failovers }) => [...clients, ...failovers])
   const kafka = compares && !without.has(KAFKA) ? missingForKafka() : undefined
