@@ -24,6 +24,10 @@ import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
 
 const COMMITS_IN_FLIGHT_MAX = 2
+/** The bounds of `#isGathering`. */
+const GATHERING_RECORDS_MIN = 8
+const GATHERING_BYTES_MAX = 256 * 1024
+const GATHERING_SYNC_MICROS_MAX = 3_000
 
 export interface CommitterOptions extends Pick<WalFolder, "disk" | "syncs"> {
   readonly geometry: Geometry
@@ -98,7 +102,18 @@ export class WalCommitter {
 
   /** Called when there is a new block to write. */
   wake(): void {
-    if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX) this.#signal.notifyLater()
+    if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX && !this.#isGathering) this.#signal.notifyLater()
+  }
+
+  /**
+   * Whether the open block waits for the block in flight. With many small records and a fast disk, CPU time is the limit,
+   * and a second sync costs more of it than the overlap saves.
+   */
+  get #isGathering(): boolean {
+    const block = this.#inFlight[0]?.block
+    if (block === undefined || block.count < GATHERING_RECORDS_MIN || this.#appender.hasSealed) return false
+    const bytes = block.end - block.start + block.directBytes
+    return bytes < GATHERING_BYTES_MAX && this.#totals.lastSyncMicros < GATHERING_SYNC_MICROS_MAX
   }
 
   get stats(): Pick<WalStats, "blocks" | "frames" | "bytes" | "lastSyncMicros" | "flights" | "waitingMicros"> {
@@ -136,7 +151,7 @@ export class WalCommitter {
   #mayLaunch(isTickOver: boolean): boolean {
     if (this.#failure !== undefined || this.#inFlight.length === COMMITS_IN_FLIGHT_MAX) return false
     const segment = this.#appender.nextSegment
-    if (segment === undefined || !(isTickOver || this.#appender.hasSealed)) return false
+    if (segment === undefined || !(isTickOver || this.#appender.hasSealed) || this.#isGathering) return false
     return this.#inFlight.length === 0 || this.#inFlight[0]!.block!.segment === segment
   }
 

@@ -35,23 +35,46 @@ describe("group commit", () => {
     Effect.gen(function* () {
       const disk = manual()
       const node = yield* startManual(disk)
-      for (const number of range(1, 9)) write(node, number, 50)
+      for (const number of range(1, 7)) write(node, number, 50)
       yield* until("the block is in flight", () => disk.pendingSyncs.length === 1)
-      for (const number of range(10, 12)) write(node, number, 50)
+      for (const number of range(8, 12)) write(node, number, 50)
       yield* until("a second one is", () => disk.pendingSyncs.length === 2)
       for (const number of range(13, 20)) write(node, number, 50)
       yield* turns(5)
       expect(disk.pendingSyncs.length).toBe(2)
       expect(node.notified).toEqual([])
       disk.finishSync()
-      expect(node.notified).toEqual(range(1, 9))
+      expect(node.notified).toEqual(range(1, 7))
       yield* until("the rest left together", () => disk.pendingSyncs.length === 2)
       disk.finishSync()
       disk.finishSync()
-      expect(node.blocks.map((block) => block.count)).toEqual([9, 3, 8])
+      expect(node.blocks.map((block) => block.count)).toEqual([7, 5, 8])
       expect(node.blocks.map((block) => block.sequence)).toEqual([1, 2, 3])
       expect(node.wal.durableAddress()).toBe(node.blocks[2]!.endAddress)
       yield* finishAll(disk, node)
+    })
+  )
+
+  it.effect.each([
+    { syncMicros: 500, bytes: 50, syncs: 1 },
+    { syncMicros: 5_000, bytes: 50, syncs: 2 },
+    { syncMicros: 500, bytes: 2_500, syncs: 2 }
+  ])("a block of many records delays the next, unless the disk is slow or the next is full: %o", (given) =>
+    Effect.gen(function* () {
+      const disk = manual()
+      disk.nowMicros = () => 0
+      const node = yield* startManual(disk)
+      write(node, 1, 50)
+      yield* until("the first block is in flight", () => disk.pendingSyncs.length === 1)
+      disk.nowMicros = () => given.syncMicros
+      disk.finishSync()
+      for (const number of range(2, 9)) write(node, number, 50)
+      yield* until("the second block is in flight", () => node.wal.stats().flights === 1)
+      for (const number of range(10, 11)) write(node, number, given.bytes)
+      yield* turns(5)
+      expect(node.wal.stats().flights).toBe(given.syncs)
+      yield* finishAll(disk, node)
+      expect(node.notified).toEqual(range(1, 11))
     })
   )
 
