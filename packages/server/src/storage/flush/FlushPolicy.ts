@@ -17,10 +17,10 @@ const QUIET_CHECK_AFTER = "200 millis"
 const QUIET_BYTES = 1 << 20
 /**
  * The maximum number of unflushed batches. Each batch costs 32 bytes in the index and is visited in crash recovery.
- * This many small batches fill only a segment or two, so some are still in memory (the commit ring). If they were
- * flushed later, each would need its own disk read.
+ * This many batches of up to 1 KiB fit in one segment, so most are still in memory (the commit ring) when it is sealed.
+ * If they were flushed later, each would need its own disk read.
  */
-const BATCHES_MAX = 100_000
+const BATCHES_MAX = 50_000
 /** The free disk space required per unflushed byte. The data exists twice while it is being copied. */
 const FREE_SPACE_FACTOR = 4
 

@@ -14,7 +14,7 @@
  * and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the log unchanged.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
+import { Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect"
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
@@ -279,12 +279,14 @@ const flushPortions = (
   segment: SealedSegment,
   portions: ReadonlyArray<Portion>,
   copied?: (bytes: number) => void
-) =>
-  Effect.forEach(
+) => {
+  // Without turns, the logs copy together and then sync together, so the disk and the event loop wait for each other.
+  const turn = wal.isUnderPressure() ? undefined : Semaphore.makeUnsafe(1)
+  return Effect.forEach(
     portions.flatMap(({ logId }) => stores.find(logId) ?? []),
     (store) => {
       const newest = policy.newestDue(segment)
-      const flush = flushBelow(store, () => portionOf(store.logId, store.index, newest)?.endOffset ?? 0, copied)
+      const flush = flushBelow(store, () => portionOf(store.logId, store.index, newest)?.endOffset ?? 0, copied, turn)
       const counted = Effect.map(flush, (bytes) => {
         stats.flushedBytes += bytes
         if (bytes > 0) unflushed.markFlushed(store)
@@ -293,6 +295,7 @@ const flushPortions = (
     },
     { concurrency: wal.isUnderPressure() ? PARTITIONS_UNDER_PRESSURE : PARTITIONS_AT_ONCE, discard: true }
   )
+}
 
 /** Relocates what is left in the segment, as far as the WAL has space. */
 const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment) {

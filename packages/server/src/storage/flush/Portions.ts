@@ -4,7 +4,7 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
-import { Effect } from "effect"
+import { Effect, type Semaphore } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { discardWritten } from "../log/Unlisted.ts"
@@ -61,19 +61,21 @@ export const portionOf = (
 
 /**
  * Flushes the batches that end at or below `endOffset()` to the log's files, and returns their size. `copied` is called
- * with each amount of bytes written. If the log changes meanwhile, the flush starts again.
+ * with each amount of bytes written. If the log changes meanwhile, the flush starts again. Flushes that share `turn` copy
+ * one at a time.
  */
 export const flushBelow = Effect.fnUntraced(function* (
   store: PartitionStore,
   endOffset: () => number,
-  copied: (bytes: number) => void = () => {}
+  copied: (bytes: number) => void = () => {},
+  turn?: Semaphore.Semaphore
 ): Effect.fn.Return<number, DiskError | StorageError> {
   const { buffers, pending } = store.context
   let bytes = 0
   for (let isDone = false; !isDone; ) {
     const flushed = yield* Effect.acquireUseRelease(
       Effect.sync(() => [buffers.lease(BUFFER_BYTES), buffers.lease(BUFFER_BYTES)] as const),
-      ([input, output]) => store.withFiles(flushOnce(store, endOffset, copied, input.bytes, output.bytes)),
+      ([input, output]) => store.withFiles(flushOnce(store, endOffset, copied, input.bytes, output.bytes, turn)),
       (leases) => Effect.sync(() => leases.map((lease) => lease.release()))
     )
     bytes += flushed?.bytes ?? 0
@@ -91,7 +93,8 @@ const flushOnce = Effect.fnUntraced(function* (
   endOffset: () => number,
   copied: (bytes: number) => void,
   input: Uint8Array,
-  output: Uint8Array
+  output: Uint8Array,
+  turn: Semaphore.Semaphore | undefined
 ): Effect.fn.Return<{ readonly bytes: number; readonly isDone: boolean } | undefined, DiskError | StorageError> {
   assert(store.isFlushing, "only one writer may append to a log's files")
   const rolls = yield* store.rolls.updateFully()
@@ -143,11 +146,14 @@ const flushOnce = Effect.fnUntraced(function* (
     if (isListed && store.isUnread) for (const file of written) file.evict(file.size)
     return isListed
   }
-  return yield* Effect.gen(function* () {
+  const copy = Effect.gen(function* () {
     while (next < count && !isStale()) {
       yield* attempt(addSome)
       yield* next === count || !writer.hasSpace(index.length(next)) ? writer.writeGathered() : Effect.yieldNow
     }
+  })
+  return yield* Effect.gen(function* () {
+    yield* turn?.withPermit(copy) ?? copy
     if (!isStale()) yield* writer.sync()
     return !isStale() && (yield* attempt(commit)) ? { bytes: total, isDone: count === wanted } : undefined
   }).pipe(

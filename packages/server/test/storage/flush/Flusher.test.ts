@@ -100,6 +100,35 @@ describe("Flusher", () => {
       })
     ))
 
+  it("copies one log at a time", () =>
+    run(
+      Effect.gen(function* () {
+        const { service } = new SimulatedDisk(1)
+        const concurrency: Array<number> = []
+        let writing = 0
+        const open: Disk["Service"]["open"] = (path, mode) => {
+          const file = service.open(path, mode)
+          const writeLater: typeof file.writeLater = (bytes, from, length, position, done) => {
+            concurrency.push(++writing)
+            setImmediate(() => {
+              writing--
+              file.writeLater(bytes, from, length, position, done)
+            })
+          }
+          return path.endsWith(".log") ? { ...file, writeLater } : file
+        }
+        const world = yield* start({ ...service, open })
+        const stores = [openStream(world, 1), openStream(world, 2)]
+        while (!world.wal.segments()[0]!.sealed) {
+          for (const store of stores) yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 }))
+        }
+        world.flusher.start()
+        yield* world.flusher.idle
+        expect(concurrency).toEqual([1, 1])
+        yield* world.close
+      })
+    ))
+
   it("flushes a busy partition, relocates quiet ones, and every read stays the same", () =>
     run(
       Effect.gen(function* () {
