@@ -1,6 +1,7 @@
 import { setImmediate } from "node:timers/promises"
 import { setFlagsFromString } from "node:v8"
 import { runInNewContext } from "node:vm"
+import { decodeRequest } from "@chronik-effect/core/protocol/Frame.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
@@ -11,6 +12,7 @@ import { expect, it, vi } from "vitest"
 import { deleteAcls } from "../src/AclAdmin.ts"
 import { Connection, connect } from "../src/Connection.ts"
 import { makeKafkaClient } from "../src/KafkaClient.ts"
+import { ProduceLane } from "../src/Produce.ts"
 import { startFakeBroker } from "./FakeBroker.ts"
 
 setFlagsFromString("--expose-gc")
@@ -32,6 +34,31 @@ it("releases a request that has its response while later requests are in flight"
   collectGarbage()
   expect(requests.map((request) => request.deref() !== undefined)).toEqual([false, true])
   expect(connection.inFlight).toBe(1)
+})
+
+it("reuses a Produce request only for the same buffer, and only after its response", () => {
+  const options = { host: "127.0.0.1", port: 1, clientId: "test", timeoutMs: 1_000 }
+  const connection = new Connection(options, Effect.runSync(Clock.clockWith(Effect.succeed)))
+  const written: Array<ReadonlyArray<Uint8Array>> = []
+  connection.attach({ write: (parts) => void written.push(parts), bufferedBytes: () => 0, close: () => {} })
+  const lane = new ProduceLane(connection, { topic: "t", topicId: "", partition: 0 }, -1, 1_000, 9)
+  const send = (batch: Uint8Array) => lane.send(batch, vi.fn(), vi.fn())
+  const buffer = Uint8Array.of(1)
+  send(buffer)
+  connection.receive(Uint8Array.of(0, 0, 0, 1), 0, 4)
+  send(buffer.fill(2))
+  send(buffer)
+  connection.receive(Uint8Array.of(0, 0, 0, 2), 0, 4)
+  send(Uint8Array.of(3))
+
+  expect(written[1]).toBe(written[0])
+  const frames = written.slice(1).map((parts) => Buffer.concat(parts))
+  expect(frames.map((frame) => decodeRequest(frame, 4, frame.length))).toMatchObject(
+    [2, 2, 3].map((byte, i) => ({
+      header: { correlationId: i + 2 },
+      value: { topicData: [{ partitionData: [{ records: Buffer.of(byte) }] }] }
+    }))
+  )
 })
 
 it("closes a socket that opens after its caller was interrupted", async () => {

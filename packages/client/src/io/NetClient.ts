@@ -235,9 +235,7 @@ const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boo
       for (let i = 0; i < parts.length; i++) socket.write(parts[i]!, i === parts.length - 1 ? sent : undefined)
       socket.uncork()
     },
-    get localPort() {
-      return socket.localPort
-    },
+    localPort: socket.localPort,
     bufferedBytes: () => socket.writableLength,
     close: () => {
       reason = "it was closed locally"

@@ -4,7 +4,7 @@
  * In the handlers and above, an error code is always a value, never an exception. Which codes are retriable is the
  * clients' concern and is not recorded here.
  */
-export const ErrorCode = {
+const CODES = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
   OFFSET_OUT_OF_RANGE: 1,
@@ -145,9 +145,15 @@ export const ErrorCode = {
   CONTROLLER_ID_NOT_REGISTERED: 136
 } as const
 
+/**
+ * V8 stores a literal with this many properties as a hash table, and would look up a code at each use. A copy is fast.
+ * The minifier keeps the copy only because `names` also uses the original.
+ */
+export const ErrorCode: typeof CODES = { ...CODES }
+
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode]
 
-const names: ReadonlyMap<number, string> = new Map(Object.entries(ErrorCode).map(([name, code]) => [code, name]))
+const names: ReadonlyMap<number, string> = new Map(Object.entries(CODES).map(([name, code]) => [code, name]))
 
 /** Returns Kafka's name for a code, for logs and messages. An unknown code from a newer Kafka is shown by number. */
 export const errorName = (code: number): string => names.get(code) ?? `ERROR_${code}`

@@ -91,7 +91,8 @@ const emitReadArray = (source: Source, type: ArrayType, compact: boolean, nullab
     const each = source.name("e")
     source.add(`while (${count}-- > 0) { let ${each}`)
     emitRead(source, element, compact, false, each)
-    source.add(`${target}.push(${each}) }`)
+    // Most arrays have one element, and V8 allocates space for 17 at the first `push`.
+    source.add(`if (${target}.length === 0) ${target} = [${each}]; else ${target}.push(${each}) }`)
   } else source.add(`while (${count}-- > 0) ${target}.push(${readExpression(element, compact, false)})`)
   if (nullable) source.add("}")
 }

@@ -32,6 +32,8 @@ export class Output {
   private readonly stats: TrafficStats
   private readonly onDrained: () => void
   private buffer: Uint8Array = NO_BUFFER
+  /** The start of `buffer`, as last written. It is kept because most responses to a producer have the same size. */
+  private view: Uint8Array = NO_BUFFER
   /** `buffer[from, length)` is staged but not yet in `chunks`. */
   private from = 0
   private length = 0
@@ -84,8 +86,10 @@ export class Output {
     if (bytes === 0 || this.isStuck) return
     this.stagedBytes = 0
     this.stats.bytesOut += bytes
-    if (this.chunks.length === 0) this.socket.write(this.buffer.subarray(0, this.length))
-    else {
+    if (this.chunks.length === 0) {
+      if (this.view.length !== bytes) this.view = this.buffer.subarray(0, bytes)
+      this.socket.write(this.view)
+    } else {
       this.pushSmall()
       this.socket.writeAll(this.chunks)
       this.chunks = []
@@ -102,7 +106,7 @@ export class Output {
     this.isStuck = true
     this.socketBytes = bytes
     this.socketLeases = leases
-    this.buffer = NO_BUFFER
+    this.replaceBuffer(NO_BUFFER)
     this.socket.whenSent(this.sent)
   }
 
@@ -118,7 +122,7 @@ export class Output {
     this.socketBytes = 0
     this.chunks = []
     this.stagedLeases = []
-    this.buffer = NO_BUFFER
+    this.replaceBuffer(NO_BUFFER)
     releaseAll(leases)
   }
 
@@ -164,8 +168,13 @@ export class Output {
       this.from = 0
       this.length = 0
     }
-    this.buffer = fresh
+    this.replaceBuffer(fresh)
     return true
+  }
+
+  private replaceBuffer(buffer: Uint8Array): void {
+    this.buffer = buffer
+    this.view = NO_BUFFER
   }
 
   private pushSmall(): void {

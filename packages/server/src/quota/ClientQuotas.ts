@@ -235,23 +235,25 @@ const make = Effect.gen(function* () {
   })
 })
 
-const activeOf = ({ produce, fetch, time, mutation, connections }: Quotas): ActiveQuotas => ({
-  get produce() {
-    return produce.active
-  },
-  get fetch() {
-    return fetch.active
-  },
-  get time() {
-    return time.active
-  },
-  get mutations() {
-    return mutation.active
-  },
-  get connections() {
-    return connections.active
-  }
-})
+/** Uses a class, because V8 stores a literal with getters as a hash table, and each request reads several of them. */
+const activeOf = ({ produce, fetch, time, mutation, connections }: Quotas): ActiveQuotas =>
+  new (class {
+    get produce(): boolean {
+      return produce.active
+    }
+    get fetch(): boolean {
+      return fetch.active
+    }
+    get time(): boolean {
+      return time.active
+    }
+    get mutations(): boolean {
+      return mutation.active
+    }
+    get connections(): boolean {
+      return connections.active
+    }
+  })()
 
 const spansOf = (store: MetadataStore["Service"]): QuotaPeriods => {
   const broker = store.brokerConfig()

@@ -42,3 +42,19 @@ it("keeps a response's leases until it is sent, although an earlier response wit
   expect(Buffer.concat(chunks).subarray(STUCK_BYTES).equals(Buffer.alloc(LEASED_BYTES, 1))).toBe(true)
   expect(releases).toBe(1)
 })
+
+it("writes the new bytes if a response has the size of the one before the buffer grew", () => {
+  const written: Array<Array<number>> = []
+  const socket: Partial<NetSocket> = {
+    unsentBytes: 0,
+    write: (bytes) => void written.push([...bytes]),
+    writeAll: () => {}
+  }
+  const output = new Output(socket as NetSocket, { outputBytes: 0, bytesOut: 0 } as TrafficStats, () => {})
+  const large = [new Uint8Array(5_000), new Uint8Array(LEASED_BYTES)]
+  for (const parts of [[Uint8Array.of(1)], large, [Uint8Array.of(2)], [Uint8Array.of(3, 4)]]) {
+    output.stage(parts, undefined)
+    output.flush()
+  }
+  expect(written).toEqual([[1], [2], [3, 4]])
+})
