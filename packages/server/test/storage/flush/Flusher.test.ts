@@ -122,6 +122,7 @@ describe("Flusher", () => {
         while (!world.wal.segments()[0]!.sealed) {
           for (const store of stores) yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 }))
         }
+        yield* world.wal.awaitDurable
         world.flusher.start()
         yield* world.flusher.idle
         expect(concurrency).toEqual([1, 1])
