@@ -8,13 +8,16 @@ import { createTopic } from "@chronik-effect/client/Admin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { type Acks, makeProducer } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { SPARE_MS } from "@chronik-effect/core/node/InflightWindow.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, type Scope } from "effect"
 import { describe, expect, it } from "vitest"
 import { countCalls } from "../../support/CallCount.ts"
+import { startOn } from "./PlantedDefects.ts"
 import { playScene, type Scene } from "./scenes/Scene.ts"
 
 const TOPIC = "t"
@@ -147,6 +150,34 @@ it("acks=0 waits for no disk, acks=1 not for the followers' disks, and acks=all 
     expect(tookMs(scene, produce(0, -1))).toBeGreaterThan(2 * PROMPT_MS)
     slowDisks(scene, [leader], 400)
     expect(tookMs(scene, produce(0, 0))).toBeLessThan(PROMPT_MS)
+  }))
+
+it("under load, no commit waits for followers that other partitions can spare", () =>
+  onCluster(4, (scene) => {
+    const topics = [
+      { name: "spares-2", replicas: [1, 2, 4], minInSync: "2", writers: 10, pauseMs: 1 },
+      { name: "spares-3", replicas: [1, 3, 4], minInSync: "2", writers: 10, pauseMs: 1 },
+      { name: "needs-either", replicas: [1, 2, 3], minInSync: "2", writers: 1, pauseMs: 5 },
+      { name: "needs-both", replicas: [1, 2, 3], minInSync: "3", writers: 1, pauseMs: 23 }
+    ]
+    for (const { name, replicas, minInSync } of topics) {
+      const configs = new Map([["min.insync.replicas", minInSync]])
+      scene.ask("the topic", (kafka) => createTopic(kafka, { name, assignments: [replicas], configs }))
+    }
+    scene.pass(500)
+    slowDisks(scene, [2, 3], 2)
+    const waitsMs: Array<number> = []
+    for (const { name, writers, pauseMs } of topics) {
+      const write = Effect.gen(function* () {
+        const since = scene.kernel.nowMs()
+        yield* scene.partition(1, name)!.appendBatch(buildBatch([{ timestamp: 1, value: null }], {}))
+        waitsMs.push(scene.kernel.nowMs() - since)
+        yield* Effect.sleep(pauseMs)
+      })
+      for (let i = 0; i < writers; i++) startOn(scene, scene.cluster.node(1), Effect.forever(write))
+    }
+    scene.until("the writes complete", () => waitsMs.length >= 2_000)
+    expect(Math.max(...waitsMs)).toBeLessThan(SPARE_MS)
   }))
 
 describe.each([
