@@ -25,9 +25,10 @@ import { FollowerProgress } from "./FollowerProgress.ts"
 import { InSyncSet } from "./InSync.ts"
 import { LeadershipTransfer } from "./LeadershipTransfer.ts"
 import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
-import { type OwnEntry, propose, type ReadAppended } from "./Proposing.ts"
+import { type OwnEntry, promptCount, propose, type ReadAppended } from "./Proposing.ts"
 import { QuorumWatch } from "./QuorumWatch.ts"
 import { type ReplicaContext, sameReplica } from "./ReplicaContext.ts"
+import { buildRequest, planRequest } from "./Requesting.ts"
 import type { SendPlan } from "./SendPlan.ts"
 
 export class Leader<D> {
@@ -194,26 +195,22 @@ export class Leader<D> {
   #replicate(nowMs: number, baseOffset: number, read: ReadAppended<D> | undefined): void {
     const { heldByAll } = this
     const context = this.#context
-    let prompt = 1
-    for (const follower of this.#followers) {
+    for (const follower of this.#followers)
       if (!propose(nowMs, context, follower, baseOffset, heldByAll, read)) this.#wake(nowMs, follower)
-      else if (context.senderTo(follower.replica.node)?.window.isSpare(nowMs) === false) prompt++
-    }
-    if (prompt >= this.quorum && this.#assignment.pending === undefined) return
+    if (this.#hasPromptQuorum(nowMs)) return
     for (const { replica } of this.#followers) context.senderTo(replica.node)?.window.needed()
   }
 
-  /** Returns whether a transfer or a commit would wait if `node` were spare. */
+  /** Returns whether a transfer or a commit would wait for `node`, which is spare. */
   needs(nowMs: number, node: number): boolean {
     const { end, watermarks } = this.#context.log
-    if (this.#transfer.target === node || this.#assignment.pending !== undefined) return true
-    if (watermarks.highWatermark === end.offset) return false
-    let prompt = 1
-    for (const other of this.#followers) {
-      if (other.replica.node === node || !other.isSteadyAt(end.epoch, end.offset, watermarks.logStartOffset)) continue
-      if (this.#context.senderTo(other.replica.node)?.window.isSpare(nowMs) === false) prompt++
-    }
-    return prompt < this.quorum
+    return this.#transfer.target === node || (watermarks.highWatermark < end.offset && !this.#hasPromptQuorum(nowMs))
+  }
+
+  #hasPromptQuorum(nowMs: number): boolean {
+    return (
+      this.#assignment.pending === undefined && 1 + promptCount(nowMs, this.#context, this.#followers) >= this.quorum
+    )
   }
 
   /** Notifies the followers that the log start offset has advanced. */
@@ -310,27 +307,7 @@ export class Leader<D> {
   planSend(nowMs: number, node: number, tailStartOffset: number): SendPlan | undefined {
     const follower = this.progress(node)
     if (follower === undefined) return undefined
-    const { log, options } = this.#context
-    follower.sendable = false
-    if (!follower.hasWork(nowMs, log.end, log.watermarks, options)) return undefined
-    const previous = this.#sendableFrom(follower.next)
-    const from = previous.offset
-    const records = follower.mode === "replicate" && comparePositions(previous, follower.next) === 0
-    const end = log.end.offset
-    const bulk = records && from < Math.min(tailStartOffset, end)
-    const limit = !records ? from : bulk ? Math.min(tailStartOffset, end) : end
-    return {
-      node,
-      epoch: this.epoch,
-      previous,
-      markers: log.markers.between(previous.epoch, limit),
-      from,
-      limit,
-      maxBytes: Math.max(0, options.inflightBytesMax - follower.inflightBytes),
-      atStart: from === log.watermarks.logStartOffset,
-      bulk,
-      watermarkOnly: limit === from
-    }
+    return planRequest(nowMs, this.#context, follower, tailStartOffset)
   }
 
   /** Builds the request for a plan. Returns undefined if the plan is out of date. */
@@ -343,41 +320,17 @@ export class Leader<D> {
     startState: Uint8Array | undefined
   ): AppendRequest<D> | undefined {
     const follower = this.progress(plan.node)
-    const { log, options, topicId, partition, self } = this.#context
     if (follower === undefined || plan.epoch !== this.epoch) return undefined
-    if (!follower.hasWork(nowMs, log.end, log.watermarks, options)) return undefined
-    if (comparePositions(plan.previous, this.#sendableFrom(follower.next)) !== 0) return undefined
-    assert(endOffset >= plan.from && endOffset <= plan.limit, "an append request must end within its plan")
-    // The log start has passed the follower's next position. Probe at the log start, where a follower with a shorter
-    // log resets (rule 7).
-    if (comparePositions(plan.previous, follower.next) !== 0) follower.probeFrom(plan.previous)
-    const { markers: planned } = plan
-    const markers = planned.length === 0 ? planned : planned.filter((marker) => marker.offset <= endOffset)
-    const end: OffsetAndEpoch = { epoch: markers.at(-1)?.epoch ?? plan.previous.epoch, offset: endOffset }
-    const { highWatermark, logStartOffset } = log.watermarks
-    follower.sent(nowMs, end, bytes, log.watermarks, options)
-    const request: AppendRequest<D> = {
-      _tag: "Frame",
-      topicId,
-      partition,
-      from: self,
-      to: follower.replica,
-      epoch: this.epoch,
-      session: follower.session,
-      previous: plan.previous,
-      end,
-      markers,
+    const { heldByAll } = this
+    const request = buildRequest(nowMs, this.#context, follower, plan, {
+      endOffset,
+      bytes,
       batches,
-      logStartOffset,
-      logStartEpoch: log.start.epoch,
-      highWatermark,
-      heldByAll: this.heldByAll,
-      uncleanEpoch: log.markers.uncleanEpoch,
-      startState: plan.atStart ? startState : undefined,
-      bulk: plan.bulk
-    }
-    if (comparePositions(end, plan.previous) > 0) this.#wake(nowMs, follower)
-    return follower.isProbeAtMatch(request) ? { ...request, acknowledged: true } : request
+      startState,
+      heldByAll
+    })
+    if (request !== undefined && comparePositions(request.end, plan.previous) > 0) this.#wake(nowMs, follower)
+    return request
   }
 
   transfer(nowMs: number, target: number): void {
@@ -535,16 +488,6 @@ export class Leader<D> {
     const follower = this.progress(target)
     if (follower === undefined || !follower.counted) this.#transfer.abort()
     else if (this.#offsetOf(follower) === this.#context.log.end.offset) this.#transfer.onTargetCaughtUp()
-  }
-
-  /**
-   * Returns `next`, or the log start if that position was deleted. A position also counts as deleted if its offset
-   * remains but its epoch is gone: the leader drops the empty epochs before its log start, but a follower may still
-   * have them.
-   */
-  #sendableFrom(next: OffsetAndEpoch): OffsetAndEpoch {
-    const { log } = this.#context
-    return log.contains(next) ? next : log.start
   }
 
   #setFollowers(nowMs: number, next: OffsetAndEpoch, inSync: ReadonlyArray<number>, versions: number): void {

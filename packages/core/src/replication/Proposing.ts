@@ -96,3 +96,18 @@ export function propose<D>(
   queue.add(entry)
   return true
 }
+
+/** Counts the followers that get the whole log without delay: they are in the steady state, and not spare. */
+export function promptCount<D>(
+  nowMs: number,
+  context: ReplicaContext<D>,
+  followers: ReadonlyArray<FollowerProgress>
+): number {
+  const { end, watermarks } = context.log
+  let count = 0
+  for (const follower of followers) {
+    if (!follower.isSteadyAt(end.epoch, end.offset, watermarks.logStartOffset)) continue
+    if (context.senderTo(follower.replica.node)?.window.isSpare(nowMs) === false) count++
+  }
+  return count
+}

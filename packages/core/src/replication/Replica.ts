@@ -28,7 +28,7 @@
  * | 4 epoch starts are sent at once | `Leader` (constructor), `FollowerProgress` (`hasWork`), `OffsetAndEpoch` |
  * | 5 waiting requests fail when an epoch ends | `Replica` (`#leaveRole`) |
  * | 6, 26 majority and commit quorum | `CommitQuorum`, `Leader` (`#advance`, `assign`) |
- * | 7 follower reset | `Follower` (`receive`, `#truncate`), `Leader` (`#sendableFrom`), `Divergence` |
+ * | 7 follower reset | `Follower` (`receive`, `#truncate`), `Requesting` (`sendableFrom`), `Divergence` |
  * | 8 probing | `FollowerProgress`, `Divergence` (`hintFor`, `nextProbePosition`), `Leader` (`mismatch`) |
  * | 9 promises bind every role | `Replica` (`promise`, `assign`, `#onAppendRequest`), `Follower`, `ReplicaLog` |
  * | 10 the position in a promise response | `ReplicaLog` (`promise`), `WriteSequence` (`durable`) |

@@ -97,7 +97,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         // Otherwise a probe that carries the epoch start record truncates the tail before it is committed.
-        file: `${REPLICATION}/Leader.ts`,
+        file: `${REPLICATION}/Requesting.ts`,
         find: "markers: log.markers.between(previous.epoch, limit)",
         replace: "markers: records ? log.markers.between(previous.epoch, limit) : []"
       }
@@ -114,7 +114,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     replace: "if (this.next.offset < logEnd.offset) return true",
     also: [
       {
-        file: `${REPLICATION}/Leader.ts`,
+        file: `${REPLICATION}/Requesting.ts`,
         find: "markers: log.markers.between(previous.epoch, limit)",
         replace: "markers: records ? log.markers.between(previous.epoch, limit) : []"
       }
@@ -191,7 +191,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "partition: an append carries epoch start records from beyond its end",
     rule: "rule 7",
     what: "A bulk transfer carries all planned epoch start records, even those beyond its end.",
-    file: `${REPLICATION}/Leader.ts`,
+    file: `${REPLICATION}/Requesting.ts`,
     find: "planned.length === 0 ? planned : planned.filter((marker) => marker.offset <= endOffset)",
     replace: "planned",
     seedsMax: 150,
