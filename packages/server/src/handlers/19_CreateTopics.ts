@@ -33,6 +33,7 @@ import {
 } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { Effect, Result } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
 import { logLoweredSizes } from "../metadata/ConfigChanges.ts"
 import { topicEntries } from "../metadata/ConfigEntries.ts"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
@@ -67,6 +68,11 @@ interface Creation {
 const makeSteps = Effect.gen(function* () {
   const store = yield* MetadataStore
   const partitions = yield* Partitions
+  const { nodeId } = yield* NodeConfig
+
+  /** Gives both attempts one command id, so that a topic that is deleted between them does not return (rule 29). */
+  const commitOnce = (command: CreateTopic, timeoutMs: number): Effect.Effect<Decision<TopicImage>> =>
+    commit(store, store.shared ? { ...command, commandId: `${nodeId}.${command.topicId}` } : command, timeoutMs)
 
   const respond = (request: TopicRequest, decision: Decision<TopicImage>, timeoutMs: number) => {
     // An attempt that was rejected as stale may have been sent twice, and have created the topic after all.
@@ -89,14 +95,14 @@ const makeSteps = Effect.gen(function* () {
     const command = decision.success
     if (!quota.take(command.partitions.length)) return Effect.succeed(rejected(request.name, QUOTA_EXCEEDED))
     if (validateOnly) return Effect.succeed(created(command, store.brokerConfig()))
-    return Effect.flatMap(commit(store, command, timeoutMs), (made) => respond(request, made, timeoutMs))
+    return Effect.flatMap(commitOnce(command, timeoutMs), (made) => respond(request, made, timeoutMs))
   }
 
   /** Creates a topic from metadata that may be stale. Returns undefined if that takes current metadata. */
   const attempt = (request: TopicRequest, timeoutMs: number): Effect.Effect<TopicResponse | undefined> => {
     const decision = decide(store, request)
     if (Result.isFailure(decision)) return Effect.undefined
-    return Effect.flatMap(commit(store, { ...decision.success, decidedAt: store.image().offset }, timeoutMs), (made) =>
+    return Effect.flatMap(commitOnce({ ...decision.success, decidedAt: store.image().offset }, timeoutMs), (made) =>
       Result.isFailure(made) && made.failure.errorCode === ErrorCode.STALE_CONTROLLER_EPOCH
         ? Effect.undefined
         : respond(request, made, timeoutMs)

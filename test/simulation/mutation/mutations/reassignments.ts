@@ -125,7 +125,7 @@ export const SERVER_REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
     file: "packages/server/src/handlers/19_CreateTopics.ts",
     find: "topic === undefined ? decision : Result.succeed(topic)",
     replace: "decision",
-    scene: "a topic's creation that is forwarded twice succeeds"
+    scene: "a topic's creation that is forwarded twice is applied once"
   }),
   once({
     name: "a partition is reset while its replica may return",

@@ -32,6 +32,14 @@ const create = (scene: Scene, node: number, name: string, numPartitions = 1) =>
     return errorCode === ErrorCode.NONE ? scene.kernel.nowMs() - sinceMs : yield* Effect.fail(errorMessage)
   })
 
+const remove = (scene: Scene, name: string): unknown =>
+  scene.finish(
+    "the deletion",
+    Effect.flatMap(scene.connection(scene.controller), (connection) =>
+      connection.request(DeleteTopicsApi, { topics: [{ name }], timeoutMs: 5_000 })
+    )
+  )
+
 /** Runs `before` and starts a creation while a node's disk is stuck. The creation must wait for that disk. */
 const whileBehind = (
   scene: Scene,
@@ -57,20 +65,31 @@ const behind = (scene: Scene): void => {
     scene.pass(AMPLE_MS)
   })
   scene.must("the placement has seen the earlier topic", scene.leaderOf("first") !== scene.leaderOf("second"))
-  const deletion = Effect.flatMap(scene.connection(controller), (connection) =>
-    connection.request(DeleteTopicsApi, { topics: [{ name: "first" }], timeoutMs: 5_000 })
-  )
-  whileBehind(scene, creator, create(scene, creator, "first"), () => scene.finish("the deletion", deletion))
+  whileBehind(scene, creator, create(scene, creator, "first"), () => remove(scene, "first"))
 }
 
 /** The controller rejects the second copy as stale, because the first copy has changed the metadata. */
 const forwardedTwice = (scene: Scene): void => {
   const { creator } = begun(scene)
-  scene.cluster.disk(creator).slowDown(STUCK)
-  const asked = scene.start(create(scene, creator, "t"))
-  scene.pass(RESEND_MS)
-  scene.cluster.disk(creator).slowDown(1)
-  scene.until("the creation succeeds", () => asked.exit?._tag === "Success")
+  const outcome = (name: string, meanwhile?: typeof remove) => {
+    scene.cluster.disk(creator).slowDown(STUCK)
+    const asked = scene.start(create(scene, creator, name))
+    scene.pass(RESEND_MS)
+    meanwhile?.(scene, name)
+    scene.cluster.disk(creator).slowDown(1)
+    return scene.ended("the creation", asked)
+  }
+  scene.must("the creation succeeds", outcome("kept")._tag === "Success")
+  const deleted = String(outcome("deleted", remove))
+  scene.must("a deleted topic does not return", scene.partition(scene.controller, "deleted") === undefined)
+  scene.must(`the client learns of the deletion: ${deleted}`, deleted.includes("deleted while it was being created"))
+}
+
+const leaderLost = (scene: Scene): void => {
+  const { creator, third } = begun(scene)
+  scene.finish("the creation", create(scene, creator, "t", 3))
+  scene.cluster.node(third).crash("lost")
+  for (const partition of [0, 1, 2]) scene.leaderOf("t", partition, third)
 }
 
 /** The request, the forwarded write, the append, its acknowledgement, the commit, the notification and the response. */
@@ -88,12 +107,13 @@ export const CREATION_SCENES: ReadonlyArray<Play> = [
     play: behind
   },
   {
-    name: "a topic's creation that is forwarded twice succeeds",
+    name: "a topic's creation that is forwarded twice is applied once",
     nodes: 3,
     sets: EVEN_DISKS,
     broker: PATIENT,
     play: forwardedTwice
   },
+  { name: "a topic's creation survives a leader that crashes before its first probe", nodes: 3, play: leaderLost },
   {
     name: "a topic's creation takes seven hops",
     nodes: 3,
