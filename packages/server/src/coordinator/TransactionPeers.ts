@@ -45,6 +45,9 @@ export const layerTransactionPeers: Layer.Layer<never, never, PeerRpc> = Layer.e
     const timeout = new GrowingTimeout(REQUEST_TIMEOUT_MS)
     return {
       ask: (node, request) => {
+        // A client can send such an id, but no coordinator assigns one, and the call cannot carry it.
+        if (!Number.isSafeInteger(request.producerId))
+          return Effect.succeed(new Array<ErrorCode>(countOf(request)).fill(ErrorCode.INVALID_PRODUCER_ID_MAPPING))
         const unavailable = () => Effect.succeed(unavailableCodes(request))
         const asked = call(node, "Transaction", { request }).pipe(
           Effect.filterOrElse((codes) => codes.length === countOf(request), unavailable),

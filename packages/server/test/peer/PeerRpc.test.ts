@@ -177,6 +177,15 @@ describe.each([0, 1])("revision %i", (revision) => {
     })
   )
 
+  it.effect("reports a producer id beyond 2^53 as unknown, like a local coordinator", () =>
+    Effect.gen(function* () {
+      const { one } = yield* startPair(revision)
+      // The ids of a TxnOffsetCommit request and of a record batch, as they are decoded.
+      for (const id of [(2n ** 60n) as unknown as number, -(2 ** 60)])
+        expect(yield* one.ask(2, about(id))).toEqual([ErrorCode.INVALID_PRODUCER_ID_MAPPING])
+    })
+  )
+
   it.effect("continues the caller's trace", () =>
     Effect.gen(function* () {
       const { one, two } = yield* startPair(revision)
