@@ -335,6 +335,11 @@ export class Leader<D> {
 
   transfer(nowMs: number, target: number): void {
     this.#context.senderTo(target)?.window.needed()
+    const follower = this.progress(target)
+    if (follower?.firstProbeMs !== undefined) {
+      follower.firstProbeMs = undefined
+      this.#wake(nowMs, follower)
+    }
     this.#transfer.start(nowMs, target)
     this.#checkTransfer()
   }

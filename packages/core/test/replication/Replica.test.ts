@@ -66,6 +66,12 @@ describe("Replica", () => {
     expect([leader.confirmed, leader.nextDeadline()]).toEqual([true, Number.POSITIVE_INFINITY])
   })
 
+  it("probes the target of a transfer without that delay, because appends are paused", () => {
+    const leader = new Bench({ firstProbeDelayMs: 100 }).node("A").live
+    leader.transfer(0, 2)
+    expect([2, 3].map((node) => leader.planSend(0, node, 0)?.node)).toEqual([2, undefined])
+  })
+
   it("leaves an epoch before it reports the next (rule 5)", () => {
     const bench = new Bench()
     const from = bench.events.length
