@@ -84,8 +84,8 @@ export interface DiskFile {
    * true.
    */
   readonly sendTo?: (socket: number, position: number, length: number) => number
-  /** Removes the synced bytes below `end` from the page cache. Returns false if the platform cannot do that. */
-  readonly evict?: (end: number) => boolean
+  /** Removes the synced bytes in [start, end) from the page cache. Returns false if the platform cannot do that. */
+  readonly evict?: (start: number, end: number) => boolean
   /**
    * Fills [position, position + length) with zeros that occupy disk space, so that a later write there cannot run out
    * of space.

@@ -114,9 +114,9 @@ class NodeDiskFile implements DiskFile {
     return sendFile()?.(socket, this.#descriptor, position, length) ?? 0
   }
 
-  evict(end: number): boolean {
+  evict(start: number, end: number): boolean {
     // A length of 0 would mean the whole file.
-    return end > 0 && fadvise()?.(this.#descriptor, 0n, BigInt(end), POSIX_FADV_DONTNEED) === 0
+    return end > start && fadvise()?.(this.#descriptor, BigInt(start), BigInt(end - start), POSIX_FADV_DONTNEED) === 0
   }
 
   allocate(position: number, length: number): void {

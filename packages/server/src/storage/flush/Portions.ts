@@ -9,7 +9,7 @@ import type { DiskError } from "../../io/Disk.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { discardWritten } from "../log/Unlisted.ts"
 import { lastOfRun, readWalRun, type WalLog, walBatch } from "../log/WalBatches.ts"
-import type { SegmentFile } from "../segment/SegmentFile.ts"
+import type { SegmentBuilder } from "../segment/SegmentBuilder.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { SegmentsWriter } from "../segment/SegmentsWriter.ts"
 import { attempt, type StorageError } from "../segment/StorageError.ts"
@@ -137,13 +137,13 @@ const flushOnce = Effect.fnUntraced(function* (
   }
   const commit = (): boolean => {
     assert(next === count, "a flush must write all its batches before it lists them")
-    const written: Array<SegmentFile> = []
+    const written: Array<SegmentBuilder> = []
     const isListed = writer.commit((file, part) => {
-      written.push(part.file)
+      written.push(part)
       return store.offer({ _tag: "ExtendFile", file, fromOffset: part.before.endOffset }, generation, part.file)
     })
-    if (isListed) for (const file of written) file.saveIndexes()
-    if (isListed && store.isUnread) for (const file of written) file.evict(file.size)
+    if (isListed) for (const { file } of written) file.saveIndexes()
+    if (isListed && store.isUnread) for (const { file, before } of written) file.evict(before.size, file.size)
     return isListed
   }
   const copy = Effect.gen(function* () {

@@ -127,13 +127,13 @@ const syncsOf = (
   const { handles } = context
   const syncs: Array<ExtraSync> = []
   try {
-    for (const { file } of parts) {
+    for (const { file, before } of parts) {
       const path = file.logPath
       const handle = handles.pin(path)
       const sync: ExtraSync["sync"] = (done) => {
         const { size } = file
         handle.datasync((error) => {
-          if (isUnread && error === undefined) file.evict(size)
+          if (isUnread && error === undefined) file.evict(before.size, size)
           done(error)
         })
       }

@@ -25,6 +25,8 @@ export const SCAN_BYTES = 64 * 1024
 const INDEX_INTERVAL_BYTES = 4096
 /** The largest page size. A partly filled page stays cached, because the next append would have to read it first. */
 const PAGE_BYTES_MAX = 64 * 1024
+/** The kernel evicts only whole groups of pages (folios), so an eviction may leave this much for the next one. */
+const FOLIO_BYTES_MAX = 2 * 1024 * 1024
 
 /** What the segment files of a node share. */
 export interface SegmentContext {
@@ -73,7 +75,7 @@ export class SegmentFile {
   #grownMillis: number | undefined
   /** The page cache's mark after the last write, or -1 if this process has not written to the file. */
   #writeMark = -1
-  /** The position below which the bytes were removed from the page cache. */
+  /** The position below which the bytes may have been removed from the page cache. */
   #evictedTo = 0
   /** The byte range whose CRCs have been verified since it was written. */
   #verifiedFrom = 0
@@ -159,10 +161,14 @@ export class SegmentFile {
     return position >= this.#evictedTo && this.context.pageCache.holds(this.#writeMark, this.size - position)
   }
 
-  /** Removes the first `syncedBytes` from the page cache. Later reads of them use the thread pool, and are verified. */
-  evict(syncedBytes: number): void {
-    const end = syncedBytes - (syncedBytes % PAGE_BYTES_MAX)
-    if (end > this.#evictedTo && this.context.handles.find(this.logPath)?.evict?.(end) === true) this.#evictedTo = end
+  /**
+   * Removes a range that was just synced from the page cache. Later reads of it use the thread pool, and are verified.
+   * Older bytes stay, because evicting all that a former leader has cached would block the event loop.
+   */
+  evict(from: number, to: number): void {
+    const [start, end] = [from - (from % FOLIO_BYTES_MAX), to - (to % PAGE_BYTES_MAX)]
+    if (end <= Math.max(start, this.#evictedTo)) return
+    if (this.context.handles.find(this.logPath)?.evict?.(start, end) === true) this.#evictedTo = end
   }
 
   isVerified(from: number, to: number): boolean {

@@ -10,7 +10,7 @@ const replica = (role: { isLeader?: boolean; compacts?: boolean; directBytesMin?
   Effect.gen(function* () {
     const { service } = new SimulatedDisk(1)
     const evictions: Array<number> = []
-    const evict = (end: number): boolean => role.canEvict !== false && evictions.push(end) > 0
+    const evict = (start: number, end: number): boolean => role.canEvict !== false && evictions.push(end - start) > 0
     const open: typeof service.open = (path, mode) => Object.assign(service.open(path, mode), { evict })
     const world = yield* start({ ...service, open, nowMicros: () => 0 }, { ...role, warmBytes: WARM_BYTES })
     yield* Effect.addFinalizer(() => world.close)
@@ -64,5 +64,16 @@ it.live("a consumer keeps a follower's data cached for a while, but a scrub does
     store.read(0, 0, 1e6, true, true)
     yield* write100Kb
     expect(evictions).toEqual([262_144])
+  })
+)
+
+it.live.each([1e6, 10_000])("a former leader does not evict its whole file (direct writes from %i)", (directBytesMin) =>
+  Effect.gen(function* () {
+    const role = { isLeader: true, directBytesMin }
+    const { evictions, write100Kb } = yield* replica(role)
+    for (let i = 0; i < 21; i++) yield* write100Kb
+    role.isLeader = false
+    yield* write100Kb
+    expect(evictions).toEqual([65_536])
   })
 )
