@@ -103,6 +103,8 @@ const readerFindsIt = (scene: Scene): void => {
   const paths = fill(scene, [1, 2, 3])
   const leader = scene.cluster.node(1)
   flipBit(leader, paths[1]!, 1_000)
+  const caching = [1, 2, 3].filter((node) => scene.partition(node, TOPIC)!.store.listener.isLeader())
+  scene.must("storage knows which replica leads", caching.join() === "1")
   // The file is no longer recent.
   for (const file of scene.partition(1, TOPIC)!.store.segments.files) file.markWritten(file.size, -1)
   const reading = scene.start(Effect.flatMap(scene.kafka, (kafka) => readPartition(kafka, TOPIC, 0, 0, RECORDS)))
