@@ -78,7 +78,7 @@ describe("ClientQuotas", () => {
     onNode([], (quotas) =>
       Effect.sync(() => {
         const client = new Client("c")
-        expect({ ...quotas.active }).toEqual({
+        expect(quotas.active).toMatchObject({
           produce: false,
           fetch: false,
           time: false,
