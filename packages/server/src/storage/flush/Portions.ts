@@ -137,14 +137,7 @@ const flushOnce = Effect.fnUntraced(function* (
   }
   const commit = (): boolean => {
     assert(next === count, "a flush must write all its batches before it lists them")
-    const written: Array<SegmentBuilder> = []
-    const isListed = writer.commit((file, part) => {
-      written.push(part)
-      return store.offer({ _tag: "ExtendFile", file, fromOffset: part.before.endOffset }, generation, part.file)
-    })
-    if (isListed) for (const { file } of written) file.saveIndexes()
-    if (isListed && store.isUnread) for (const { file, before } of written) file.evict(before.size, file.size)
-    return isListed
+    return listFiles(store, writer, generation)
   }
   const copy = Effect.gen(function* () {
     while (next < count && !isStale()) {
@@ -162,6 +155,18 @@ const flushOnce = Effect.fnUntraced(function* (
     Effect.ensuring(Effect.sync(() => discardWritten(store, writer.discard())))
   )
 })
+
+/** Offers the synced files to the log's owner. Returns false if it rejects one. */
+const listFiles = (store: PartitionStore, writer: SegmentsWriter, generation: number): boolean => {
+  const written: Array<SegmentBuilder> = []
+  const isListed = writer.commit((file, part) => {
+    written.push(part)
+    return store.offer({ _tag: "ExtendFile", file, fromOffset: part.before.endOffset }, generation, part.file)
+  })
+  if (isListed) for (const { file } of written) file.saveIndexes()
+  if (isListed && store.isUnread) for (const { file, before } of written) file.evict(before.size, file.size)
+  return isListed
+}
 
 /**
  * Relocates a log's batches below `endAddress` to the head of the WAL, up to `YIELD_BYTES` of them. `moved` is called
