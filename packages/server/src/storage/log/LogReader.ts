@@ -17,7 +17,7 @@ import type { DiskError } from "../../io/Disk.ts"
 import type { Lease } from "../../io/Slabs.ts"
 import type { FileSpan } from "../segment/FileSpan.ts"
 import { batchSizeAt, type ScanStart, type SegmentFile } from "../segment/SegmentFile.ts"
-import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"
+import { BUFFER_BYTES, type PooledBuffer, type SegmentFileBuffers } from "../segment/SegmentFileBuffers.ts"
 import { attempt, StorageError } from "../segment/StorageError.ts"
 import type { LogView } from "./StoreContext.ts"
 import { checkWalBatch, hasRecordedEpoch, lastOfRun, readFailed } from "./WalBatches.ts"
@@ -59,6 +59,22 @@ export const emptyRead = (offset: number): Read => ({
   cold: undefined,
   span: undefined
 })
+
+/**
+ * Adds slices of a buffer to the read. If buffers are scarce, the slices of a mostly empty one are copied, because a fetch
+ * of scattered small batches would otherwise pin hundreds of times its size.
+ */
+const addSlices = (read: Draft, pool: SegmentFileBuffers, buffer: PooledBuffer, slices: Array<Uint8Array>): void => {
+  const isCopied = pool.scarce && slices.reduce((sum, { length }) => sum + length, 0) < buffer.bytes.length / 4
+  for (const slice of slices) read.slices.push(isCopied ? new Uint8Array(slice) : slice)
+  if (isCopied) return
+  read.leases.push(buffer)
+  read.pinnedBytes += buffer.bytes.length
+}
+
+const releaseUnlessUsed = (read: Draft, buffer: PooledBuffer): void => {
+  if (read.leases.at(-1) !== buffer) buffer.release()
+}
 
 /** A read that should not run on the event loop's thread. */
 export interface ColdRead {
@@ -203,7 +219,7 @@ class FileScan {
       pageCache.recordRead(started)
       this.#extractBatches(buffer, length)
     } finally {
-      this.#releaseUnlessUsed(buffer)
+      releaseUnlessUsed(this.#read, buffer)
     }
   }
 
@@ -216,12 +232,8 @@ class FileScan {
       )
       .pipe(
         Effect.flatMap((length) => attempt(() => this.#extractBatches(buffer, length))),
-        Effect.ensuring(Effect.sync(() => this.#releaseUnlessUsed(buffer)))
+        Effect.ensuring(Effect.sync(() => releaseUnlessUsed(this.#read, buffer)))
       )
-  }
-
-  #releaseUnlessUsed(buffer: PooledBuffer): void {
-    if (this.#read.leases.at(-1) !== buffer) buffer.release()
   }
 
   #extractBatches(buffer: PooledBuffer, length: number): void {
@@ -275,9 +287,7 @@ class FileScan {
     this.#verify(bytes, start, pos, this.#position - pos)
     assert(pos <= length, "a slice must hold only bytes that were read")
     assert(read.nextOffset <= this.#endOffset, "a read must not pass its end offset")
-    read.slices.push(bytes.subarray(start, pos))
-    read.leases.push(buffer)
-    read.pinnedBytes += buffer.bytes.length
+    addSlices(read, this.#file.context.buffers, buffer, [bytes.subarray(start, pos)])
     this.#file.readEndedAt(read.nextOffset, this.#position)
   }
 
@@ -375,14 +385,18 @@ const readRun = (log: LogView, read: Draft, first: number, endOffset: number, ma
   const last = lastOfRun(log, first, endOffset, maxBytes - read.bytes)
   const end = index.address(last) + index.length(last)
   const buffer = context.buffers.lease(end - from)
-  read.leases.push(buffer)
-  read.pinnedBytes += buffer.bytes.length
-  wal.read(from, end - from, buffer.bytes, 0)
-  for (let i = first; i <= last; i++) {
-    const pos = index.address(i) - from
-    checkWalBatch(log, i, buffer.bytes, pos)
-    read.slices.push(buffer.bytes.subarray(pos, pos + index.length(i)))
-    read.bytes += index.length(i)
+  const slices: Array<Uint8Array> = []
+  try {
+    wal.read(from, end - from, buffer.bytes, 0)
+    for (let i = first; i <= last; i++) {
+      const pos = index.address(i) - from
+      checkWalBatch(log, i, buffer.bytes, pos)
+      slices.push(buffer.bytes.subarray(pos, pos + index.length(i)))
+      read.bytes += index.length(i)
+    }
+    addSlices(read, context.buffers, buffer, slices)
+  } finally {
+    releaseUnlessUsed(read, buffer)
   }
   read.hasRecords = true
   read.nextOffset = index.endOffsetOf(last)

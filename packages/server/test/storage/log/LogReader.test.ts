@@ -53,3 +53,20 @@ it.live("a read rejects a batch that has left the commit ring and has changed in
     expect(() => store.read(0, 1, 10_000, true)).toThrow("the batch at offset 0 is damaged in the WAL")
   })
 )
+
+it.live.each(["the WAL's file", "a segment file"])("small reads from %s do not pin a buffer each", (source) =>
+  Effect.gen(function* () {
+    const { world, store, address } = yield* written
+    const expected = Buffer.from(world.wal.view(address, store.index.length(0))!)
+    while (world.wal.view(address, 1) !== undefined)
+      yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 20_000 }))
+    if (source === "a segment file") yield* flushBelow(store, () => 2)
+    const { buffers } = store.context
+    const reads = Array.from({ length: 300 }, () => store.read(0, 1, 10_000, true))
+    const next = store.read(1, 2, 10_000, true)
+    expect(buffers.leasedBytes).toBeLessThan(12 * 2 ** 20)
+    expect(reads.every(({ slices }) => Buffer.concat(slices).equals(expected))).toBe(true)
+    for (const { leases } of [...reads, next]) for (const lease of leases) lease.release()
+    expect(buffers.leasedBytes).toBe(0)
+  })
+)
