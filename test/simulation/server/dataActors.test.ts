@@ -191,3 +191,18 @@ it(
     expect(restartsOf(node, "replicator to node 3")).toBe(0)
   })
 )
+
+it(
+  "a follower rejects a proposed batch that was damaged in the leader's memory",
+  inCluster((scene) => {
+    create(scene, "t")
+    scene.finish("a write", produce(scene, "t"))
+    const partition = scene.partition(1, "t")!
+    const { context, index } = partition.store
+    const damage = Effect.sync(() => context.wal.view(index.address(1), index.length(1))!.fill(1, -3, -2))
+    startOn(scene, scene.cluster.node(1), Effect.all([partition.appendBatch(batch()), damage], { concurrency: 2 }))
+    scene.pass(20)
+    expect(scene.partition(2, "t")!.store.logEndOffset).toBe(1)
+    expect(scene.cluster.node(2).errors.join()).toContain("the batch at offset 1 has a wrong checksum")
+  })
+)

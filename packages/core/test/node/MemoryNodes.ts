@@ -45,6 +45,8 @@ export class Node {
   readonly sent: Array<Message> = []
   readonly hostedReplicas: HostedReplicas<string, Shell>
   readonly olderPeers = new Set<number>()
+  /** If set, collects the callbacks of the messages, as a socket does that has not sent them yet. */
+  unsent: Array<() => void> | undefined
   nowMs = 0
   /** The number of proposed batches whose memory is not released yet. */
   leases = 0
@@ -67,7 +69,8 @@ export class Node {
         dropped: () => {},
         send: (message, sent) => {
           this.sent.push(message)
-          sent?.()
+          if (sent && this.unsent) this.unsent.push(sent)
+          else sent?.()
         },
         acceptsProposals: (peer) => !this.olderPeers.has(peer),
         minInSync: () => 2
@@ -92,11 +95,12 @@ export class Node {
     return this.hostedReplicas.get("T", partition)!
   }
 
-  append(partition = 0, bytes = 1): void {
+  append(partition = 0, bytes = 1, isInMemory = true): void {
     const { replica, shell } = this.hosted(partition)
     const endOffset = replica.logEndOffset + 1
     const batches = [{ epoch: 0, baseOffset: endOffset - 1, endOffset, data: `${partition}/${endOffset}` }]
     const read = () => {
+      if (!isInMemory) return undefined
       this.leases++
       return { batches, bytes, release: () => void this.leases-- }
     }

@@ -61,6 +61,18 @@ describe("in the steady state", () => {
     expect([exchange(nodes), leader.hostedReplicas.nextDeadline()]).toEqual([[], Number.POSITIVE_INFINITY])
   })
 
+  it("a split proposal keeps its memory until its last part is sent", () => {
+    const { leader } = steady()
+    leader.unsent = []
+    for (let i = 0; i < 3; i++) leader.append(3, 200_000)
+    leader.sync()
+    for (const sent of leader.unsent) {
+      expect(leader.leases).toBe(3)
+      sent()
+    }
+    expect([leader.unsent.length, leader.leases]).toEqual([2, 0])
+  })
+
   it("a large proposal is split, and its parts are numbered consecutively", () => {
     const { leader, two } = steady()
     for (const partition of [0, 0, 0, 1]) leader.append(partition, 200_000)
@@ -90,6 +102,21 @@ describe("rule 39: a follower gets append requests", () => {
     leader.append()
     leader.olderPeers.add(3)
     expect([summary(leader.sync()), leader.leases]).toEqual([["Proposal to 2"], 0])
+  })
+
+  it("for a batch that is not in memory", () => {
+    const { leader } = steady()
+    leader.append(0, 1, false)
+    expect(summary(leader.sync())).toEqual(["Frame to 2", "Frame to 3"])
+  })
+
+  it("only until a lost proposal at the byte limit is repaired", () => {
+    const { nodes, leader, propose } = steady()
+    leader.append(0, inflightBytesMax)
+    leader.sync()
+    leader.nowMs += retryMs
+    exchange(nodes)
+    expect(summary(propose(1))).toEqual(["Proposal to 2", "Proposal to 3"])
   })
 
   it("until it has a new log start", () => {

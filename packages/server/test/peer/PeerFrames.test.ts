@@ -28,6 +28,8 @@ const carry = (sizes: ReadonlyArray<number>, readBytes: number, isPooled = false
   expect(received).toBe(sizes.length)
   memories.add(frames.target().buffer)
   frames.close()
+  // A socket may ask for its next buffer after it has closed.
+  frames.target()
   return [...memories]
 }
 

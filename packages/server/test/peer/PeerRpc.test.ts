@@ -11,6 +11,7 @@ import { Arbitrary, Context, Deferred, Effect, Exit, Fiber, Layer, Logger, Queue
 import { TestClock } from "effect/testing"
 import { layerTransactionPeers, TransactionPeers } from "../../src/coordinator/TransactionPeers.ts"
 import { Ports } from "../../src/io/Net.ts"
+import { layerPartitionedCalls } from "../../src/peer/NetworkPartition.ts"
 import * as PeerLinks from "../../src/peer/PeerLinks.ts"
 import { PeerRpc } from "../../src/peer/PeerRpc.ts"
 import { PeerSwitch } from "../../src/peer/PeerSwitch.ts"
@@ -265,6 +266,26 @@ it.effect.each<[TunnelKind, string, string]>([
     const socket = yield* one.open(2, kind, { data: done, closed: done })
     socket.write([Buffer.from(request)])
     expect(yield* Deferred.await(response)).toBe(expected)
+  })
+)
+
+it.effect.each([1, 2])("a network partition of node %i drops only transaction and share calls", (cut) =>
+  Effect.gen(function* () {
+    const pair = yield* startPair()
+    const [one, two] = yield* Effect.forEach([pair.one, pair.two], (node, i) => {
+      const partitioned = layerPartitionedCalls(() => i + 1 === cut)
+      return PeerRpc.pipe(Effect.provide(partitioned), Effect.provideService(PeerRpc, node))
+    })
+    const handled: Array<string> = []
+    for (const tag of ["Transaction", "Share", "Traces"] as const) {
+      const note = Effect.sync(() => handled.push(tag))
+      yield* two!.serve(tag, () => Effect.andThen(note, Effect.never))
+    }
+    yield* begin(one!.call(2, "Transaction", { request: about(1) }))
+    yield* begin(one!.call(2, "Share", { request: { _tag: "ReadShareState", groupId: "g" } }))
+    yield* begin(one!.call(2, "Traces", {}))
+    yield* until(() => handled.includes("Traces"))
+    expect(handled).toEqual(["Traces"])
   })
 )
 

@@ -3,6 +3,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
+import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
@@ -67,22 +68,22 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     return { store, replica, write, writes }
   })
 
+const planOf = (from: number, limit: number): SendPlan => ({
+  node: 2,
+  epoch: 9,
+  previous: { epoch: 0, offset: from },
+  markers: [],
+  from,
+  limit,
+  maxBytes: 1_000_000,
+  atStart: false,
+  bulk: false,
+  watermarkOnly: false
+})
+
 /** Returns the [base, end) range of each batch that a follower would be sent. */
 const sent = (replica: PartitionReplica, from: number, limit: number) =>
-  replica
-    .read({
-      node: 2,
-      epoch: 9,
-      previous: { epoch: 0, offset: from },
-      markers: [],
-      from,
-      limit,
-      maxBytes: 1_000_000,
-      atStart: false,
-      bulk: false,
-      watermarkOnly: false
-    })
-    ?.batches.map(({ baseOffset, endOffset }) => [baseOffset, endOffset])
+  replica.read(planOf(from, limit))?.batches.map(({ baseOffset, endOffset }) => [baseOffset, endOffset])
 
 describe("a replica's log", () => {
   it("has no gaps where the leader's log was compacted, and may be truncated inside such a range", () =>
@@ -291,3 +292,17 @@ describe("a replica's log", () => {
     )
   )
 })
+
+it("sends a copy of the newest batch if the commit ring gives no lease", () =>
+  run(
+    Effect.gen(function* () {
+      const world = yield* start(new SimulatedDisk(1).service)
+      const { store, replica, write } = yield* replicaOn({ ...world, wal: { ...world.wal, lease: () => undefined } })
+      const batch = batchAt(0, 1)
+      write({ _tag: "Batches", batches: [batch], endOffset: 1 })
+      const { data } = replica.read(planOf(0, 1))!.batches[0]!
+      expect(data).toEqual(batch.data)
+      expect(data.buffer === world.wal.view(store.index.address(0), 1)!.buffer).toBe(false)
+      yield* world.close
+    }).pipe(Effect.scoped)
+  ))

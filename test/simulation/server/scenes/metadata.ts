@@ -6,7 +6,8 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { Context, Effect } from "effect"
+import { decide } from "@chronik-effect/server/metadata/TopicCreation.ts"
+import { Context, Effect, Result } from "effect"
 import { whyNotConverged } from "../ServerConvergence.ts"
 import type { Begun, Play, Scene } from "./Scene.ts"
 
@@ -76,11 +77,23 @@ const byLeader = (scene: Scene): void => {
   scene.until("it takes effect everywhere", () => allHave(scene, "1000"))
 }
 
+/** Returns whether the controller rejects a creation that depends on its own image being current (rule 24). */
+const isImageStale = (scene: Scene): boolean => {
+  const { services, process } = scene.cluster.node(scene.controller)
+  const store = Context.get(services!, MetadataStore)
+  const topic = { name: "new", topicId: "new", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }
+  const command = { ...Result.getOrThrow(decide(store, topic)), decidedAt: store.image().offset }
+  const fiber = process!.call(() => scene.cluster.network.run(process!, store.propose(command)))
+  scene.pass(AMPLE_MS)
+  return String(fiber.pollUnsafe()).includes("The metadata has changed")
+}
+
 /** If the second change were checked against an image without the first, it would remove nothing. */
 const inOrder = (scene: Scene): void => {
   const { controller, others } = begun(scene)
   slowDown(scene, others, STUCK)
   scene.must("the key is set", isAcknowledged(change(scene, controller, "1000")))
+  scene.must("an image without the key is not current", isImageStale(scene))
   const removed = change(scene, others[0]!, null)
   slowDown(scene, others, 1)
   scene.until("the key is removed", () => isAcknowledged(removed))

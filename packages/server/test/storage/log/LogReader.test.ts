@@ -35,6 +35,9 @@ it.live("the flusher verifies every batch of a run that it reads from the WAL's 
     expect(last).toBe(2)
     const position = (store.index.address(last) % world.wal.segmentBytes) + 2_000
     disk.damage(`/data/wal/${disk.service.list("/data/wal").toSorted()[0]}`, position, 1)
+    // A run ends with its flush, even if the next batch is adjacent.
+    yield* flushBelow(store, () => 1)
+    expect(store.segments.endOffset).toBe(1)
     const error = yield* Effect.flip(flushBelow(store, () => last + 1))
     expect(error.message).toContain("the batch at offset 2 is damaged in the WAL")
   })
