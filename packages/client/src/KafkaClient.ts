@@ -151,7 +151,7 @@ export class KafkaClient {
     this.scope = scope
   }
 
-  private retry<A>(attempt: (tries: number) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
+  retry<A>(attempt: (tries: number) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
     const next = (tries: number) => {
       if (tries > 0) this.failures++
       return attempt(tries)

@@ -6,7 +6,7 @@
 
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { type KafkaClient, retrying } from "@chronik-effect/client/KafkaClient.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { initProducerId, type ProduceLane, produceLane } from "@chronik-effect/client/Produce.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
@@ -55,7 +55,7 @@ export const prepareSetup = (
       )
     }
     // Each attempt fetches fresh metadata: the cluster may need a moment to elect a leader for every partition.
-    const topic = yield* retrying(client.timeoutMs, () => client.topic(name, true))
+    const topic = yield* client.retry(() => client.topic(name, true))
     const partitions = topic.partitions.map((_, partition) => partition)
     const offsets = (timestamp: number) =>
       Effect.forEach(partitions, (partition) => Admin.listOffset(client, name, partition, timestamp), {

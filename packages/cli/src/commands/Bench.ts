@@ -40,8 +40,11 @@ export async function bench(parsed: Parsed): Promise<number> {
   warnIfOverridden(parsed, { topic: ["partitions", "replication-factor"] })
   const target = bootstrapOf(parsed)
   const quiet = parsed.flags.get("quiet")?.[0] === "true"
-  const results = await withClient(parsed, (client) =>
-    Effect.forEach(plan.modes, (mode) => Effect.scoped(measure(client, plan, mode, quiet ? () => {} : log)))
+  const results = await withClient(
+    parsed,
+    (client) =>
+      Effect.forEach(plan.modes, (mode) => Effect.scoped(measure(client, plan, mode, quiet ? () => {} : log))),
+    parsed.flags.get("topic")
   )
   const json = parsed.flags.get("json")?.[0]
   const csv = parsed.flags.get("csv")?.[0]

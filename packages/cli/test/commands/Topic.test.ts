@@ -52,6 +52,7 @@ describe("topic", () => {
     "config describe topic ordres",
     "config alter topic ordres --set retention.ms=1",
     "consume ordres",
+    "bench --topic ordres --timeout 1",
     "cluster reassign ordres --replicas 1",
     "cluster reassign ordres -r 1",
     "group reset billing --topic ordres --to-earliest"
