@@ -40,6 +40,8 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
   readonly window: InflightWindow<SentAppend>
   /** The number of calls to `send`. */
   sends = 0
+  /** Whether the waiting data was last held back because the peer is spare. Traces must not blame the peer for that. */
+  isHeldAsSpare = false
   readonly #router: ReplicaRouter<D, S>
   readonly #isReachable: () => boolean
   /** The replicas that have an append request for the peer. */
@@ -84,7 +86,12 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
 
   maySend(nowMs: number): boolean {
     if (!this.#hasWork || this.#probes >= PROBES_MAX) return false
-    return this.window.maySend(nowMs, this.#sendable.size === 0 && this.proposals.waitingBytes < GROWTH_BYTES_MAX)
+    const isOpen = this.window.maySend(
+      nowMs,
+      this.#sendable.size === 0 && this.proposals.waitingBytes < GROWTH_BYTES_MAX
+    )
+    if (!isOpen) this.isHeldAsSpare = this.window.isSpare(nowMs)
+    return isOpen
   }
 
   /** Returns the time at which the data that is being held back may be sent. */
@@ -100,6 +107,7 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
   /** Sends what is waiting. Replicas beyond the probe limit stay marked. */
   send(): void {
     this.sends++
+    this.isHeldAsSpare = false
     this.#isDisconnected = false
     // The proposal goes first, because a partition's append request continues after its entries.
     for (const entry of this.proposals.waiting) if (entry.bytes > 0) this.window.sent(entry, entry.batches.length)

@@ -236,9 +236,11 @@ describe("the slower follower", () => {
   it("is spare under load, and takes over when the other one stalls", () => {
     const { leader, three, propose } = afterLoad()
     expect(summary(propose(...new Array<number>(loadBatchesMin).fill(1)))).toEqual(["Proposal to 2"])
+    expect(leader.hostedReplicas.senderTo(3).isHeldAsSpare).toBe(true)
     leader.nowMs += SPARE_MS
     expect(leader.hostedReplicas.nextDeadline()).toBe(leader.nowMs)
     leader.receive(...three.sync(...leader.receive()))
+    expect(leader.hostedReplicas.senderTo(3).isHeldAsSpare).toBe(false)
     expect(committed(leader)[1]).toBe(loadBatchesMin)
     expect(summary(propose(1))).toContain("Proposal to 3")
   })

@@ -257,6 +257,11 @@ export class Recorder {
     if (this.enabled) this.#acknowledgments.add(logId, node, previousOffset, endOffset, nowMicros)
   }
 
+  /** Records that the batches appended after `fromMicros` are sent to a follower only now, because it was spare. */
+  heldBack(node: number, fromMicros: number, nowMicros: number): void {
+    if (this.enabled) this.#acknowledgments.addHold(node, fromMicros, nowMicros)
+  }
+
   // --- Reading
 
   /** Returns a request of the ring. The first call joins its row with the data that requests share. */

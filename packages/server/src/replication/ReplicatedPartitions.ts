@@ -97,6 +97,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     spawn,
     frames,
     history,
+    recorder,
     options: { ...defaultReplicaOptions, firstProbeDelayMs, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
     report: (message) => fork(Effect.logError(message)),

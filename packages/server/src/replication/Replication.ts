@@ -22,6 +22,7 @@ import { Effect } from "effect"
 import type { Actor, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
+import type { Recorder } from "../observe/Recorder.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
 import type { BatchProposer, ProposerMessage, QuorumMessage } from "./BatchProposer.ts"
@@ -70,6 +71,7 @@ export interface ReplicationParts {
   readonly spawn: Spawn
   readonly frames: AppendQueue
   readonly history: CatchUpThrottle
+  readonly recorder: Recorder
   readonly options: ReplicaOptions
   readonly image: MetadataImage
   readonly report: (message: string) => void
@@ -220,7 +222,7 @@ export class Replication {
   #replicatorOf(peer: number): { readonly state: Replicator; readonly actor: Actor<ReplicatorMessage> } {
     let replicator = this.#replicators.get(peer)
     if (replicator === undefined) {
-      const state = new Replicator(peer, this.hostedReplicas, () => this.wake())
+      const state = new Replicator(peer, this.hostedReplicas, this.#parts.recorder, () => this.wake())
       replicator = { state, actor: this.#parts.spawn<ReplicatorMessage>(state) }
       this.#replicators.set(peer, replicator)
     }

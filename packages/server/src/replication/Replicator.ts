@@ -13,6 +13,7 @@ import type { ProposalAcknowledgement } from "@chronik-effect/core/replication/P
 import { Effect } from "effect"
 import type { Behavior } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
+import type { Recorder } from "../observe/Recorder.ts"
 import type { Partition } from "./Partition.ts"
 import type { PartitionReplica } from "./PartitionReplica.ts"
 
@@ -36,13 +37,21 @@ export class Replicator implements Behavior<ReplicatorMessage> {
   readonly #peer: number
   readonly #sender: ReplicaSender<Uint8Array, PartitionReplica>
   readonly #replicas: HostedReplicas<Uint8Array, PartitionReplica>
+  readonly #recorder: Recorder
   readonly #wakeProposer: () => void
+  #sentMicros = 0
 
-  constructor(peer: number, replicas: HostedReplicas<Uint8Array, PartitionReplica>, wakeProposer: () => void) {
+  constructor(
+    peer: number,
+    replicas: HostedReplicas<Uint8Array, PartitionReplica>,
+    recorder: Recorder,
+    wakeProposer: () => void
+  ) {
     this.name = `replicator to node ${peer}`
     this.#peer = peer
     this.#sender = replicas.senderTo(peer)
     this.#replicas = replicas
+    this.#recorder = recorder
     this.#wakeProposer = wakeProposer
   }
 
@@ -53,10 +62,16 @@ export class Replicator implements Behavior<ReplicatorMessage> {
     this.#wakeProposer()
   })
 
-  receive(message: ReplicatorMessage): undefined {
-    if (message._tag === "Send") this.#sender.send()
+  receive(message: ReplicatorMessage, nowMicros: number): undefined {
+    if (message._tag === "Send") this.#send(nowMicros)
     else if (message._tag === "ProposalAcknowledgement") this.#sender.acknowledge(message)
     else this.#sender.disconnected()
+  }
+
+  #send(nowMicros: number): void {
+    if (this.#sender.isHeldAsSpare) this.#recorder.heldBack(this.#peer, this.#sentMicros, nowMicros)
+    this.#sentMicros = nowMicros
+    this.#sender.send()
   }
 
   /** No sender waits. Unsent data stays marked, and the restart makes up for a lost `Disconnected`. */

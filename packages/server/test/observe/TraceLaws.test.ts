@@ -278,6 +278,21 @@ it.each([
   expect(world.read("slowest")).toMatchObject([{ cause }])
 })
 
+it.each([
+  [3, 0, "Waiting for the other followers, while node 3 was spare: 9.0 ms"],
+  [3, 500, "Waiting for node 3, mostly for its process or the network: 11.5 ms"],
+  [2, 0, "Waiting for node 3, mostly for its process or the network: 11.5 ms"]
+])("if the leader holds back node %i's batches from %i µs on, the cause is: %s", (node, from, cause) => {
+  const world = new World()
+  world.leader.heldBack(node, now + from, now + 9_050)
+  const followers: Produce["followers"] = [
+    { ...QUICK, sync: 50_000 },
+    { ...QUICK, before: 9_350 }
+  ]
+  world.produce(writeWith(QUICK, { quorum: 1, followers }))
+  expect(world.read("last")).toMatchObject([{ cause }])
+})
+
 it("keeps the stall that explains a slow request after the stalls were overwritten", () => {
   const world = new World()
   world.produce(writeWith(QUICK, { unread: 300_000 }))

@@ -9,6 +9,7 @@ import { clipped } from "@chronik-effect/core/admin/TraceTime.ts"
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { monotonicMicros } from "../../io/EventLoopTick.ts"
+import type { Acknowledged } from "../../observe/Acknowledgments.ts"
 import type { Recorded, Recorder } from "../../observe/Recorder.ts"
 import { At, endOf, latencyMicros, startOf } from "../../observe/Rows.ts"
 import type { Partition } from "../../replication/Partition.ts"
@@ -49,7 +50,7 @@ const pauseSpan = (name: string, node: number, fromMs: number, toMs: number): Tr
 })
 
 /**
- * Returns the spans of one follower, from the leader's append to the follower's acknowledgment. The nodes' clocks
+ * Returns the spans of one follower, from the leader's append or hold to the follower's acknowledgment. The nodes' clocks
  * differ, so only the length of the follower's work is known. The work is drawn as late as it can have happened, after
  * the time that it does not explain. If it explains less than half, the whole wait is one span.
  */
@@ -99,10 +100,17 @@ export const traceOf = (recorded: Recorded, parts: ReadonlyArray<ReplicaPart>, s
   const place = partition === undefined ? "partition" : `${partition.topic}-${partition.partition}`
   const replicated = acknowledged.length > 0 || (partition !== undefined && isReplicated(partition))
   const partOf = (follower: number) => parts.find((part) => part.node === follower)
+  const spansOf = ({ node, atMicros, heldUntilMicros }: Acknowledged): ReadonlyArray<TraceSpan> => {
+    const fromMs = ms(row[At.first]!)
+    const toMs = heldUntilMicros === undefined ? fromMs : ms(heldUntilMicros)
+    const text = `Waiting for the other followers, while node ${node} was spare`
+    const hold: TraceSpan = { name: "spare", by: "replicator", text, node, fromMs, toMs, kind: "replica" }
+    return [...(toMs > fromMs ? [hold] : []), ...followerSpans(node, toMs, ms(atMicros), partOf(node))]
+  }
   const spans = clipped(
     [
       ...stageSpans(recorded, place, replicated, node),
-      ...acknowledged.flatMap((ack) => followerSpans(ack.node, ms(row[At.first]!), ms(ack.atMicros), partOf(ack.node))),
+      ...acknowledged.flatMap(spansOf),
       ...recorder
         .pausesOf(recorded)
         .map(({ kind, fromMicros, toMicros }) => pauseSpan(kind, node, ms(fromMicros), ms(toMicros)))
