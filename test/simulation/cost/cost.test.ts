@@ -12,17 +12,17 @@ import { expect, it } from "vitest"
 import type { Cost } from "./count.ts"
 
 const CEILINGS: Readonly<Record<string, readonly [oneNode: number, threeNodes: number]>> = {
-  actorInputs: [2.1, 15.5],
-  replicaMessages: [0, 4.1],
-  peerBytes: [0, 720],
+  actorInputs: [2.1, 6.2],
+  replicaMessages: [0, 0.05],
+  peerBytes: [0, 480],
   walRecords: [1, 3],
-  socketWrites: [1, 1.08],
+  socketWrites: [1, 1.05],
   // The simulated network splits one write in twenty.
-  socketReads: [1.08, 1.15],
-  fileWrites: [1 / 64, 3 / 64],
-  syncs: [1 / 64, 3 / 64],
-  functionCalls: [650, 2_550],
-  heapBytes: [9_700, 39_000]
+  socketReads: [1.08, 1.12],
+  fileWrites: [1 / 64, 2.4 / 64],
+  syncs: [1 / 64, 2.4 / 64],
+  functionCalls: [650, 1_680],
+  heapBytes: [9_700, 27_000]
 }
 
 const V8_FLAGS = [
