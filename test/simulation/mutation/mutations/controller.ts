@@ -193,8 +193,9 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
         replace: ""
       }
     ],
-    seedsMax: 300,
-    sets: CRASHES
+    scenario: "controller/lost-commands",
+    seedsMax: 1,
+    sets: []
   },
   {
     name: "controller: an unclean election where it is forbidden",

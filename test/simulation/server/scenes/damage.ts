@@ -279,6 +279,7 @@ const lastCopies =
 const INPUTS = {
   "an append": "append",
   "an fsync": "durable",
+  "an acknowledgement": "acknowledgeEntry",
   "a message": "receive",
   "a send": "planSend",
   "a timer": "tick"
@@ -291,10 +292,13 @@ const throwsIn =
     scene.ask("another topic", (kafka) => createTopic(kafka, { name: "other", assignments: [replicas] }))
     const node = scene.cluster.node(1)
     const { topicId } = scene.partition(1, TOPIC)!
-    const { replica } = Context.get(node.services!, Partitions).replication!.hostedReplicas.get(topicId, 0)!
+    const replication = Context.get(node.services!, Partitions).replication!
+    const { replica } = replication.hostedReplicas.get(topicId, 0)!
     replica[method] = () => {
       throw new Error("planted")
     }
+    // A partition sends and receives messages of its own only outside the steady state.
+    if (method === "receive" || method === "planSend") node.process!.call(() => replication.disconnected(2))
     scene.start(send(scene, RECORDS))
     mustFail(scene, 1)
     scene.must("the problem says why", problemsOf(scene, 1).includes("planted"))
