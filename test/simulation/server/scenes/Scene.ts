@@ -3,6 +3,7 @@
  * found, or what seeds are too unlikely to hit. It throws a `Violation` on failure, so that tests and mutations can
  * both use it.
  */
+
 import { connect } from "@chronik-effect/client/Connection.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
@@ -15,6 +16,7 @@ import { drawOptions, overrideOptions } from "../../kernel/Options.ts"
 import type { Trace } from "../../kernel/Trace.ts"
 import { brokerOf, type Client, ServerCluster } from "../ServerCluster.ts"
 import { KAFKA_PORT, type ServerNode } from "../ServerNode.ts"
+import { takeRan } from "../SimProcess.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
 
 const EVENTS_MAX = 400_000
@@ -158,6 +160,8 @@ export interface Play {
 
 export const playScene = ({ nodes, sets, broker, play }: Play, trace?: Trace): Scene =>
   ServerCluster.simulated(() => {
+    // No scenario reads this list, which would keep the clusters of all earlier ones in memory.
+    takeRan()
     const scene = new Scene(nodes, trace, sets, broker)
     scene.begin()
     play(scene)
