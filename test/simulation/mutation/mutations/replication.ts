@@ -3,7 +3,7 @@
  * enforces.
  */
 import type { Mutation } from "../Mutation.ts"
-import { CONTROLLER_DIES, CRASHES, FIGURE_8, MUTE, QUICK, REASSIGNED, THREE, WIPES } from "./settings.ts"
+import { CONTROLLER_DIES, CRASHES, CUT_OFF, FIGURE_8, MUTE, QUICK, REASSIGNED, THREE, WIPES } from "./settings.ts"
 
 const REPLICATION = "packages/core/src/replication"
 const NODE = "test/simulation/node"
@@ -129,8 +129,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${NODE}/SimReplica.ts`,
     find: "const left = this.#waiters\n    this.#waiters = []",
     replace: "const left: Array<Waiter> = []",
-    seedsMax: 400,
-    sets: [...FIGURE_8, "idempotentShare=0"]
+    seedsMax: 100,
+    sets: [...CUT_OFF, "produceTimeoutMs=1500"]
   },
   {
     name: "partition: min.insync above the majority is ignored",

@@ -49,6 +49,8 @@ const silentFollower = (scene: Scene): void => {
   const leader = scene.controller
   const follower = scene.othersThan(leader)[0]!
   makeTopic(scene, [leader, follower])
+  // A follower that has responded to its first probe does not lag in an empty log, so only the fence counts.
+  scene.pass(SESSION_MS)
   scene.part(follower, scene.othersThan(follower))
   scene.until("the follower is fenced", () => scene.partition(leader, TOPIC)!.inSyncReplicas === 1)
   mustReject(scene, leader)
