@@ -1,12 +1,12 @@
 /**
  * Runs this node's replicas in a cluster: connects `core/node/HostedReplicas` to the actors, the sockets and time.
  *
- * A leader's append request goes to its partition as it arrives, because its bytes are only borrowed. A follower's
+ * A leader's records go to their partitions as they arrive, because their bytes are only borrowed. A follower's
  * response goes to the batch proposer. The state machines' outputs are processed at the end of the batch proposer's
- * round, and each peer's `Replicator` then sends the append requests of all partitions together.
+ * round, and each peer's `Replicator` then sends one proposal, and any append requests, for all partitions.
  *
- * Memory per peer is bounded: if a peer stops reading, `CatchUpThrottle` stops reading the logs for it. Incoming append
- * requests that cannot be accepted yet wait in `AppendQueue`.
+ * Memory per peer is bounded: if a peer stops reading, proposals stop at `proposedBytesMax`, and `CatchUpThrottle` stops
+ * reading the logs for it. Incoming append requests that cannot be accepted yet wait in `AppendQueue`.
  */
 
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"

@@ -182,6 +182,7 @@ describe.each([0, 1])("revision %i", (revision) => {
     Effect.gen(function* () {
       const { one } = yield* startPair(revision)
       // The ids of a TxnOffsetCommit request and of a record batch, as they are decoded.
+      // `Reader.int64` returns a bigint beyond 2^53, although its type says number.
       for (const id of [(2n ** 60n) as unknown as number, -(2 ** 60)])
         expect(yield* one.ask(2, about(id))).toEqual([ErrorCode.INVALID_PRODUCER_ID_MAPPING])
     })

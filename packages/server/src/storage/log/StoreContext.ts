@@ -68,7 +68,7 @@ export interface LogView {
   readonly manifest: ReadonlyLogManifest
   readonly segments: Segments
   readonly producers: ProducerState
-  /** Whether nobody is expected to read new data soon, so that it need not stay in the page cache. */
+  /** Whether new data is unlikely to be read soon, so that it need not stay in the page cache. */
   readonly isUnread: boolean
   /** Fails the replica if `error` shows that stored bytes are damaged. */
   readonly failIfDamaged: (error: unknown) => void
