@@ -27,7 +27,7 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(CORE, 3, "raft", "log"),
   ...at(CORE, 4, "replication", "coordinator", "share"),
   ...at(CORE, 5, "metadata"),
-  ...at(CORE, 6, "controller", "group", "transaction"),
+  ...at(CORE, 6, "archive", "controller", "group", "transaction"),
   ...at(CORE, 7, "node", "peer", "admin", "testing"),
   ...at(SCHEMAS, 0, "model"),
   ...at(SCHEMAS, 1, "avro", "json", "protobuf"),
@@ -40,7 +40,7 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(SERVER, 10, "metadata"),
   ...at(SERVER, 11, "replication", "quota", "access", "security"),
   ...at(SERVER, 12, "cluster", "coordinator", "share"),
-  ...at(SERVER, 13, "handlers", "admin", "registry", "salvage"),
+  ...at(SERVER, 13, "handlers", "admin", "registry", "salvage", "archive"),
   ...at(SERVER, 14, "Layers.ts", "SchemaRegistry.ts", "Telemetry.ts", "Standalone.ts", "Cluster.ts"),
   ...at(SERVER, 15, "testing"),
   { path: CLI, layer: 16 }

@@ -1,0 +1,64 @@
+/** What an archive contains as of one journal entry: the result of applying a checkpoint and the entries after it. */
+import { assert } from "../base/Assert.ts"
+import type { ClusterState } from "./ClusterState.ts"
+import type { Entry, Extent, LogChange } from "./Format.ts"
+
+export interface LogName {
+  readonly topicId: string
+  readonly partition: number
+}
+
+/** The extents cover the offsets from `startOffset` to `endOffsetOf(log)`, in order and without gaps. */
+export type ArchivedLog = Omit<LogChange, "replaces">
+
+export const logKey = ({ topicId, partition }: LogName): string => `${topicId}/${partition}`
+
+export const endOffsetOf = ({ startOffset, extents }: ArchivedLog): number => extents.at(-1)?.endOffset ?? startOffset
+
+export const bytesOf = (extents: ReadonlyArray<Extent>): number => extents.reduce((sum, { bytes }) => sum + bytes, 0)
+
+/** Returns whether the extents cover the log from its start, without a gap or an overlap. */
+export const isContiguous = ({ startOffset, extents }: ArchivedLog): boolean =>
+  extents.every(({ baseOffset }, i) => (i === 0 ? baseOffset <= startOffset : baseOffset === extents[i - 1]!.endOffset))
+
+export const applyChange = (log: ArchivedLog, { replaces, ...change }: LogChange): ArchivedLog => {
+  const extents: Array<Extent> = []
+  let next = 0
+  for (const old of replaces === true ? [] : log.extents) {
+    while (next < change.extents.length && change.extents[next]!.baseOffset < old.endOffset)
+      extents.push(change.extents[next++]!)
+    if ((extents.at(-1)?.endOffset ?? 0) <= old.baseOffset) extents.push(old)
+  }
+  const all = extents.concat(change.extents.slice(next))
+  return { ...change, extents: all.filter(({ endOffset }) => endOffset > change.startOffset) }
+}
+
+export class Catalog {
+  #state: ClusterState | undefined
+  readonly #logs = new Map<string, ArchivedLog>()
+
+  get isEmpty(): boolean {
+    return this.#state === undefined
+  }
+  get state(): ClusterState {
+    assert(this.#state !== undefined, "the first entry of a journal must have the cluster's state")
+    return this.#state
+  }
+  /** The logs that have ever changed. */
+  get logs(): ReadonlyArray<ArchivedLog> {
+    return [...this.#logs.values()]
+  }
+
+  /** A log that no entry has named is empty. */
+  log({ topicId, partition }: LogName): ArchivedLog {
+    return this.#logs.get(logKey({ topicId, partition })) ?? { topicId, partition, startOffset: 0, extents: [] }
+  }
+
+  apply({ state, logs }: Entry): void {
+    for (const change of logs) this.#logs.set(logKey(change), applyChange(this.log(change), change))
+    if (state === undefined) return
+    this.#state = state
+    const topicIds = new Set(state.topics.map(({ topicId }) => topicId))
+    for (const [key, { topicId }] of this.#logs) if (!topicIds.has(topicId)) this.#logs.delete(key)
+  }
+}

@@ -1,0 +1,70 @@
+/** The documents in an archive (docs/internals/archive.md). Each is stored as gzipped JSON, with the format number. */
+import * as Schema from "effect/Schema"
+import { ClusterState } from "./ClusterState.ts"
+
+const { Array: List, Boolean: Flag, Int, optionalKey, String: Text, Struct } = Schema
+
+export const ARCHIVE_FORMAT = 1
+
+/** The history of one cluster. A restored cluster starts its own, so it never changes the one that it came from. */
+export const Timeline = Struct({
+  id: Text,
+  clusterId: Text,
+  /** The timeline that this one continues. */
+  parent: optionalKey(Text)
+})
+export type Timeline = typeof Timeline.Type
+
+export const OpenTransaction = Struct({ producerId: Int, firstOffset: Int })
+export type OpenTransaction = typeof OpenTransaction.Type
+
+/** `lastOffset` is the offset of the abort marker. */
+export const AbortedTransaction = Struct({ producerId: Int, firstOffset: Int, lastOffset: Int })
+export type AbortedTransaction = typeof AbortedTransaction.Type
+
+/** Consecutive batches of one log, stored together in a pack. The first batch may start below `baseOffset`. */
+export const Extent = Struct({
+  baseOffset: Int,
+  endOffset: Int,
+  /** The leader epoch of the last offset. */
+  epoch: Int,
+  maxTimestamp: Schema.Finite,
+  pack: Text,
+  packBytes: Int,
+  position: Int,
+  bytes: Int,
+  crc32c: Int,
+  /** The transactions whose abort marker is in this extent. */
+  aborted: optionalKey(List(AbortedTransaction)),
+  /** The transactions that are open at `endOffset`. */
+  open: optionalKey(List(OpenTransaction))
+})
+export type Extent = typeof Extent.Type
+
+export const LogChange = Struct({
+  topicId: Text,
+  partition: Int,
+  startOffset: Int,
+  /** Whether all earlier extents are dropped. Otherwise each new extent replaces those that it overlaps. */
+  replaces: optionalKey(Flag),
+  extents: List(Extent),
+  /** The producers whose open transaction was decided as committed. All other open transactions count as aborted. */
+  committing: optionalKey(List(Int)),
+  /** If the log could not be archived up to the entry's time: the time at which it last was, or 0. */
+  behindSinceMs: optionalKey(Int),
+  /** Identifies the files that a compacted log's copy began with. Only the archiver reads it. */
+  source: optionalKey(Text)
+})
+export type LogChange = typeof LogChange.Type
+
+/** A journal entry has what changed since its parent. A checkpoint has the same form, and starts from nothing. */
+export const Entry = Struct({
+  /** The entry's own name, so that a misplaced object is detected. */
+  name: Text,
+  /** Logs of topics that a new state lacks are dropped. */
+  state: optionalKey(ClusterState),
+  logs: List(LogChange),
+  /** No later entry adds an extent from a pack with a lower sequence number. */
+  packsFrom: Int
+})
+export type Entry = typeof Entry.Type

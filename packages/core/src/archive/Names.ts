@@ -1,0 +1,56 @@
+/** The keys of an archive's objects (docs/internals/archive.md). No key is ever written with two different contents. */
+
+/**
+ * - `point`: the entry completes a consistent restore point.
+ * - `partial`: it completes a point that lacks the newest records of some logs, and so may have part of a transaction.
+ * - `progress`: it only records uploads toward the next point.
+ */
+export type EntryKind = "point" | "partial" | "progress"
+
+/** The name of a journal entry. A listing alone is enough to follow the journal and to find a point by its time. */
+export interface EntryName {
+  /** 1 for the first entry of a timeline. */
+  readonly sequence: number
+  /** Nothing in the entry happened after this time. */
+  readonly timeMs: number
+  readonly kind: EntryKind
+  /** The archiver that wrote the entry. */
+  readonly writer: string
+  readonly id: string
+  /** The id of the previous entry, or `NO_PARENT`. */
+  readonly parent: string
+}
+
+export const NO_PARENT = "0"
+export const TIMELINES = "timelines/"
+export type Folder = "journal" | "checkpoints" | "packs"
+
+const ENTRY_NAME = /^(\d{12})-(\d+)-(point|partial|progress)-([0-9a-f]+)-([0-9a-f]+)-([0-9a-f]+)$/
+const PACK_NAME = /^(\d{12})-[0-9a-f]+$/
+const TIMELINE_ID = /^[0-9a-f]{16}$/
+
+/** Names start with this, so that they sort by sequence number. */
+export const sequenceText = (sequence: number): string => String(sequence).padStart(12, "0")
+
+export const keyOf = (timeline: string, folder: Folder, name = ""): string => `${timeline}/${folder}/${name}`
+
+export const isTimelineId = (text: string): boolean => TIMELINE_ID.test(text)
+
+export const formatEntryName = ({ sequence, timeMs, kind, writer, id, parent }: EntryName): string =>
+  `${sequenceText(sequence)}-${timeMs}-${kind}-${writer}-${id}-${parent}`
+
+/** Returns undefined for a name that no archiver writes. */
+export const parseEntryName = (text: string): EntryName | undefined => {
+  const [, sequence, timeMs, kind, writer = "", id = "", parent = ""] = ENTRY_NAME.exec(text) ?? []
+  if (sequence === undefined) return undefined
+  return { sequence: Number(sequence), timeMs: Number(timeMs), kind: kind as EntryKind, writer, id, parent }
+}
+
+/** `sequence` is the number of the next entry at the time of the upload. */
+export const packName = (sequence: number, id: string): string => `${sequenceText(sequence)}-${id}`
+
+/** Returns undefined for a name that no uploader writes. */
+export const sequenceOfPack = (name: string): number | undefined => {
+  const match = PACK_NAME.exec(name)
+  return match === null ? undefined : Number(match[1])
+}

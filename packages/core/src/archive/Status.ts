@@ -1,0 +1,19 @@
+/** How current a cluster's archive is. */
+import * as Schema from "effect/Schema"
+
+const { Finite, NullOr, String: Text, Struct } = Schema
+
+export const ArchiveStatus = Struct({
+  location: Text,
+  timeline: NullOr(Text),
+  /** The time of the newest restore point. An idle cluster makes no new points. */
+  pointTimeMs: NullOr(Finite),
+  /** The archive has everything that was committed longer ago than this. Null if it has never been complete. */
+  lagMs: NullOr(Finite),
+  lagMaxMs: Finite,
+  /** The size of the records in the newest point. */
+  bytes: Finite,
+  /** Why the archive is not current, and what to do. */
+  problem: NullOr(Text)
+})
+export type ArchiveStatus = typeof ArchiveStatus.Type

@@ -1,0 +1,20 @@
+/** What the rest of a node knows about its archive. This is the only module of the folder that every node loads. */
+import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import { Context, type Effect } from "effect"
+
+export interface ArchiveService {
+  /** Returns the last status that this node has learned. Its lag keeps growing if the archiver is silent. */
+  readonly status: () => ArchiveStatus
+  /**
+   * Completes when the archive has everything that was committed before the call. Fails with the reason if an attempt
+   * fails. It has no timeout.
+   */
+  readonly sync: Effect.Effect<ArchiveStatus, string>
+  /** This node's totals since its start. */
+  readonly totals: { readonly requests: number; readonly failedRequests: number; readonly uploadedBytes: number }
+}
+
+/** Undefined if the node has no archive. */
+export const Archive: Context.Reference<ArchiveService | undefined> = Context.Reference("chronik/Archive", {
+  defaultValue: (): ArchiveService | undefined => undefined
+})
