@@ -1,0 +1,122 @@
+/** Lists an archive's timelines and entries, and builds the catalog as of an entry. */
+import { Catalog, isContiguous } from "@chronik-effect/core/archive/Catalog.ts"
+import { Entry, Timeline } from "@chronik-effect/core/archive/Format.ts"
+import {
+  type EntryName,
+  formatEntryName,
+  isTimelineId,
+  keyOf,
+  parseEntryName,
+  sequenceText,
+  TIMELINES
+} from "@chronik-effect/core/archive/Names.ts"
+import { Array as Arrays, Effect } from "effect"
+import type { ObjectStore, StoredObject, StoreError } from "../objects/ObjectStore.ts"
+import { type ArchiveError, damaged, getDocument } from "./Documents.ts"
+
+type EntryFolder = "journal" | "checkpoints"
+
+const CONCURRENT_READS = 16
+
+/** Visits the objects below `prefix` in order, by their names without it, until `visit` returns "stop". */
+export const forEachObject = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  prefix: string,
+  afterName: string | undefined,
+  visit: (name: string, object: StoredObject) => unknown
+): Effect.fn.Return<void, StoreError> {
+  let after = afterName === undefined ? undefined : prefix + afterName
+  while (true) {
+    const { objects, hasMore } = yield* store.list(prefix, after)
+    for (const object of objects) if (visit(object.key.slice(prefix.length), object) === "stop") return
+    if (!hasMore) return
+    after = objects.at(-1)!.key
+  }
+})
+
+export const readTimelines = Effect.fnUntraced(function* (
+  store: ObjectStore
+): Effect.fn.Return<ReadonlyArray<Timeline>, ArchiveError | StoreError> {
+  const ids: Array<string> = []
+  yield* forEachObject(store, TIMELINES, undefined, (name) => isTimelineId(name) && ids.push(name))
+  return yield* Effect.forEach(ids, (id) => getDocument(store, TIMELINES + id, Timeline), {
+    concurrency: CONCURRENT_READS
+  })
+})
+
+/** Returns the names with sequence numbers from `first` to `last`, in order. Several may have the same number. */
+export const listEntries = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  folder: EntryFolder,
+  first = 0,
+  last: number = Number.POSITIVE_INFINITY
+): Effect.fn.Return<ReadonlyArray<EntryName>, StoreError> {
+  const names: Array<EntryName> = []
+  yield* forEachObject(store, keyOf(timeline, folder), sequenceText(first), (text) => {
+    const name = parseEntryName(text)
+    return name !== undefined && (name.sequence > last ? "stop" : names.push(name))
+  })
+  return names
+})
+
+export const readEntry = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  folder: EntryFolder,
+  name: EntryName
+): Effect.fn.Return<Entry, ArchiveError | StoreError> {
+  const key = keyOf(timeline, folder, formatEntryName(name))
+  const entry = yield* getDocument(store, key, Entry)
+  return entry.name === formatEntryName(name) ? entry : yield* damaged(store, key, "has another object's contents")
+})
+
+export interface LoadedCatalog {
+  readonly catalog: Catalog
+  /** The checkpoint that the catalog was built on. */
+  readonly checkpoint: EntryName | undefined
+}
+
+const loadFrom = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  checkpoint: EntryName | undefined,
+  last: EntryName
+): Effect.fn.Return<LoadedCatalog, ArchiveError | StoreError> {
+  const catalog = new Catalog()
+  const base = checkpoint?.sequence ?? 0
+  const listed = yield* listEntries(store, timeline, "journal", base + 1, last.sequence)
+  const byId = new Map([...listed, last].map((name) => [name.id, name]))
+  const journal = keyOf(timeline, "journal")
+  const chain: Array<EntryName> = []
+  let { id } = last
+  for (let sequence = last.sequence; sequence > base; sequence--) {
+    const name = byId.get(id)
+    if (name?.sequence !== sequence) return yield* damaged(store, journal, `lacks entry ${sequence}`)
+    chain.push(name)
+    id = name.parent
+  }
+  if (checkpoint !== undefined) {
+    if (id !== checkpoint.id) return yield* damaged(store, journal, `does not continue checkpoint ${base}`)
+    catalog.apply(yield* readEntry(store, timeline, "checkpoints", checkpoint))
+  }
+  const read = (name: EntryName) => readEntry(store, timeline, "journal", name)
+  for (const names of Arrays.chunksOf(chain.reverse(), CONCURRENT_READS))
+    for (const entry of yield* Effect.forEach(names, read, { concurrency: "unbounded" })) catalog.apply(entry)
+  if (catalog.isEmpty || !catalog.logs.every(isContiguous))
+    return yield* damaged(store, journal, `describes an incomplete state in entry ${last.sequence}`)
+  return { catalog, checkpoint }
+})
+
+/** Returns the catalog as of an entry. If the nearest checkpoint is damaged, the one before it gives the same result. */
+export const loadCatalog = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  last: EntryName
+): Effect.fn.Return<LoadedCatalog, ArchiveError | StoreError> {
+  const checkpoints = yield* listEntries(store, timeline, "checkpoints", 0, last.sequence)
+  const from = (index: number) => loadFrom(store, timeline, checkpoints.at(index), last)
+  return yield* Effect.catchTag(from(-1), "ArchiveError", (error) =>
+    checkpoints.length === 0 ? Effect.fail(error) : Effect.catchTag(from(-2), "ArchiveError", () => Effect.fail(error))
+  )
+})
