@@ -11,7 +11,8 @@ import type {
   LogFormat,
   LogLevel,
   NodeConfigValues,
-  PeerSetting
+  PeerSetting,
+  RestoreSetting
 } from "@chronik-effect/server/config/NodeConfig.ts"
 import {
   DEFAULT_ADMIN,
@@ -22,11 +23,12 @@ import {
 import type { Flag } from "../args/Command.ts"
 import { localPath } from "../args/LocalPath.ts"
 import { usage } from "../CliFailure.ts"
+import { ARCHIVE_SETTINGS } from "./ArchiveSettings.ts"
 import { listenerText, readListeners } from "./ListenerText.ts"
 
 /** A node's settings while they are being read. It has only the values that a source has set. */
 export type Draft = {
-  -readonly [Key in Exclude<keyof NodeConfigValues, "broker" | "admin">]?: NodeConfigValues[Key]
+  -readonly [Key in Exclude<keyof NodeConfigValues, "broker" | "admin" | "restore">]?: NodeConfigValues[Key]
 } & {
   /** Broker configs, by Kafka's names. */
   readonly broker: Map<string, string>
@@ -37,6 +39,7 @@ export type Draft = {
   adminPort?: number | "off"
   adminKeyFile?: string
   metricsKeyFile?: string
+  restore?: Partial<RestoreSetting>
 }
 
 export interface Setting extends Flag {
@@ -360,6 +363,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
       draft.broker.set("schema.registry.port", String(readInt(text, where, 0, 65_535, "a port")))
     }
   },
+  ...ARCHIVE_SETTINGS,
   {
     name: "otlp-url",
     value: "URL",

@@ -13,6 +13,7 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts
 import { parse as parseToml, TomlError } from "smol-toml"
 import { usage } from "../CliFailure.ts"
 import { adminOf, avoidListenerPorts } from "./AdminChecks.ts"
+import { archiveOf } from "./ArchiveSettings.ts"
 import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret, lowerSizes } from "./BrokerSettings.ts"
 import { expandHome, injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
@@ -74,13 +75,14 @@ export function resolveSettings(input: SourceInput, compose: ReadonlyArray<Kafka
     adminPort,
     adminKeyFile,
     metricsKeyFile,
+    restore,
     ...resolved
   } = resolution.draft
   if (resolved.dataDir !== undefined) resolved.dataDir = expandHome(resolved.dataDir, input.env)
   const secret = secretsOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "cluster secret"))
   const admin = adminOf(resolution.draft, (file, what) => readFile(expandHome(file, input.env), input, what))
   const values = { ...defaultNodeConfig, ...resolved, ...secret, ...(admin === undefined ? {} : { admin }) }
-  Object.assign(values, peerHostOf(values, resolution.draft), avoidListenerPorts(values))
+  Object.assign(values, peerHostOf(values, resolution.draft), avoidListenerPorts(values), archiveOf(resolution))
   attempt(resolution, () => void resolution.warnings.push(...checkPeers(values)))
   checkListeners(values, resolution)
   throwProblems(resolution)

@@ -1,6 +1,6 @@
 /**
- * Broker configs for the log: the defaults that topics inherit under different names, plus retention, compaction and
- * flushing.
+ * Broker configs for the log: the defaults that topics inherit under different names, plus retention, compaction,
+ * flushing and the archive.
  */
 import { CLUSTER_WIDE, type ConfigDefinition, define, LONG_MAX, NO_EFFECT } from "./ConfigDefinition.ts"
 import { messageBytesProblem } from "./TopicConfig.ts"
@@ -9,6 +9,16 @@ const MIB = 1024 * 1024
 const HOUR_MS = 3_600_000
 
 export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
+  define("archive.lag.max.ms", "int", 10_000, "With --archive, how far a working archive may be behind the cluster.", {
+    min: 100
+  }),
+  define(
+    "archive.retention.ms",
+    "long",
+    168 * HOUR_MS,
+    "With --archive, how far back in time a restore can go. -1 means no limit. The newest point never expires.",
+    { min: -1 }
+  ),
   define("log.cleanup.policy", "list", "delete", "The default for the topic config cleanup.policy.", {
     values: ["compact", "delete"],
     ...CLUSTER_WIDE

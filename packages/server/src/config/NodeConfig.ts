@@ -81,6 +81,16 @@ export interface DevCluster {
   }>
 }
 
+/** The point of an archive that a new cluster starts from. */
+export interface RestoreSetting {
+  /** A bucket URL or a directory. */
+  readonly from: string
+  /** Default: the newest point. */
+  readonly atMs?: number | undefined
+  /** Default: the timeline that continues all others. */
+  readonly timeline?: string | undefined
+}
+
 /** A node's settings, from whichever source. */
 interface NodeSettings {
   readonly nodeId: number
@@ -93,6 +103,9 @@ interface NodeSettings {
    * that this node last ran on.
    */
   readonly acceptedLoss?: ReadonlyArray<string> | undefined
+  /** The bucket URL or the directory of the continuous backup. It contains no credential. */
+  readonly archive?: string | undefined
+  readonly restore?: RestoreSetting | undefined
   /** The address to bind: an IP address or a host name. */
   readonly host: string
   /** 0 picks a free port. */
