@@ -37,6 +37,7 @@ export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => 
     case "PutDelegationToken":
     case "RemoveDelegationTokens":
     case "SetFeature":
+    case "CompareAndSet":
       return "quorum"
     default:
       return unreachable(command)

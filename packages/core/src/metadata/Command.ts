@@ -187,6 +187,14 @@ export interface SetFeature extends Identified {
   readonly level: number
 }
 
+/** Changes a variable of the image, or is rejected unless the variable is `expected`. Null stands for no value. */
+export interface CompareAndSet extends Identified {
+  readonly _tag: "CompareAndSet"
+  readonly name: string
+  readonly expected: string | null
+  readonly value: string | null
+}
+
 /** Creates ACLs. Existing ACLs are left unchanged. */
 export interface CreateAcls extends Identified {
   readonly _tag: "CreateAcls"
@@ -239,4 +247,5 @@ export type Command =
   | AlterClientQuotas
   | AllocateProducerIds
   | SetFeature
+  | CompareAndSet
   | SecurityCommand

@@ -61,7 +61,8 @@ const TAG = {
   AlterScramCredentials: 14,
   PutDelegationToken: 15,
   RemoveDelegationTokens: 16,
-  ResetPartition: 17
+  ResetPartition: 17,
+  CompareAndSet: 18
 } as const satisfies Record<Command["_tag"], number>
 
 /** The readable versions by tag. Tags that are not listed have only version 1. */
@@ -123,6 +124,8 @@ const fieldsOf = (command: Command): ReadonlyArray<unknown> => {
       return [command.nodeId, command.count]
     case "SetFeature":
       return [command.name, command.level]
+    case "CompareAndSet":
+      return [command.name, command.expected, command.value]
     case "CreateAcls":
     case "DeleteAcls":
     case "AlterScramCredentials":
@@ -246,6 +249,8 @@ const commandOf = (tag: number, row: Row): Command => {
       return { _tag: "AllocateProducerIds", nodeId: row.number(), count: row.number() }
     case TAG.SetFeature:
       return { _tag: "SetFeature", name: row.string(), level: row.number() }
+    case TAG.CompareAndSet:
+      return compareAndSetOf(row)
     case TAG.CreateAcls:
       return { _tag: "CreateAcls", acls: row.array(aclOf) }
     case TAG.DeleteAcls:
@@ -299,6 +304,13 @@ const resetOf = (row: Row): Command => ({
   expectedConfigVersion: row.number(),
   node: row.number(),
   directoryId: row.string()
+})
+
+const compareAndSetOf = (row: Row): Command => ({
+  _tag: "CompareAndSet",
+  name: row.string(),
+  expected: row.nullable(() => row.string()),
+  value: row.nullable(() => row.string())
 })
 
 const changeOf = (row: Row): ConfigChange => ({

@@ -15,7 +15,7 @@ const LISTENER = "chronik-commands"
  * A command, or a new field of a command. `JointQuorum` stands for `PartitionOp.pending`, and `ShareGroups` for the
  * configs, records and peer messages of share groups.
  */
-type GatedCommand = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition" | "ShareGroups"
+type GatedCommand = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition" | "ShareGroups" | "CompareAndSet"
 
 /**
  * The level that each command requires. Each release that adds commands raises the level. The first release advertises
@@ -29,7 +29,8 @@ const LEVEL_OF: Readonly<Record<GatedCommand, number>> = {
   RemoveDelegationTokens: 1,
   JointQuorum: 2,
   ResetPartition: 2,
-  ShareGroups: 3
+  ShareGroups: 3,
+  CompareAndSet: 4
 }
 
 export const KNOWN_COMMANDS: EndpointImage = {

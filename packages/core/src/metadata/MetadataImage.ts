@@ -148,6 +148,8 @@ export interface MetadataFields {
   /** Keyed by token id. */
   readonly delegationTokens: HashMap.HashMap<string, DelegationToken>
   readonly features: ReadonlyMap<string, number>
+  /** The few values that `CompareAndSet` changes. No delta reports them. */
+  readonly variables: ReadonlyMap<string, string>
   readonly nextProducerId: number
   readonly nextLogId: number
   readonly commands: HashMap.HashMap<string, AppliedCommand>
@@ -197,6 +199,9 @@ export class MetadataImage {
   }
   get features(): ReadonlyMap<string, number> {
     return this.fields.features
+  }
+  get variables(): ReadonlyMap<string, string> {
+    return this.fields.variables
   }
   get nextProducerId(): number {
     return this.fields.nextProducerId
@@ -274,6 +279,7 @@ export const emptyImage = (clusterId: string): MetadataImage =>
     scramUsers: HashMap.empty(),
     delegationTokens: HashMap.empty(),
     features: new Map(),
+    variables: new Map(),
     nextProducerId: 0,
     nextLogId: 1,
     commands: HashMap.empty(),

@@ -13,7 +13,7 @@
 import { HashMap } from "effect"
 import { assert, unreachable } from "../base/Assert.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import type { Command, CreatePartitions, CreateTopic, DeleteTopic } from "./Command.ts"
+import type { Command, CompareAndSet, CreatePartitions, CreateTopic, DeleteTopic } from "./Command.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "./MetadataDelta.ts"
 import {
   type CommandResult,
@@ -111,9 +111,21 @@ const apply = (image: MetadataImage, command: Command, endOffset: number): Outco
       const features = new Map(image.features).set(command.name, command.level)
       return { fields: { features }, delta: EMPTY_DELTA, result: APPLIED }
     }
+    case "CompareAndSet":
+      return compareAndSet(image, command)
     default:
       return unreachable(command)
   }
+}
+
+const compareAndSet = (image: MetadataImage, { name, expected, value }: CompareAndSet): Outcome => {
+  if ((image.variables.get(name) ?? null) !== expected) {
+    return rejected(ErrorCode.INVALID_UPDATE_VERSION, `Another request has changed the variable '${name}'.`)
+  }
+  const variables = new Map(image.variables)
+  if (value === null) variables.delete(name)
+  else variables.set(name, value)
+  return { fields: { variables }, delta: EMPTY_DELTA, result: APPLIED }
 }
 
 // --- topics

@@ -1,10 +1,10 @@
 /**
  * The binary encoding of a whole metadata image: one positional msgpack array, `[version, clusterId, offset,
  * nextLogId, nextProducerId, brokers, brokerConfigs, features, topics, commands, groupConfigs, clientMetrics,
- * clientQuotas, acls, scramUsers, delegationTokens]`.
+ * clientQuotas, acls, scramUsers, delegationTokens, variables]`.
  *
- * Version 1 has no replica directories, version 2 ends after `commands`, and version 3 ends after `clientQuotas`. As
- * long as there are no ACLs, users or tokens, version 3 is written, so that nodes of the first release can read it.
+ * Version 1 has no replica directories, version 2 ends after `commands`, version 3 after `clientQuotas`, and version 4 after
+ * `delegationTokens`. The lowest version from 3 that holds the image is written, so that nodes of older releases can read it.
  * Those nodes ignore the optional trailing fields: a partition's `addedAt` and `move`, and a topic's list of `uncleanAt`.
  *
  * Everything is sorted by id or name, so equal images have equal bytes on every node. `server/metadata/SnapshotFile`
@@ -29,13 +29,19 @@ import type { ReassignmentState } from "./ReassignmentState.ts"
 import { NO_LEARNERS } from "./Replicas.ts"
 import { aclOf, packAcl, packScram, packToken, scramOf, tokenOf } from "./SecurityCodec.ts"
 
-const VERSION = 4
+const VERSION = 5
+const VERSION_WITHOUT_VARIABLES = 4
 const VERSION_WITHOUT_SECURITY = 3
 
 export const encodeSnapshot = (image: MetadataImage): Uint8Array => {
-  const { acls, scramUsers, delegationTokens } = image
+  const { acls, scramUsers, delegationTokens, variables } = image
+  if (variables.size > 0) return pack([...rowOf(image, VERSION), ...securityOf(image), sorted(variables)])
   const hasNoSecurity = HashMap.isEmpty(acls) && HashMap.isEmpty(scramUsers) && HashMap.isEmpty(delegationTokens)
-  return pack(hasNoSecurity ? rowOf(image, VERSION_WITHOUT_SECURITY) : [...rowOf(image, VERSION), ...securityOf(image)])
+  return pack(
+    hasNoSecurity
+      ? rowOf(image, VERSION_WITHOUT_SECURITY)
+      : [...rowOf(image, VERSION_WITHOUT_VARIABLES), ...securityOf(image)]
+  )
 }
 
 const rowOf = (image: MetadataImage, version: number): ReadonlyArray<unknown> => [
@@ -156,6 +162,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   const acls = hasSecurity ? row.array(aclOf) : []
   const scramUsers = hasSecurity ? row.array(scramUserOf) : []
   const tokens = hasSecurity ? row.array(tokenOf) : []
+  const variables = version >= 5 ? row.array(pairOf) : []
   return new MetadataImage({
     ...empty.fields,
     offset,
@@ -170,6 +177,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
     scramUsers: HashMap.fromIterable(scramUsers),
     delegationTokens: HashMap.fromIterable(tokens.map((token) => [token.tokenId, token])),
     features: new Map(features),
+    variables: new Map(variables),
     topicsByName: HashMap.fromIterable(topics.map((topic) => [topic.name, topic])),
     topicsById: HashMap.fromIterable(topics.map((topic) => [topic.topicId, topic])),
     normalizedNames: HashMap.fromIterable(topics.map((topic) => [normalizedName(topic.name), topic.name])),

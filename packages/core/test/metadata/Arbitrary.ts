@@ -147,6 +147,13 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     count: fc.integer({ min: 1, max: 1000 })
   }),
   fc.record({
+    _tag: fc.constant("CompareAndSet" as const),
+    commandId,
+    name: fc.constantFrom("a", "b"),
+    expected: fc.constantFrom(null, "x"),
+    value: fc.constantFrom(null, "", "x")
+  }),
+  fc.record({
     _tag: fc.constant("SetFeature" as const),
     commandId,
     name: fc.constantFrom("f", "g"),

@@ -138,7 +138,7 @@ describe("snapshots", () => {
   it("are rejected when damaged or of another version", () => {
     const bytes = encodeSnapshot(emptyImage("c"))
     expect(() => decodeSnapshot(bytes.slice(0, 5))).toThrow(MetadataFormatError)
-    expect(() => decodeSnapshot(pack([5, "c"]))).toThrow(/version 5/)
+    expect(() => decodeSnapshot(pack([6, "c"]))).toThrow(/version 6/)
     expect(() => decodeSnapshot(pack([0, "c"]))).toThrow(/version 0/)
     expect(() => decodeSnapshot(pack(["x"]))).toThrow(MetadataFormatError)
   })
@@ -285,6 +285,7 @@ describe("command bytes", () => {
     ],
     [{ _tag: "AllocateProducerIds", nodeId: 1, count: 1000 }, "950901c001cd03e8"],
     [{ _tag: "SetFeature", name: "f", level: 1 }, "950a01c0a16601"],
+    [{ _tag: "CompareAndSet", name: "v", expected: null, value: "x" }, "961201c0a176c0a178"],
     [
       { _tag: "ResetPartition", topicId: "t", partition: 1, expectedConfigVersion: 2, node: 3, directoryId: "d" },
       "981101c0a174010203a164"
