@@ -1,0 +1,34 @@
+/** Opens the object store at a location. */
+import { Effect, type Scope } from "effect"
+import { makeDirectoryStore } from "./DirectoryStore.ts"
+import { isValidKey, parseLocation } from "./Location.ts"
+import { type ObjectStore, StoreError } from "./ObjectStore.ts"
+
+const rejected = (message: string): StoreError => new StoreError({ reason: "rejected", message })
+
+/** Checks the settings, but makes no request. `environment` has the variables of the process. */
+export const openStore = (
+  location: string,
+  _environment: Readonly<Record<string, string | undefined>>
+): Effect.Effect<ObjectStore, StoreError, Scope.Scope> =>
+  Effect.gen(function* () {
+    const parsed = yield* Effect.fromResult(parseLocation(location))
+    if (parsed._tag === "Directory") return makeDirectoryStore(parsed.path)
+    return yield* Effect.fail("Buckets are not supported.")
+  }).pipe(Effect.mapBoth({ onFailure: rejected, onSuccess: confined }))
+
+/** Keys can come from stored documents, so none may lead out of the store. */
+const confined = (store: ObjectStore): ObjectStore => {
+  const invalid = (keys: ReadonlyArray<string>): Effect.Effect<never, StoreError> | undefined => {
+    const key = keys.find((key) => !isValidKey(key))
+    if (key === undefined) return undefined
+    return Effect.fail(rejected(`${JSON.stringify(key)} is not a valid name for an object in ${store.location}.`))
+  }
+  return {
+    location: store.location,
+    put: (key, chunks, crc32c) => invalid([key]) ?? store.put(key, chunks, crc32c),
+    get: (key, range) => invalid([key]) ?? store.get(key, range),
+    list: (prefix, after) => invalid(prefix === "" ? [] : [prefix.slice(0, -1)]) ?? store.list(prefix, after),
+    remove: (keys) => invalid(keys) ?? store.remove(keys)
+  }
+}
