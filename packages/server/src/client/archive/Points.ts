@@ -1,0 +1,191 @@
+/** Chooses the restore point for a time. It never guesses between timelines, and never falls back to older data. */
+import type { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
+import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
+import { type EntryName, keyOf, sequenceOfPack, sequenceText, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import { Clock, Effect } from "effect"
+import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { ArchiveError, damaged } from "./Documents.ts"
+import { type History, readHistory } from "./History.ts"
+import { listEntries, loadCatalog, readTimelines } from "./Journal.ts"
+
+export interface PointRequest {
+  /** Default: the newest point. */
+  readonly atMs?: number | undefined
+  /** Default: the newest descendant that has a point, or its ancestor for an earlier time. */
+  readonly timeline?: string | undefined
+}
+
+export interface ChosenPoint {
+  /** The timeline's id. */
+  readonly timeline: string
+  readonly name: EntryName
+  readonly catalog: Catalog
+  readonly warnings: ReadonlyArray<string>
+}
+
+export interface TimelineHistory extends Timeline, History {}
+
+type Timelines = ReadonlyArray<TimelineHistory>
+
+const TIME_FLAG = "--at (for serve, --restore-at)"
+const TIMELINE_FLAG = "--timeline (for serve, --restore-timeline)"
+const WARNINGS_MAX = 20
+const NEWEST = Number.POSITIVE_INFINITY
+
+const timeText = (ms: number): string => new Date(ms).toISOString()
+
+const rejected = (store: ObjectStore, problem: string): ArchiveError =>
+  new ArchiveError({ reason: "rejected", message: `The archive ${store.location} ${problem}` })
+
+const describe = (timelines: Timelines): string =>
+  timelines
+    .map(({ id, clusterId, parent, oldest, newest }) => {
+      const range = oldest && newest ? `${timeText(oldest.timeMs)} to ${timeText(newest.timeMs)}` : "no point"
+      return `${id} (cluster ${clusterId}, ${range}${parent === undefined ? "" : `, restored from ${parent}`})`
+    })
+    .join("; ")
+
+/** Returns the timelines, oldest first. Fails if the location is no archive. */
+export const readHistories = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  atMs: number = NEWEST
+): Effect.fn.Return<Timelines, ArchiveError | StoreError> {
+  const timelines = yield* readTimelines(store)
+  if (timelines.length === 0) {
+    const isBackup = (yield* store.list("", "manifest")).objects.some(({ key }) => key === "manifest.json")
+    const message = isBackup
+      ? `${store.location} has a backup of the "backup" command, not an archive. Use the "restore" command to verify it or to copy it into a running cluster.`
+      : `There is no archive in ${store.location}. Use the location that the cluster had as --archive, with the same prefix.`
+    return yield* new ArchiveError({ reason: "rejected", message })
+  }
+  const read = (one: Timeline) => Effect.map(readHistory(store, one.id, atMs), (history) => ({ ...one, ...history }))
+  const histories = yield* Effect.forEach(timelines, read, { concurrency: 4 })
+  return histories.sort((a, b) => (a.first?.timeMs ?? Number.MAX_VALUE) - (b.first?.timeMs ?? Number.MAX_VALUE))
+})
+
+/** Returns the ids of the timelines that have a folder, with at most one request per folder. */
+const listFolders = Effect.fnUntraced(function* (store: ObjectStore): Effect.fn.Return<Set<string>, StoreError> {
+  const ids = new Set<string>()
+  // Ids are hexadecimal, and "0" is the character after the slash.
+  for (let after = "0"; after < "g"; ) {
+    const { objects, hasMore } = yield* store.list("", after)
+    for (const { key } of objects) if (/^[0-9a-f]{16}\/(checkpoints|journal)\//.test(key)) ids.add(key.slice(0, 16))
+    after = hasMore ? objects.at(-1)!.key.replace(/\/.*/s, "0") : "g"
+  }
+  return ids
+})
+
+/** Returns the timeline and its ancestors, newest first. */
+const lineageOf = (timeline: TimelineHistory, all: Timelines): Timelines => {
+  const others = all.filter((other) => other !== timeline)
+  const parent = others.find(({ id }) => id === timeline.parent)
+  return parent === undefined ? [timeline] : [timeline, ...lineageOf(parent, others)]
+}
+
+const mayHavePoint = ({ newest, missing }: History): boolean => (newest ?? missing) !== undefined
+
+/** Returns the timelines with points, newest first, if each began after the one that it continues had ended. */
+const singleLine = (all: Timelines): Timelines | undefined => {
+  const count = all.filter(mayHavePoint).length
+  const line = all.map((one) => lineageOf(one, all).filter(mayHavePoint)).find(({ length }) => length === count)
+  return line?.every((parent, i) => i === 0 || parent.head!.timeMs <= line[i - 1]!.first!.timeMs) ? line : undefined
+}
+
+/** Returns the timeline of the line that was current at the time, unless that part of it has expired. */
+const timelineAt = (line: Timelines, atMs: number): TimelineHistory | undefined => {
+  const index = line.findIndex(({ chosen, missing }) => (chosen ?? missing) !== undefined)
+  if (index < 0) return undefined
+  const mayHaveExpired = line.slice(0, index).some(({ first }) => first!.sequence > 1)
+  return mayHaveExpired && atMs > line[index]!.head!.timeMs ? undefined : line[index]
+}
+
+/** A pack is numbered after the newest entry, so it can prove that the end of the journal is lost. */
+const missingAfter = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  { id, head }: TimelineHistory
+): Effect.fn.Return<number | undefined, StoreError> {
+  const [packs, next] = [keyOf(id, "packs"), (head?.sequence ?? 0) + 1]
+  const { objects } = yield* store.list(packs, packs + sequenceText(next + 1))
+  if (!objects.some(({ key }) => sequenceOfPack(key.slice(packs.length)) !== undefined)) return undefined
+  return (yield* listEntries(store, id, "journal", next)).length > 0 ? undefined : next
+})
+
+const behindWarnings = (catalog: Catalog): ReadonlyArray<string> => {
+  const names = new Map(catalog.state.topics.map(({ topicId, name }) => [topicId, name]))
+  const all = catalog.logs.flatMap(({ topicId, partition, behindSinceMs: ms }) => {
+    if (ms === undefined) return []
+    const loss = ms === 0 ? "some or all of its records" : `the records after ${timeText(ms)}`
+    return [`Partition ${partition} of ${names.get(topicId)} could not be archived, so this point may lack ${loss}.`]
+  })
+  const more = all.length - WARNINGS_MAX
+  return more > 1 ? [...all.slice(0, WARNINGS_MAX), `${more} more partitions are behind.`] : all
+}
+
+const chooseTimeline = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  { atMs = NEWEST, timeline }: PointRequest
+): Effect.fn.Return<{ found: TimelineHistory; warnings: Array<string> }, ArchiveError | StoreError> {
+  const folders = timeline === undefined ? yield* listFolders(store) : []
+  const all = yield* readHistories(store, atMs)
+  for (const folder of folders)
+    if (!all.some(({ id }) => id === folder)) return yield* damaged(store, TIMELINES + folder, "is missing")
+  const named = all.filter(({ id }) => id === (timeline ?? id))
+  if (named.length === 0) return yield* rejected(store, `has no timeline ${timeline}. It has ${describe(all)}.`)
+  // The cluster's clock may have been ahead of this one.
+  const nowMs = yield* Clock.currentTimeMillis
+  if (atMs !== NEWEST && atMs > Math.max(nowMs, ...all.map(({ head }) => head?.timeMs ?? 0))) {
+    const advice = `It is now ${timeText(nowMs)}. Check the time zone, or omit the time for the newest point.`
+    return yield* rejected(store, `has no point for ${timeText(atMs)}, which is in the future. ${advice}`)
+  }
+  const line = singleLine(named)
+  if (line === undefined) {
+    const problem = "has timelines of clusters that did not follow one another"
+    return yield* rejected(store, `${problem}: ${describe(all)}. Choose one with ${TIMELINE_FLAG}.`)
+  }
+  if (line.length === 0) {
+    const advice = 'If the cluster is running, wait with "archive sync".'
+    return yield* rejected(store, `has no restore point yet, because the first upload has not finished. ${advice}`)
+  }
+  const found = timelineAt(line, atMs)
+  if (found === undefined) {
+    const problem = `has no point for ${timeText(atMs)}, which has expired or is before the oldest point`
+    return yield* rejected(store, `${problem}. Choose a time within ${describe(line)}.`)
+  }
+  const sinceMs = found.head!.timeMs
+  const warnings = named
+    .filter(({ chosen, first }) => chosen === undefined && (first?.timeMs ?? sinceMs + 1) <= atMs)
+    .filter(({ parent, head }) => parent === found.id || (head?.timeMs ?? 0) > sinceMs)
+    .map(({ id }) => `The later timeline ${id} had no point yet, so nothing that its cluster wrote is included.`)
+  return { found, warnings }
+})
+
+export const choosePoint: (
+  store: ObjectStore,
+  request: PointRequest
+) => Effect.Effect<ChosenPoint, ArchiveError | StoreError> = Effect.fnUntraced(
+  function* (store: ObjectStore, request: PointRequest) {
+    const { atMs = NEWEST } = request
+    const { found, warnings } = yield* chooseTimeline(store, request)
+    const { id: timeline, chosen: name, consistent, head } = found
+    const missing = found.missing ?? (atMs > head!.timeMs ? yield* missingAfter(store, found) : undefined)
+    if (name === undefined || missing !== undefined) {
+      const advice = name ? `. To use the point before it, set ${TIME_FLAG} to ${timeText(name.timeMs)}` : ""
+      return yield* damaged(store, keyOf(timeline, "journal"), `lacks entry ${missing}${advice}`)
+    }
+    const time = timeText(name.timeMs)
+    if (name.kind === "partial") {
+      const risk = "may contain part of a transaction, because some partitions could not be archived"
+      const other = consistent ? `, or to ${timeText(consistent.timeMs)} for the last consistent point` : ""
+      if (atMs !== name.timeMs)
+        return yield* rejected(store, `has a point that ${risk}. Set ${TIME_FLAG} to ${time} to accept it${other}.`)
+      warnings.push(`The point of ${time} ${risk}.`)
+    }
+    const { catalog } = yield* Effect.mapError(loadCatalog(store, timeline, name), (error) => {
+      const message = `${error.message} The point of ${time} cannot be read. Try an earlier time with ${TIME_FLAG}.`
+      return error.reason === "damaged" ? new ArchiveError({ reason: "damaged", message }) : error
+    })
+    return { timeline, name, catalog, warnings: [...warnings, ...behindWarnings(catalog)] }
+  },
+  // The sweeper may have deleted an object between its listing and its use.
+  (choose) => Effect.retry(choose, { times: 2, while: ({ reason }) => reason === "damaged" })
+)
