@@ -1,35 +1,143 @@
-/** The part of the metadata that an archive keeps: everything that does not depend on the cluster's nodes. */
+/**
+ * The part of the metadata that an archive keeps: everything that does not depend on the cluster's nodes. Delegation
+ * tokens are left out, because a restore would make revoked tokens valid again.
+ */
 import * as Schema from "effect/Schema"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
-import type { MetadataImage } from "../metadata/MetadataImage.ts"
+import { BROKER_CONFIGS } from "../config/BrokerConfigDefinitions.ts"
+import { topicConfigValue } from "../config/TopicConfig.ts"
+import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
+import { REPLICAS_CONFIG, wantedReplicas } from "../metadata/WantedReplicas.ts"
 
-const { Array: List, Boolean: Flag, Int, String: Text, Struct } = Schema
+const { Array: List, Boolean: Flag, Finite, Int, Literals, NullOr, String: Text, Struct, Tuple } = Schema
 const Configs = Schema.Record(Text, Text)
+export type Configs = typeof Configs.Type
+const NamedConfigs = List(Struct({ name: Text, configs: Configs }))
+const Base64 = Text.check(Schema.isBase64())
 
 export const ArchivedTopic = Struct({
   name: Text,
   topicId: Text,
   internal: Flag,
   partitions: Int,
+  /** The number of replicas that the topic has, or is growing to. */
   replicationFactor: Int,
   configs: Configs
 })
 export type ArchivedTopic = typeof ArchivedTopic.Type
 
-export const ClusterState = Struct({ topics: List(ArchivedTopic) })
+const Credential = Struct({
+  mechanism: Literals([1, 2]),
+  iterations: Int,
+  salt: Base64,
+  storedKey: Base64,
+  serverKey: Base64
+})
+const Acl = Struct({
+  resourceType: Int,
+  patternType: Int,
+  resourceName: Text,
+  principal: Text,
+  host: Text,
+  operation: Int,
+  permission: Int
+})
+const Quota = Struct({
+  entity: List(Tuple([Literals(["user", "client-id", "ip"]), NullOr(Text)])),
+  values: Schema.Record(Text, Finite)
+})
+
+export const ClusterState = Struct({
+  /** The size of the cluster, which limited the replication factors. */
+  nodes: Int,
+  topics: List(ArchivedTopic),
+  /** The values that topics inherited, for the configs that decide which records a topic accepts and keeps. */
+  topicDefaults: Configs,
+  /** The cluster-wide dynamic configs. */
+  brokerConfigs: Configs,
+  groupConfigs: NamedConfigs,
+  clientMetrics: NamedConfigs,
+  users: List(Struct({ name: Text, credentials: List(Credential) })),
+  acls: List(Acl),
+  quotas: List(Quota),
+  features: Schema.Record(Text, Int)
+})
 export type ClusterState = typeof ClusterState.Type
 
-/** Equal states have equal JSON, and an election, a restart or an archive commit does not change it. */
-export const clusterStateOf = (image: MetadataImage, _broker: BrokerConfig): ClusterState => ({
-  topics: [...image.topics()]
-    .filter(({ name }) => name !== "__transaction_state")
-    .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .map(({ name, topicId, internal, partitions, configs }) => ({
-      name,
-      topicId,
-      internal,
-      partitions: partitions.length,
-      replicationFactor: partitions[0]!.replicas.length,
-      configs: Object.fromEntries(configs)
+const INHERITED = [
+  "cleanup.policy",
+  "delete.retention.ms",
+  "max.message.bytes",
+  "message.timestamp.type",
+  "min.compaction.lag.ms",
+  "retention.bytes",
+  "retention.ms"
+]
+
+const toBase64 = Schema.encodeSync(Schema.Uint8ArrayFromBase64)
+
+const sorted = <K, V>(map: Iterable<readonly [K, V]>): ReadonlyArray<readonly [K, V]> =>
+  [...map].sort(([a], [b]) => (a < b ? -1 : 1))
+
+const recordOf = <V>(
+  map: Iterable<readonly [string, V]>,
+  keeps = (_name: string): boolean => true
+): Record<string, V> => Object.fromEntries(sorted(map).filter(([name]) => keeps(name)))
+
+const namedConfigs = (map: MetadataImage["groupConfigs"]): typeof NamedConfigs.Type =>
+  sorted(map).map(([name, configs]) => ({ name, configs: recordOf(configs) }))
+
+/** An unknown key may hold a secret, or belong to a listener or a reassignment of the old nodes. */
+const isPortable = (name: string): boolean => {
+  const definition = BROKER_CONFIGS.get(name)
+  return definition?.mutability === "cluster-wide" && definition.type !== "password"
+}
+
+const replicasOf = ({ target, replicas }: PartitionImage): number => new Set(target.length > 0 ? target : replicas).size
+
+const archivedTopic = ({ name, topicId, internal, partitions, configs }: TopicImage): ArchivedTopic => ({
+  name,
+  topicId,
+  internal,
+  partitions: partitions.length,
+  replicationFactor: partitions.reduce((most, one) => Math.max(most, replicasOf(one)), wantedReplicas({ configs })),
+  configs: recordOf(configs, (key) => key !== REPLICAS_CONFIG && !key.endsWith(".throttled.replicas"))
+})
+
+/**
+ * Returns the state. Equal states have equal JSON, and an election, a restart or an archive commit does not change it,
+ * unless the nodes have different defaults.
+ */
+export const clusterStateOf = (image: MetadataImage, broker: BrokerConfig): ClusterState => ({
+  nodes: image.brokers.size,
+  topics: sorted(image.fields.topicsByName)
+    .filter(([name]) => name !== "__transaction_state")
+    .map(([, topic]) => archivedTopic(topic)),
+  topicDefaults: recordOf(INHERITED.map((name) => [name, topicConfigValue(new Map(), broker, name)!])),
+  brokerConfigs: recordOf(image.brokerConfigs.get("") ?? [], isPortable),
+  groupConfigs: namedConfigs(image.groupConfigs),
+  clientMetrics: namedConfigs(image.clientMetrics),
+  users: sorted(image.scramUsers).map(([name, credentials]) => ({
+    name,
+    credentials: sorted(credentials).map(([mechanism, { iterations, salt, storedKey, serverKey }]) => ({
+      mechanism,
+      iterations,
+      salt: toBase64(salt),
+      storedKey: toBase64(storedKey),
+      serverKey: toBase64(serverKey)
     }))
+  })),
+  acls: sorted(image.acls).map(
+    ([, { resourceType, patternType, resourceName, principal, host, operation, permission }]) => ({
+      resourceType,
+      patternType,
+      resourceName,
+      principal,
+      host,
+      operation,
+      permission
+    })
+  ),
+  quotas: sorted(image.clientQuotas).map(([, { entity, values }]) => ({ entity, values: recordOf(values) })),
+  features: recordOf(image.features)
 })
