@@ -9,6 +9,7 @@ import { Nodes } from "../durability/cluster/Nodes.ts"
 import type { Writer } from "../durability/cluster/Writer.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { PATIENCE_MS } from "../support/DevCluster.ts"
+import { WRITER_PACE_MS } from "../support/ShortRun.ts"
 
 const TOPIC = "orders"
 const THIRD = 2
@@ -31,7 +32,7 @@ beforeAll(async () => {
   nodes = await Nodes.make({ links: false })
   await nodes.start()
   await makeTopic(nodes, TOPIC, 1)
-  writer = (await makeWriters(nodes, TOPIC, 1, 2))[0]!
+  writer = (await makeWriters(nodes, TOPIC, 1, WRITER_PACE_MS))[0]!
   writing = writer.run(stopped.signal)
   writing.catch(() => stopped.abort())
 }, PATIENCE_MS)

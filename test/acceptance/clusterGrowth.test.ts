@@ -18,6 +18,7 @@ import { Writer } from "../durability/cluster/Writer.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
+import { WRITER_PACE_MS } from "../support/ShortRun.ts"
 
 const NODES = 5
 const PARTITIONS = 3
@@ -108,7 +109,8 @@ it(
       }
     }).pipe(Effect.scoped, Effect.runPromise)
     const writers = identities.map(
-      (identity, partition) => new Writer({ topic: TOPIC, topicId, partition }, ports.slice(0, NODES), identity, 2)
+      (identity, partition) =>
+        new Writer({ topic: TOPIC, topicId, partition }, ports.slice(0, NODES), identity, WRITER_PACE_MS)
     )
     const stopped = new AbortController()
     const writing = Promise.all(writers.map((writer) => writer.run(stopped.signal)))

@@ -139,14 +139,15 @@ describe("a node that is killed under load", () => {
   it(
     "loses nothing, and every partition accepts records again while the node is down",
     async () => {
+      const times = isShortRun ? 2 : 4
       const { silences } = await clusterFailover({
         signals: ["SIGKILL"],
-        times: 4,
+        times,
         partitions: 6,
-        paceMs: 5
+        paceMs: isShortRun ? 20 : 5
       })
       // `clusterFailover` waits for every partition and reads all records back. This shows that leaders were killed.
-      expect(silences.of(true).length).toBeGreaterThan(4)
+      expect(silences.of(true).length).toBeGreaterThan(times)
     },
     2 * PATIENCE_MS
   )

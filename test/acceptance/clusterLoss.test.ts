@@ -9,6 +9,7 @@ import { ask, makeWriters, statusOf, untilHealthy } from "../durability/cluster/
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
+import { WRITER_PACE_MS } from "../support/ShortRun.ts"
 
 const TOPIC = "orders"
 /** One partition per pair of nodes. Each node leads one. */
@@ -28,7 +29,7 @@ it(
     await ask(nodes.bootstrap, (client) =>
       createTopic(client, { name: TOPIC, partitions: PARTITIONS, replicationFactor: 2, configs: new Map() })
     )
-    const writers = await makeWriters(nodes, TOPIC, PARTITIONS, 2)
+    const writers = await makeWriters(nodes, TOPIC, PARTITIONS, WRITER_PACE_MS)
     const stopped = new AbortController()
     const writing = Promise.all(writers.map((writer) => writer.run(stopped.signal)))
     writing.catch(() => stopped.abort())

@@ -24,6 +24,7 @@ import { Nodes } from "../durability/cluster/Nodes.ts"
 import { heldByAll } from "../durability/cluster/Produced.ts"
 import type { Writer } from "../durability/cluster/Writer.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
+import { WRITER_PACE_MS } from "../support/ShortRun.ts"
 
 const TOPIC = "orders"
 const PARTITIONS = 2
@@ -51,7 +52,7 @@ beforeAll(async () => {
   nodes = await Nodes.make({ links: false, args: ["--set", often] })
   await nodes.start()
   await makeTopic(nodes, TOPIC, PARTITIONS)
-  writers = await makeWriters(nodes, TOPIC, PARTITIONS, 2)
+  writers = await makeWriters(nodes, TOPIC, PARTITIONS, WRITER_PACE_MS)
   writing = Promise.all(writers.map((writer) => writer.run(stopped.signal)))
   writing.catch(() => stopped.abort())
 }, PATIENCE_MS)

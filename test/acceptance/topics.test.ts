@@ -8,6 +8,9 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { isShortRun } from "../support/ShortRun.ts"
+
+const TOPICS = isShortRun ? 150 : 1_000
 
 let broker: Awaited<ReturnType<typeof startEmbedded>>
 
@@ -27,13 +30,13 @@ const oneRecord = (): Uint8Array => {
 }
 
 describe("topic creation", () => {
-  it("a produce request right after the response always succeeds, 1,000 times", async () => {
+  it(`a produce request right after the response always succeeds, ${TOPICS} times`, async () => {
     await run(
       Effect.gen(function* () {
         const kafka = yield* client
         const connection = yield* kafka.dedicated({ host: broker.host, port: broker.port })
         const batch = oneRecord()
-        for (let i = 0; i < 1_000; i++) {
+        for (let i = 0; i < TOPICS; i++) {
           const name = `created-${i}`
           yield* createTopic(kafka, { name, partitions: 2 })
           const { topicId } = yield* kafka.topic(name)

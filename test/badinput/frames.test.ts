@@ -20,6 +20,7 @@ import fc from "fast-check"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
+import { isShortRun } from "../support/ShortRun.ts"
 import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { ConnectionClosed, Peer } from "./Peer.ts"
 import { batchOf, createTopic, produce, produceRequest, type Topic } from "./Requests.ts"
@@ -327,7 +328,10 @@ describe("every supported API in every version", () => {
       const prng = new Prng(8)
       for (const api of await served()) {
         for (let version = api.request.versions.first; version <= api.maxVersion; version++) {
-          const values = fc.sample(valueArbitrary(api.request, version), { numRuns: 6, seed: 100 * api.key + version })
+          const values = fc.sample(valueArbitrary(api.request, version), {
+            numRuns: isShortRun ? 2 : 6,
+            seed: 100 * api.key + version
+          })
           const frames: Array<Uint8Array> = []
           for (const value of values) {
             const frame = Buffer.concat(encodeRequestFrame(api, version, 3, "x", value as never))

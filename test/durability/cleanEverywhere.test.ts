@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest"
+import { isShortRun } from "../support/ShortRun.ts"
 import { measure, sweep } from "./CrashSweep.ts"
 import { cleaning } from "./cleanEverywhere.ts"
 
@@ -14,7 +15,7 @@ describe("a crash at disk operation boundaries during compaction", () => {
   })
 
   it("keeps the newest value of every key, moves no offset, and leaves one version of every file", async () => {
-    for (const seed of [1, 2]) {
+    for (const seed of isShortRun ? [1] : [1, 2]) {
       const report = await sweep(cleaning, { seed, points: POINTS })
       expect(report.failures).toEqual([])
       expect(report.runs).toBeGreaterThanOrEqual(POINTS - 1)

@@ -1,8 +1,9 @@
 import { describe, expect, it } from "vitest"
+import { isShortRun } from "../support/ShortRun.ts"
 import { clusterRounds } from "./clusterRounds.ts"
 
 describe("kill -9", () => {
-  it("never loses, moves or duplicates an acknowledged record", async () => {
+  it.skipIf(isShortRun)("never loses, moves or duplicates an acknowledged record", async () => {
     const report = await clusterRounds({ workloads: ["producers"], rounds: 5, seed: 20_261_121 })
     expect(report.producers!.acknowledged).toBeGreaterThan(50)
   })

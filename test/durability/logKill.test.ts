@@ -15,6 +15,7 @@ import { afterEach, expect, it, vi } from "vitest"
 import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, fetchOne, produce, utf8 } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { isShortRun } from "../support/ShortRun.ts"
 import { readPartition } from "./readPartition.ts"
 
 /** Compacts immediately, even small logs, and removes the replaced files at once. */
@@ -22,6 +23,9 @@ const EAGER = [
   ...["--set", "log.cleaner.backoff.ms=20", "--set", "log.cleaner.max.compaction.lag.ms=1"],
   ...["--set", "log.segment.delete.delay.ms=0"]
 ]
+
+const ROUNDS = isShortRun ? 2 : 4
+const COMMITS = isShortRun ? 300 : 1_500
 
 let broker: BrokerProcess | undefined
 
@@ -52,7 +56,7 @@ it("deleted records stay deleted", async () => {
   const node = await begin()
   let peer = await Peer.connect(node.port)
   const topic = await createTopic(peer, "cut")
-  for (let round = 0; round < 4; round++) {
+  for (let round = 0; round < ROUNDS; round++) {
     for (let i = 0; i < 3; i++) await produce(peer, topic, batchOf([`${round}.${i}`]))
     const offset = round * 3 + 2
     const topics = [{ name: "cut", partitions: [{ partitionIndex: 0, offset }] }]
@@ -76,7 +80,7 @@ it("the newest value of each key survives kills during compaction", async () => 
   const newest = new Map<string, string>()
   let peer = await Peer.connect(node.port)
   const topic = await createTopic(peer, "kv", { "cleanup.policy": "compact", "segment.ms": "100" })
-  for (let round = 0; round < 4; round++) {
+  for (let round = 0; round < ROUNDS; round++) {
     for (let i = 0; i < 150; i++) {
       const records = Array.from({ length: 10 }, (_, j) => {
         const key = `key-${(i * 7 + j) % 40}`
@@ -117,7 +121,7 @@ it("the offsets topic holds a group's newest commit, not its history", async () 
     await peer.call(FindCoordinatorApi, 3, { key: "g", keyType: 0 })
     expect((await commit(0)).topics[0]!.partitions[0]!.errorCode).toBe(0)
   }, waited)
-  for (let i = 1; i <= 1_500; i++) await commit(i)
+  for (let i = 1; i <= COMMITS; i++) await commit(i)
   await vi.waitFor(() => {
     const bytes = logBytes(node.dataDir, "__consumer_offsets")
     expect(bytes).toBeGreaterThan(0)
@@ -130,7 +134,7 @@ it("the offsets topic holds a group's newest commit, not its history", async () 
   await vi.waitFor(async () => {
     const groups = [{ groupId: "g", topics: [{ name: "orders", partitionIndexes: [0] }] }]
     const { errorCode, topics } = (await peer.call(OffsetFetchApi, 8, { groups, requireStable: false })).groups[0]!
-    expect([errorCode, topics[0]?.partitions[0]?.committedOffset]).toEqual([0, 1_500])
+    expect([errorCode, topics[0]?.partitions[0]?.committedOffset]).toEqual([0, COMMITS])
   }, waited)
   peer[Symbol.dispose]()
 }, 120_000)

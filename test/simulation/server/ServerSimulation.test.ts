@@ -5,6 +5,7 @@
 import { spawnSync } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
+import { isShortRun } from "../../support/ShortRun.ts"
 import { type Job, runJob } from "../hunt/Jobs.ts"
 import { renderFailure } from "../hunt/Summary.ts"
 import type { RunResult } from "../kernel/RunResult.ts"
@@ -16,7 +17,7 @@ interface KeptSeed extends Job {
   readonly why: string
 }
 
-const FIRST_SEEDS = 8
+const FIRST_SEEDS = isShortRun ? 2 : 8
 /** Faults and clients that the regression seeds were recorded without. */
 const ADDED_LATER = [
   "shareWorkers=0",
@@ -53,7 +54,7 @@ describe("the same seed", () => {
   })
 
   it("produces the same trace in another process", () => {
-    for (const seed of seeds) {
+    for (const seed of isShortRun ? seeds.slice(0, 1) : seeds) {
       const { stdout } = spawnSync(
         process.execPath,
         [SIMULATE, "--server", "--seed", String(seed), "--set", NO_OPERATOR, "--last", "100000"],
