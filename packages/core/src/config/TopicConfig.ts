@@ -358,6 +358,8 @@ const VALIDATION: ReadonlyArray<ConfigDefinition> = VALIDATION_CONFIGS.map((name
   )
 })
 
+export const IMPORT_SOURCE = "import.source"
+
 /** All topic config definitions, keyed and sorted by name. */
 export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
   ...RETENTION,
@@ -366,6 +368,14 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTa
   ...REPLICATION,
   ...REMOTE,
   ...VALIDATION,
+  topic(
+    IMPORT_SOURCE,
+    "string",
+    "",
+    [],
+    "Set by a restore from an archive until the topic is complete. Meanwhile, producers get an error, consumers wait, " +
+      "and nothing is deleted or compacted. Apache Kafka does not have this config."
+  ),
   topic(
     "errors.deadletterqueue.group.enable",
     "boolean",

@@ -6,7 +6,7 @@
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { booleanOf, integerOf, listElements } from "./ConfigDefinition.ts"
-import { topicConfigValue } from "./TopicConfig.ts"
+import { IMPORT_SOURCE, topicConfigValue } from "./TopicConfig.ts"
 
 export type CompressionType = "uncompressed" | "zstd" | "lz4" | "snappy" | "gzip" | "producer"
 export type TimestampType = "CreateTime" | "LogAppendTime"
@@ -47,6 +47,8 @@ export interface TopicSettings {
   readonly producerExpirationMs: number
   /** Whether share groups can use this topic as their dead-letter topic. */
   readonly acceptsDeadLetters: boolean
+  /** Unless empty, only the import from this source may use the topic, and `deletes` and `compacts` are false. */
+  readonly importSource: string
 }
 
 /**
@@ -88,8 +90,10 @@ const inheritedSettings = (broker: BrokerConfig): TopicSettings => {
 const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig): TopicSettings => {
   const text = (name: string): string => topicConfigValue(overrides, broker, name) ?? ""
   const integer = (name: string): number => integerOf(text(name))
-  const policy = listElements(text("cleanup.policy"))
+  const importSource = text(IMPORT_SOURCE)
+  const policy = importSource === "" ? listElements(text("cleanup.policy")) : []
   return {
+    importSource,
     deletes: policy.includes("delete"),
     compacts: policy.includes("compact"),
     retentionMs: integer("retention.ms"),

@@ -26,6 +26,7 @@ import { brokerValueOf, TOPIC_CONFIGS, topicConfigsProblem } from "../config/Top
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { ConfigResource } from "./Command.ts"
 import { type Decision, type Rejection, reject, topicNameProblem } from "./Decide.ts"
+import { importConfigProblem } from "./ImportSupport.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 import { validationProblem } from "./RegistryNodes.ts"
 import { visibleConfigs } from "./WantedReplicas.ts"
@@ -105,7 +106,11 @@ const topicTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
       return definition === undefined ? "" : brokerValueOf(definition, broker)
     },
     problem: (values) =>
-      invalidConfig(topicConfigsProblem(values, broker) ?? validationProblem(values, image, topic.configs)),
+      invalidConfig(
+        topicConfigsProblem(values, broker) ??
+          validationProblem(values, image, topic.configs) ??
+          importConfigProblem(values, image, topic.internal)
+      ),
     isList: (key) => TOPIC_CONFIGS.get(key)?.type === "list",
     noList: notAList
   })

@@ -15,6 +15,7 @@ import { ErrorCode } from "../model/ErrorCode.ts"
 import type { CreatePartitions, CreateTopic, NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
 import { withCoordinatorSettings } from "./CoordinatorTopics.ts"
 import { isLeaving } from "./DesiredMembership.ts"
+import { importConfigProblem } from "./ImportSupport.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
 import { validationProblem } from "./RegistryNodes.ts"
@@ -191,7 +192,10 @@ const decideConfigs = (
     values.set(name, withinSizeLimit(name, value))
   }
   const problem =
-    topicConfigsProblem(values, broker) ?? validationProblem(values, image) ?? shareConfigProblem(values.keys(), image)
+    topicConfigsProblem(values, broker) ??
+    validationProblem(values, image) ??
+    shareConfigProblem(values.keys(), image) ??
+    importConfigProblem(values, image)
   return problem === undefined ? Result.succeed(values) : reject(ErrorCode.INVALID_CONFIG, problem)
 }
 

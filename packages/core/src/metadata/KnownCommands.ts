@@ -15,7 +15,13 @@ const LISTENER = "chronik-commands"
  * A command, or a new field of a command. `JointQuorum` stands for `PartitionOp.pending`, and `ShareGroups` for the
  * configs, records and peer messages of share groups.
  */
-type GatedCommand = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition" | "ShareGroups" | "CompareAndSet"
+type GatedCommand =
+  | SecurityCommand["_tag"]
+  | "JointQuorum"
+  | "ResetPartition"
+  | "ShareGroups"
+  | "CompareAndSet"
+  | "Imports"
 
 /**
  * The level that each command requires. Each release that adds commands raises the level. The first release advertises
@@ -30,7 +36,8 @@ const LEVEL_OF: Readonly<Record<GatedCommand, number>> = {
   JointQuorum: 2,
   ResetPartition: 2,
   ShareGroups: 3,
-  CompareAndSet: 4
+  CompareAndSet: 4,
+  Imports: 4
 }
 
 export const KNOWN_COMMANDS: EndpointImage = {

@@ -28,6 +28,7 @@ import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { ProduceApi, ProduceRequest, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { IMPORT_ACKS } from "@chronik-effect/core/record/Import.ts"
 import { Effect } from "effect"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
 import { TransactionVerification, type VerificationResult } from "../coordinator/TransactionVerification.ts"
@@ -60,8 +61,10 @@ import {
   TICK_DECOMPRESSED_BYTES_MAX
 } from "./IncomingBatch.ts"
 import { type CatchUp, isUnknownTopic, makeCatchUp } from "./MetadataCatchUp.ts"
+import { handleImport } from "./ProduceImport.ts"
 import {
   addLeaders,
+  BEING_RESTORED,
   describeRejection,
   isPending,
   type PartitionResponse,
@@ -265,6 +268,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     } else {
       this.#reject(response, errorCode)
       if (errorCode === ErrorCode.POLICY_VIOLATION) response.errorMessage = TOO_MANY_PRODUCERS
+      if (errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION) response.errorMessage = BEING_RESTORED
       if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID) response.errorMessage = SEQUENCE_OF_ENDED_TRANSACTION
     }
     this.#outstanding--
@@ -556,6 +560,7 @@ export const make = Effect.gen(function* () {
     api: ProduceApi,
     handleHot: (request) => {
       const body = codecOf(ProduceRequest, request.apiVersion).decode(bodyOf(request))
+      if (body.acks === IMPORT_ACKS) return handleImport(services, request, body)
       if (body.acks < -1 || body.acks > 1) return respondInvalidAcks(request, body)
       new PendingProduce(services, request, body).begin(body)
     }

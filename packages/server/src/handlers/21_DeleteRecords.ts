@@ -7,7 +7,7 @@
  * Edge cases:
  * - Offset -1 means the high watermark.
  * - An offset at or below the log start offset changes nothing and is not an error.
- * - A topic whose `cleanup.policy` is only `compact` gets POLICY_VIOLATION.
+ * - A topic whose `cleanup.policy` is only `compact` gets POLICY_VIOLATION, unless it is being restored.
  * - Internal topics get INVALID_TOPIC_EXCEPTION.
  * - Every error comes with a low watermark of -1.
  * @see KIP-107
@@ -72,7 +72,7 @@ const rejected = ({ partitionIndex }: RequestedPartition, errorCode: ErrorCode):
 
 const rejectionOf = (partition: Partition, offset: number): ErrorCode => {
   if (partition.internal) return ErrorCode.INVALID_TOPIC_EXCEPTION
-  if (!partition.settings.deletes) return ErrorCode.POLICY_VIOLATION
+  if (!partition.settings.deletes && partition.settings.importSource === "") return ErrorCode.POLICY_VIOLATION
   if (offset < HIGH_WATERMARK || offset > partition.highWatermark) return ErrorCode.OFFSET_OUT_OF_RANGE
   return ErrorCode.NONE
 }

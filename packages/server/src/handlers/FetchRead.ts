@@ -101,6 +101,9 @@ const readPartition = (
   const { closest } = options
   const partition = partitionOf(options, target)
   if (typeof partition === "number") return failed(target, undefined, partition)
+  // A consumer of a half-restored topic keeps its position and retries. The error waits like an empty response.
+  if (partition.settings.importSource !== "")
+    return { ...failed(target, undefined, ErrorCode.OFFSET_NOT_AVAILABLE), countedBytes: 0 }
   const errorCode = rejection(target, partition, closest !== undefined)
   if (errorCode !== ErrorCode.NONE) return failed(target, partition, errorCode)
   const preferredReplica = closest !== undefined && partition.leads ? closest(partition, target.fetchOffset) : -1

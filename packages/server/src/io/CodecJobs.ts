@@ -10,12 +10,15 @@ import { compress, decompress, decompressProduced } from "@chronik-effect/client
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
+import { importProblem } from "@chronik-effect/core/record/Import.ts"
 import { type Codec, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchRules, makeRejection, type Rejection, rejectFault } from "@chronik-effect/core/record/Validation.ts"
 
 export type CodecJob =
   | { readonly kind: "decompress"; readonly codec: Codec; readonly bytes: Uint8Array; readonly bytesMax: number }
   | { readonly kind: "compress"; readonly codec: Codec; readonly bytes: Uint8Array; readonly level: number | undefined }
+  /** Validates the batches of an import request. The result has a fault if they are invalid. */
+  | { readonly kind: "import"; readonly bytes: Uint8Array; readonly bytesMax: number }
   | AcceptJob
 
 /** A job that validates a produced batch and converts it to the topic's stored format. See `Acceptance.ts` in core. */
@@ -59,6 +62,10 @@ export function responseTo(job: CodecJob): CodecResponse {
 
 function runCodecJob(job: CodecJob): CodecResult {
   if (job.kind === "accept") return runAcceptJob(job)
+  if (job.kind === "import") {
+    const message = importProblem(job.bytes, { decompress, decompressedBytesMax: job.bytesMax })
+    return message === undefined ? {} : { fault: { kind: "corrupt", message } }
+  }
   const output =
     job.kind === "decompress"
       ? decompress(job.codec, job.bytes, job.bytesMax)

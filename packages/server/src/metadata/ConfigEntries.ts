@@ -18,6 +18,7 @@ import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import {
   brokerValueOf,
+  IMPORT_SOURCE,
   TOPIC_CONFIGS,
   topicConfigValue,
   VALIDATION_CONFIGS
@@ -45,7 +46,7 @@ const BROKER_FAMILIES: ReadonlyArray<ReadonlyArray<string>> = [
 const NONE: ReadonlyMap<string, string> = new Map()
 
 /**
- * Returns all entries of a topic with these overrides, sorted by name. The configs for schema validation are listed only
+ * Returns all entries of a topic with these overrides, sorted by name. The configs that Kafka lacks are listed only
  * if they are set, because some tools copy all entries to a topic on another broker.
  */
 export const topicEntries = (
@@ -55,7 +56,8 @@ export const topicEntries = (
   inheritedTopicEntries(broker).flatMap((inherited) => {
     const { name } = inherited
     const value = overrides.get(name)
-    if (value === undefined) return VALIDATION_CONFIGS.some((one) => one === name) ? [] : inherited
+    if (value === undefined)
+      return name === IMPORT_SOURCE || VALIDATION_CONFIGS.some((one) => one === name) ? [] : inherited
     const synonyms = [{ name, value, source: ConfigSource.TOPIC }, ...inherited.synonyms]
     return { ...inherited, value, configSource: ConfigSource.TOPIC, synonyms }
   })

@@ -5,6 +5,7 @@
  * configs that it does not list. It must start after the node has caught up, or it would warn about past changes.
  */
 import { deletionWarning, newlyDeleted, retentionWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { Effect, Layer } from "effect"
 import { Retention } from "../storage/cleaning/Retention.ts"
@@ -28,6 +29,7 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
       const affected = [...(delta.brokerConfigsChanged ? image.topics() : delta.topicConfigsChanged)].flatMap(
         (topic) => {
           const old = before.image.topicById(topic.topicId)
+          if (old?.configs.get(IMPORT_SOURCE)) return []
           const deleted = old && newlyDeleted(topicSettings(old, before.broker), topicSettings(topic, broker))
           return deleted === undefined ? [] : [{ topic, deleted }]
         }

@@ -88,6 +88,8 @@ export class Append {
   coordinatorVersion = -1
   /** If not -1, the batch is rejected unless it would get this base offset. */
   expectedOffset = -1
+  /** The batch is rejected unless this is the topic's `import.source`, which is normally empty. */
+  importSource = ""
   /** The id of the log that the batch was appended to. */
   logId = 0
   /** The batch's address in the write-ahead log, or -1 if it was not written there (a duplicate, for example). */

@@ -44,6 +44,11 @@ export class Appender {
     if (typeof admission === "string") return admission
     if (admission !== ErrorCode.NONE) return void append.complete(admission)
     const producer = producerId(bytes, start)
+    if (append.importSource !== state.config.settings.importSource) {
+      if (append.coordinatorVersion < 0) return void append.complete(ErrorCode.INVALID_TOPIC_EXCEPTION)
+      // A transaction whose batches were all rejected must still end, but its marker must not take an offset.
+      if (!state.transactions.isOpen(producer)) return void append.complete(ErrorCode.NONE)
+    }
     if (producer !== NO_PRODUCER_ID && this.#rejectOrDeduplicate(append, nowMicros)) return undefined
     const baseOffset = state.watermarks.logEndOffset
     if (append.expectedOffset >= 0 && append.expectedOffset !== baseOffset)

@@ -58,7 +58,7 @@ export class PartitionLog implements ShareLog {
     return source.leads && source.epoch === this.leaderEpoch && source.closedWith === ErrorCode.NONE
   }
   get isReady(): boolean {
-    return this.source.isEpochCommitted
+    return this.source.isEpochCommitted && this.source.settings.importSource === ""
   }
   get startOffset(): number {
     return this.source.logStartOffset

@@ -80,6 +80,13 @@ export const writeAccessCheck = (
     : (topic) => (mayWrite(topic) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 
+export const importAccessError = (access: RecordAccess, connection: Connection, topic: NamedTopic): ErrorCode => {
+  if (!mayDo(access, connection, ProduceApi.key, Operation.ALTER, ResourceType.CLUSTER, CLUSTER_NAME))
+    return ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+  const mayWrite = mayUse(access, connection, ProduceApi.key, Operation.WRITE)
+  return mayWrite(topic) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED
+}
+
 /**
  * Returns the check for a fetch. A new check is created for each read, so a delayed fetch gets no records if the
  * client's permission was revoked during the wait.

@@ -1,0 +1,126 @@
+/** Copies the logs of archived topics into a cluster, with their offsets (docs/internals/restore.md). */
+import { deleteRecords } from "@chronik-effect/client/Admin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import {
+  type ArchivedLog,
+  bytesOf,
+  type Catalog,
+  endOffsetOf,
+  isContiguous
+} from "@chronik-effect/core/archive/Catalog.ts"
+import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
+import { type EntryName, formatEntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { Effect, Stream } from "effect"
+import { type ArchiveError, damaged } from "../archive/Documents.ts"
+import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { batchesOf, committedIn } from "./ArchivedBatches.ts"
+import { type ReadExtent, readExtents } from "./ExtentReader.ts"
+import { type ImportTarget, importBatches, importedEnd, placeholderFor, withoutProducer } from "./Importer.ts"
+import { setImportSources } from "./ImportState.ts"
+
+export interface Point {
+  readonly timeline: string
+  readonly name: EntryName
+  readonly catalog: Catalog
+}
+
+export interface Target {
+  readonly topic: ArchivedTopic
+  /** The topic's name in the cluster. */
+  readonly name: string
+}
+
+/** Concurrent requests share an fsync. */
+const CONCURRENT = { concurrency: 128 } as const
+
+/** Returns the `import.source` of a topic that is being restored from this point. */
+export const sourceOf = ({ timeline, name }: Omit<Point, "catalog">, { topicId }: ArchivedTopic): string =>
+  `archive ${timeline} ${formatEntryName(name)} ${topicId}`
+
+/** Returns undefined if the source is not an archive. */
+export const pointOfSource = (source: string): Omit<Point, "catalog"> | undefined => {
+  const [kind, timeline = "", entry = ""] = source.split(" ")
+  const name = parseEntryName(entry)
+  return kind === "archive" && name !== undefined ? { timeline, name } : undefined
+}
+
+export const logsOf = (catalog: Catalog, { topicId, partitions }: ArchivedTopic): ReadonlyArray<ArchivedLog> =>
+  Array.from({ length: partitions }, (_, partition) => catalog.log({ topicId, partition }))
+
+interface Copy {
+  readonly log: ArchivedLog
+  readonly target: ImportTarget
+  readonly isCommitted: (batch: Uint8Array) => boolean
+  /** The end of the new log. */
+  offset: number
+}
+
+const write = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  copy: Copy,
+  extents: ReadonlyArray<ReadExtent>
+): Effect.fn.Return<void, ClientError> {
+  const batches = extents
+    .flatMap(({ bytes }) => [...batchesOf(bytes)])
+    .filter((batch) => RecordBatch.endOffset(batch, 0) > copy.log.startOffset)
+    .map((batch) => (copy.isCommitted(batch) ? withoutProducer(batch) : placeholderFor(batch)))
+  const { endOffset } = extents.at(-1)!.extent
+  copy.offset = yield* importBatches(client, copy.target, batches, { offset: copy.offset, endOffset })
+})
+
+const finish = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { log, target, offset }: Copy
+): Effect.fn.Return<void, ClientError> {
+  const { topic, partition } = target
+  yield* importBatches(client, target, [], { offset, endOffset: log.startOffset })
+  if (log.startOffset > 0) yield* deleteRecords(client, topic, partition, log.startOffset)
+  const end = yield* importedEnd(client, target)
+  if (end !== endOffsetOf(log))
+    return yield* clientError("protocol", `${topic}-${partition} ends at offset ${end} instead of ${endOffsetOf(log)}.`)
+})
+
+/**
+ * Fills topics whose `import.source` is `sourceOf(point, topic)`, and then opens them to clients. It continues where an
+ * earlier call stopped. The values passed to `onBytes` add up to the size of the archived logs.
+ */
+export const restoreLogs = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  store: ObjectStore,
+  point: Point,
+  targets: ReadonlyArray<Target>,
+  onBytes: (bytes: number) => void = () => {}
+): Effect.fn.Return<void, ClientError | ArchiveError | StoreError> {
+  const copies: Array<Copy> = []
+  for (const { topic, name } of targets) {
+    const { topicId } = yield* client.atAny(() => client.placement(name, true))
+    for (const log of logsOf(point.catalog, topic)) {
+      if (!isContiguous(log)) return yield* damaged(store, `${topic.name}-${log.partition}`, "has a gap")
+      const target = { topic: name, topicId, partition: log.partition, source: sourceOf(point, topic) }
+      copies.push({ log, target, isCommitted: committedIn(log), offset: 0 })
+    }
+  }
+  const resume = Effect.fnUntraced(function* (copy: Copy) {
+    copy.offset = yield* importedEnd(client, copy.target)
+    const extents = copy.log.extents.filter(({ endOffset }) => endOffset > copy.offset)
+    onBytes(bytesOf(copy.log.extents) - bytesOf(extents))
+    return [{ ...copy.log, extents }, copy] as const
+  })
+  const remaining = new Map<ArchivedLog, Copy>(yield* Effect.forEach(copies, resume, CONCURRENT))
+  yield* Stream.runForEach(readExtents(store, point.timeline, [...remaining.keys()]), (window) =>
+    Effect.forEach(
+      Map.groupBy(window, ({ log }) => remaining.get(log)!),
+      ([copy, extents]) => write(client, copy, extents),
+      CONCURRENT
+    ).pipe(Effect.map(() => onBytes(bytesOf(window.map(({ extent }) => extent)))))
+  )
+  yield* Effect.forEach(copies, (copy) => finish(client, copy), CONCURRENT)
+  // A topic that was archived in the middle of its own restore stays unfinished.
+  yield* setImportSources(
+    client,
+    targets.map(({ topic, name }) => [name, topic.configs[IMPORT_SOURCE]])
+  )
+})
