@@ -216,6 +216,8 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/admin/otlp/Otlp.ts", "the export interval for metrics and traces"],
   ["packages/server/src/io/HttpPort.ts", "the deadline for a connection's first request"],
   ["packages/server/src/registry/RegistryServer.ts", "the pause between two lists of all schemas"],
+  ["packages/server/src/io/HttpPool.ts", "the deadline for a transfer's progress"],
+  ["packages/server/src/client/objects/S3Client.ts", "the delay before a request is retried"],
   ["packages/server/src/io/HttpTurns.ts", "the pause between large responses while memory is short"],
   ["packages/server/src/io/HttpResponse.ts", "how long a client may leave a response unread"],
   ["packages/client/src/io/NetClient.ts", "the connect timeout"],

@@ -16,7 +16,8 @@ const BUCKET_URL = /^s3:\/\/([^/?]*)([^?]*)(?:\?(.*))?$/is
 const USE_VARIABLES = "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead."
 
 /** Whether the text is meant as a URL, even a mistyped one. A drive letter is no scheme. */
-export const isUrl = (text: string): boolean => /^[\s"']*([a-z\d][a-z\d+]+:[\\/]|s3[:;]|s3\/\/|arn:)/i.test(text)
+export const isUrl = (text: string): boolean =>
+  /^[\s"']*([a-z][a-z\d+.-]+(:[a-z]+)*:[\\/]|s3[:;]|s3\/\/|arn:)/i.test(text)
 
 /** Whether a key stays below its store's prefix or directory. */
 export const isValidKey = (key: string): boolean =>

@@ -3,18 +3,20 @@ import { Effect, type Scope } from "effect"
 import { makeDirectoryStore } from "./DirectoryStore.ts"
 import { isValidKey, parseLocation } from "./Location.ts"
 import { type ObjectStore, StoreError } from "./ObjectStore.ts"
+import { s3Settings } from "./S3Settings.ts"
+import { makeS3Store } from "./S3Store.ts"
 
 const rejected = (message: string): StoreError => new StoreError({ reason: "rejected", message })
 
 /** Checks the settings, but makes no request. `environment` has the variables of the process. */
 export const openStore = (
   location: string,
-  _environment: Readonly<Record<string, string | undefined>>
+  environment: Readonly<Record<string, string | undefined>>
 ): Effect.Effect<ObjectStore, StoreError, Scope.Scope> =>
   Effect.gen(function* () {
     const parsed = yield* Effect.fromResult(parseLocation(location))
     if (parsed._tag === "Directory") return makeDirectoryStore(parsed.path)
-    return yield* Effect.fail("Buckets are not supported.")
+    return yield* makeS3Store(yield* Effect.fromResult(s3Settings(parsed, environment)))
   }).pipe(Effect.mapBoth({ onFailure: rejected, onSuccess: confined }))
 
 /** Keys can come from stored documents, so none may lead out of the store. */

@@ -1,0 +1,123 @@
+/**
+ * Signs, sends and retries the requests for one bucket. Every request is idempotent. Like the AWS CLI and SDKs, the client
+ * learns the bucket's region and the store's time from a rejection.
+ */
+import aws4 from "aws4"
+import { Clock, Effect, Random, Redacted, Result } from "effect"
+import type { HttpPool, Transferred } from "../../io/HttpPool.ts"
+import { regionProblem } from "./Location.ts"
+import { responseFailure, type S3Failure, transferFailure } from "./S3Failure.ts"
+import { bucketUrl, type S3Settings } from "./S3Settings.ts"
+import { textOf } from "./S3Xml.ts"
+
+const ATTEMPTS_MAX = 5
+const TIMEOUTS_MAX = 3
+const OBJECT_BYTES_MAX = 1024 * 1024 * 1024
+/** A page has 1,000 keys of up to 1,024 bytes, which URL encoding can triple. */
+const XML_BYTES_MAX = 4 * 1024 * 1024
+/** Amazon S3 tolerates 15 minutes, and some stores only 5. */
+const SKEW_MS_MAX = 4 * 60_000
+
+export interface S3Request {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE"
+  /** Relative to the prefix. Absent in a request for the bucket. */
+  readonly key?: string
+  readonly query?: Readonly<Record<string, string>>
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: ReadonlyArray<Uint8Array>
+}
+
+/** Returns undefined if the response is an error document. */
+export type Decode<A> = (response: Transferred) => Result.Result<A, S3Failure> | undefined
+
+const encode = (text: string): string =>
+  encodeURIComponent(text).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`)
+
+export class S3Client {
+  readonly #settings: S3Settings
+  readonly #pool: HttpPool
+  #region: string
+  #skewMs = 0
+
+  constructor(settings: S3Settings, pool: HttpPool) {
+    this.#settings = settings
+    this.#pool = pool
+    this.#region = settings.region
+  }
+
+  get url(): URL {
+    return bucketUrl(this.#settings, this.#region)
+  }
+
+  failureOf(status: number, xml: string): S3Failure {
+    return responseFailure(status, xml, Redacted.value(this.#settings.credentials))
+  }
+
+  send<A>(request: S3Request, decode: Decode<A>): Effect.Effect<A, S3Failure> {
+    return Effect.gen({ self: this }, function* (this: S3Client) {
+      for (let attempt = 1, timeouts = 0; ; attempt++) {
+        const [region, skewMs] = [this.#region, this.#skewMs]
+        const result = yield* this.#transfer(request, attempt > 1, this.#settings.stallMs * 2 ** timeouts).pipe(
+          Effect.flatMap((response) =>
+            Effect.fromResult(
+              decode(response) ??
+                Result.fail(this.failureOf(response.status, response.body.toString("utf8", 0, XML_BYTES_MAX)))
+            )
+          ),
+          Effect.result
+        )
+        if (Result.isSuccess(result)) return result.success
+        const { failure } = result
+        if (failure.code === "timeout") timeouts++
+        if (attempt === ATTEMPTS_MAX || timeouts === TIMEOUTS_MAX) return yield* Effect.fail(failure)
+        if (region !== this.#region || skewMs !== this.#skewMs) continue
+        if (failure.reason !== "unavailable") return yield* Effect.fail(failure)
+        yield* Effect.sleep((yield* Random.next) * this.#settings.backoffMs * 2 ** (attempt - 1))
+      }
+    })
+  }
+
+  #transfer(request: S3Request, isRetry: boolean, stallMs: number): Effect.Effect<Transferred, S3Failure> {
+    return Effect.gen({ self: this }, function* (this: S3Client) {
+      const { method, key, body = [] } = request
+      const { origin, host, pathname } = this.url
+      const { prefix, credentials } = this.#settings
+      const resource =
+        key === undefined
+          ? pathname
+          : `${pathname.replace(/\/$/, "")}/${(prefix + key).split("/").map(encode).join("/")}`
+      const query = Object.entries(request.query ?? {}).map(([name, value]) => `${name}=${encode(value)}`)
+      const path = query.length === 0 ? resource : `${resource}?${query.join("&")}`
+      const bytes = body.reduce((sum, { length }) => sum + length, 0)
+      const unsigned = {
+        ...request.headers,
+        "x-amz-date": new Date((yield* Clock.currentTimeMillis) + this.#skewMs)
+          .toISOString()
+          .replace(/[:-]|\.\d+/g, ""),
+        // The signature covers the body's checksum instead.
+        ...(request.body && { "content-length": bytes, "x-amz-content-sha256": "UNSIGNED-PAYLOAD" }),
+        // A store that rejects an upload may reset the connection, which hides its reason.
+        ...(isRetry && bytes > 0 && { expect: "100-continue" })
+      }
+      const { headers = {} } = aws4.sign(
+        { service: "s3", region: this.#region, host, method, path, headers: unsigned },
+        Redacted.value(credentials)
+      )
+      const responseBytesMax = (status: number): number =>
+        method === "GET" && key !== undefined && status < 300 ? OBJECT_BYTES_MAX : XML_BYTES_MAX
+      const response = yield* Effect.mapError(
+        this.#pool({ origin, path, method, headers, body, stallMs, responseBytesMax }),
+        ({ code }) => transferFailure(code)
+      )
+      if (response.status >= 300 && response.status <= 403) this.#learn(response, yield* Clock.currentTimeMillis)
+      return response
+    })
+  }
+
+  #learn({ headers, body }: Transferred, nowMs: number): void {
+    const region = String(headers["x-amz-bucket-region"] ?? textOf(body.toString(), "Region") ?? "")
+    if (regionProblem(region, "") === undefined) this.#region = region
+    const skewMs = Date.parse(headers.date ?? "") - nowMs
+    if (Math.abs(skewMs - this.#skewMs) > SKEW_MS_MAX) this.#skewMs = skewMs
+  }
+}

@@ -1,0 +1,179 @@
+/**
+ * An object store in an S3 bucket, on PutObject, GetObject, ListObjectsV2 and DeleteObjects. The status 200 alone never
+ * counts as success, because its body can be an error or be cut off.
+ */
+import { md5 } from "@chronik-effect/client/io/Secret.ts"
+import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
+import { Array as Arrays, Effect, Result, type Scope } from "effect"
+import { makeHttpPool } from "../../io/HttpPool.ts"
+import { type ObjectStore, type StoredObject, StoreError } from "./ObjectStore.ts"
+import { type Decode, S3Client } from "./S3Client.ts"
+import { invalidResponse, type S3Failure } from "./S3Failure.ts"
+import { bucketUrl, type S3Settings } from "./S3Settings.ts"
+import { elementsOf, escapeXml, isComplete, textOf } from "./S3Xml.ts"
+
+const DELETE_KEYS_MAX = 1_000
+/** A bucket with versioning returns empty pages while it skips delete markers. */
+const EMPTY_PAGES_MAX = 10_000
+/** The codes with which stores reject a header or a call that they do not know. */
+const UNSUPPORTED = /^(NotImplemented|InvalidArgument|InvalidRequest|MissingContentMD5)$/
+
+type Chunks = ReadonlyArray<Uint8Array>
+type Headers = Readonly<Record<string, string>>
+
+export const makeS3Store = Effect.fnUntraced(function* (
+  settings: S3Settings
+): Effect.fn.Return<ObjectStore, never, Scope.Scope> {
+  const client = new S3Client(settings, yield* makeHttpPool(bucketUrl(settings, settings.region).protocol === "https:"))
+  const name = `s3://${settings.bucket}/${settings.prefix}`.slice(0, -1)
+  const orCannot = (action: string) =>
+    Effect.mapError(
+      ({ reason, text }: S3Failure) =>
+        new StoreError({ reason, message: `Cannot ${action} ${name} at ${client.url.origin}: ${text}` })
+    )
+  let needsMd5 = false
+  const put = (key: string, body: Chunks, checksum: number | undefined): Effect.Effect<void, S3Failure> => {
+    const send = (headers: Headers) => client.send({ method: "PUT", key, headers, body }, decodePut)
+    if (needsMd5) return send(md5Header(body))
+    return Effect.catchIf(
+      send(crcHeaders(checksum ?? body.reduce((crc, chunk) => crc32c(chunk, 0, chunk.length, crc), 0))),
+      ({ code }) => UNSUPPORTED.test(code),
+      () =>
+        Effect.map(send(md5Header(body)), () => {
+          needsMd5 = true
+        })
+    )
+  }
+  return {
+    location: settings.endpoint === undefined ? name : `${name}?endpoint=${settings.endpoint}`,
+    put: (key, chunks, checksum) => Effect.suspend(() => put(key, chunks, checksum)).pipe(orCannot("write to")),
+    get: (key, range) => get(client, key, range).pipe(orCannot(`read ${key} in`)),
+    list: (prefix, after = "") => list(client, settings.prefix, prefix, after).pipe(orCannot("list")),
+    remove: (keys) =>
+      Effect.forEach(Arrays.chunksOf(keys, DELETE_KEYS_MAX), (some) => remove(client, settings.prefix, some), {
+        discard: true
+      }).pipe(orCannot("delete from"))
+  }
+})
+
+const base64 = (hex: string): string => Buffer.from(hex, "hex").toString("base64")
+
+const md5Header = (body: Chunks): Headers => ({ "content-md5": base64(md5(body)) })
+
+/** A bucket with Object Lock requires the name of the algorithm too. */
+const crcHeaders = (checksum: number): Headers => ({
+  "x-amz-sdk-checksum-algorithm": "CRC32C",
+  "x-amz-checksum-crc32c": base64((checksum >>> 0).toString(16).padStart(8, "0"))
+})
+
+const decodePut: Decode<void> = ({ status, headers, body }) => {
+  if (status !== 200 || body.includes("<Error")) return undefined
+  return headers.etag === undefined ? Result.fail(invalidResponse("has no ETag")) : Result.void
+}
+
+const get = (
+  client: S3Client,
+  key: string,
+  range: Parameters<ObjectStore["get"]>[1]
+): Effect.Effect<Uint8Array, S3Failure> => {
+  const { position = 0, bytes = Number.POSITIVE_INFINITY } = range ?? {}
+  // HTTP has no empty range.
+  const end = position + Math.max(1, bytes)
+  return client.send<Uint8Array>(
+    { method: "GET", key, headers: range === undefined ? {} : { range: `bytes=${position}-${end - 1}` } },
+    ({ status, headers, body }) => {
+      const view = new Uint8Array(body.buffer, body.byteOffset, body.length)
+      if (status === 404 && textOf(body.toString(), "Code") === "NoSuchKey") {
+        return Result.fail({ reason: "missing", code: "NoSuchKey", text: "the object does not exist." })
+      }
+      if (status === 416 && range !== undefined) return Result.succeed(new Uint8Array(0))
+      if (status === 200) {
+        if (headers.etag === undefined) return Result.fail(invalidResponse("has no ETag"))
+        if (range === undefined) return Result.succeed(view)
+        // A server may ignore the range.
+        if (headers["content-range"] === undefined) return Result.succeed(view.slice(position, position + bytes))
+      } else if (status !== 206) return undefined
+      const [, first, size] = /^bytes (\d+)-\d+\/(\d+)$/.exec(headers["content-range"] ?? "") ?? []
+      return Number(first) === position && position + body.length === Math.min(end, Number(size))
+        ? Result.succeed(view.subarray(0, bytes))
+        : Result.fail(invalidResponse("does not have the requested range"))
+    }
+  )
+}
+
+interface Page {
+  readonly objects: ReadonlyArray<StoredObject>
+  /** Present if the listing continues. */
+  readonly token: string | undefined
+}
+
+const decodePage: Decode<Page> = ({ status, body }) => {
+  const xml = body.toString()
+  if (status !== 200 || xml.includes("<Error")) return undefined
+  const isEncoded = textOf(xml, "EncodingType") === "url"
+  const objects = elementsOf(xml, "Contents").map((element) => {
+    const key = textOf(element, "Key") ?? ""
+    // S3 encodes keys like form values, with a plus sign for a space.
+    return {
+      key: isEncoded ? (new URLSearchParams(`key=${key.replaceAll("&", "%26")}`).get("key") ?? "") : key,
+      bytes: Number(textOf(element, "Size"))
+    }
+  })
+  const token = textOf(xml, "IsTruncated") === "false" ? undefined : (textOf(xml, "NextContinuationToken") ?? "")
+  return isComplete(xml, "ListBucketResult") &&
+    token !== "" &&
+    objects.every(({ key, bytes }) => key !== "" && bytes >= 0)
+    ? Result.succeed({ objects, token })
+    : Result.fail(invalidResponse("is not a complete listing"))
+}
+
+const list = Effect.fnUntraced(function* (
+  client: S3Client,
+  root: string,
+  prefix: string,
+  after: string
+): Effect.fn.Return<Effect.Success<ReturnType<ObjectStore["list"]>>, S3Failure> {
+  // SeaweedFS ignores the prefix if the start is outside it.
+  if (after > prefix && !after.startsWith(prefix)) return { objects: [], hasMore: false }
+  let start: Headers = after > prefix ? { "start-after": root + after } : {}
+  for (let pages = 0; pages < EMPTY_PAGES_MAX; pages++) {
+    const query = { "list-type": "2", "encoding-type": "url", prefix: root + prefix, ...start }
+    const page: Page = yield* client.send({ method: "GET", query }, decodePage)
+    if (page.objects.some(({ key }) => !key.startsWith(root + prefix))) {
+      return yield* Effect.fail(invalidResponse("has keys outside the prefix"))
+    }
+    const objects = page.objects
+      .map(({ key, bytes }) => ({ key: key.slice(root.length), bytes }))
+      // Web consoles create an empty object for each folder.
+      .filter(({ key }) => key > after && !key.endsWith("/"))
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+    if (objects.length > 0 || page.token === undefined) return { objects, hasMore: page.token !== undefined }
+    if (page.token === start["continuation-token"]) break
+    start = { "continuation-token": page.token }
+  }
+  return yield* Effect.fail(invalidResponse("is a listing that does not end"))
+})
+
+const remove = (client: S3Client, root: string, keys: ReadonlyArray<string>): Effect.Effect<void, S3Failure> => {
+  const objects = keys.map((key) => `<Object><Key>${escapeXml(root + key)}</Key></Object>`).join("")
+  const body = [
+    Buffer.from(`<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Quiet>true</Quiet>${objects}</Delete>`)
+  ]
+  const headers = { ...md5Header(body), "content-type": "application/xml" }
+  const removeAll = client.send({ method: "POST", query: { delete: "" }, headers, body }, ({ status, body }) => {
+    if (status !== 200) return undefined
+    const xml = body.toString()
+    const error = elementsOf(xml, "Error").find((element) => textOf(element, "Code") !== "NoSuchKey")
+    if (error !== undefined) return Result.fail(client.failureOf(status, error))
+    return isComplete(xml, "DeleteResult") ? Result.void : Result.fail(invalidResponse("is not a complete result"))
+  })
+  const removeOne = (key: string): Effect.Effect<void, S3Failure> =>
+    client.send({ method: "DELETE", key }, ({ status, body }) =>
+      status === 204 || textOf(body.toString(), "Code") === "NoSuchKey" ? Result.void : undefined
+    )
+  return Effect.catchIf(
+    removeAll,
+    ({ code }) => UNSUPPORTED.test(code),
+    () => Effect.forEach(keys, removeOne, { concurrency: 8, discard: true })
+  )
+}

@@ -1,0 +1,130 @@
+/**
+ * Outgoing HTTP requests with large bodies, over connections that are kept alive. A transfer may take any time while it makes
+ * progress. Redirects are never followed, and request bodies are not copied.
+ */
+import type { ClientRequest, IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from "node:http"
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
+import { Data, Effect, type Scope } from "effect"
+import { countGarbage } from "./HeapGarbage.ts"
+
+/** The unit of progress. It also limits what TLS encrypts at once. */
+const SLICE_BYTES = 256 * 1024
+/** Amazon S3 closes an idle connection after about 20 s. */
+const IDLE_MS = 15_000
+/** Some proxies never send `100 Continue`. */
+const CONTINUE_MS = 1_000
+
+export interface Transfer {
+  readonly origin: string
+  /** The escaped path and the query. */
+  readonly path: string
+  readonly method: string
+  /** With `expect`, the body waits for the server's consent. */
+  readonly headers: OutgoingHttpHeaders
+  /** Not used after the effect has ended. */
+  readonly body: ReadonlyArray<Uint8Array>
+  /** The time for each step: a slice in either direction, or the wait for the response. */
+  readonly stallMs: number
+  readonly responseBytesMax: (status: number) => number
+}
+
+export interface Transferred {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+/** `code` is `timeout`, `oversized`, or the code of a Node.js error. */
+export class TransferFailed extends Data.TaggedError("TransferFailed")<{ readonly code: string }> {}
+
+export type HttpPool = (transfer: Transfer) => Effect.Effect<Transferred, TransferFailed>
+
+export const makeHttpPool = Effect.fnUntraced(function* (
+  isSecure: boolean
+): Effect.fn.Return<HttpPool, never, Scope.Scope> {
+  const http = isSecure ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http")
+  const agent = new http.Agent({ keepAlive: true, maxFreeSockets: 16, timeout: IDLE_MS })
+  yield* Effect.addFinalizer(() => Effect.sync(() => agent.destroy()))
+  return (transfer) =>
+    Effect.callback((resume) => {
+      const { origin, path, method, headers } = transfer
+      return Effect.sync(run(http.request(origin, { path, method, headers, agent }), transfer, resume))
+    })
+})
+
+/** Returns a function that cancels the transfer. */
+const run = (
+  request: ClientRequest,
+  transfer: Transfer,
+  resume: (result: Effect.Effect<Transferred, TransferFailed>) => void
+): (() => void) => {
+  let hasEnded = false
+  const end = (isReusable = false): void => {
+    if (hasEnded) return
+    hasEnded = true
+    clearTimeout(deadline)
+    clearTimeout(consent)
+    if (!isReusable) request.destroy()
+  }
+  const fail = (code: string): void => {
+    end()
+    resume(Effect.fail(new TransferFailed({ code })))
+  }
+  const onError = (error: unknown): void => fail(codeOf(error) ?? reasonOf(error))
+  const deadline = setTimeout(() => fail("timeout"), transfer.stallMs)
+  const slices = slicesOf(transfer.body)
+  const send = (error?: Error | null): void => {
+    if (hasEnded || error) return
+    deadline.refresh()
+    const parts = slices.next().value
+    if (parts === undefined) request.end()
+    else for (const part of parts) request.write(part, part === parts.at(-1) ? send : undefined)
+  }
+  const start = (): void => {
+    clearTimeout(consent)
+    request.off("continue", start)
+    send()
+  }
+  const consent = transfer.headers.expect === undefined ? undefined : setTimeout(start, CONTINUE_MS)
+  request.on("error", onError).on("continue", start)
+  request.on("response", (response: IncomingMessage) => {
+    const { statusCode: status = 0, headers } = response
+    const bytesMax = transfer.responseBytesMax(status)
+    const chunks: Array<Buffer> = []
+    let bytes = 0
+    deadline.refresh()
+    response.on("error", onError).on("data", (chunk: Buffer) => {
+      if ((bytes % SLICE_BYTES) + chunk.length >= SLICE_BYTES) deadline.refresh()
+      bytes += chunk.length
+      if (bytes > bytesMax) fail("oversized")
+      else chunks.push(chunk)
+    })
+    response.on("end", () => {
+      // A server can respond before it has read the whole body.
+      end(request.writableEnded)
+      countGarbage(2 * bytes)
+      resume(Effect.succeed({ status, headers, body: Buffer.concat(chunks.splice(0)) }))
+    })
+    if (Number(headers["content-length"]) > bytesMax) fail("oversized")
+  })
+  if (consent === undefined) start()
+  return () => end()
+}
+
+function* slicesOf(chunks: ReadonlyArray<Uint8Array>): Generator<ReadonlyArray<Uint8Array>, undefined> {
+  let parts: Array<Uint8Array> = []
+  let room = SLICE_BYTES
+  for (const chunk of chunks) {
+    for (let position = 0; position < chunk.length; ) {
+      const part = chunk.subarray(position, position + room)
+      parts.push(part)
+      position += part.length
+      room -= part.length
+      if (room > 0) continue
+      yield parts
+      parts = []
+      room = SLICE_BYTES
+    }
+  }
+  if (parts.length > 0) yield parts
+}
