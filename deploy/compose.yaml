@@ -14,5 +14,7 @@ services:
       KAFKA_ADVERTISED_LISTENERS: INSIDE://kafka:29092,HOST://localhost:9092
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT
       CHRONIK_ADMIN_HOST: 0.0.0.0
+    # For a continuous backup (docs/backup.md), a file with CHRONIK_ARCHIVE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY:
+    # env_file: archive.env
 volumes:
   data: {}

@@ -46,6 +46,8 @@ spec:
       containers:
         - name: kafka
           image: registry.example.com/chronik-effect:0.1.0
+          # For a continuous backup (docs/backup.md), a Secret with CHRONIK_ARCHIVE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY:
+          # envFrom: [{ secretRef: { name: kafka-archive } }]
           env:
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: KAFKA_NODE_ID, valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } } }

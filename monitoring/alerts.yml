@@ -167,3 +167,34 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.subject }} on {{ $labels.instance }} expires within a day, or has expired"
           description: New TLS connections that depend on it fail once it has expired. Replace its file, or remove a CA that is no longer needed.
+      # A node that is cut off from the controller overstates the lag, so the best node counts.
+      - alert: ChronikArchiveBehind
+        expr: >-
+          min by (job) (chronik_archive_lag_seconds and chronik_archive_complete == 1)
+          > max by (job) (chronik_archive_lag_max_seconds)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind"
+          description: Newer records have no backup. "chronik-effect doctor" shows the reason.
+      - alert: ChronikArchiveIncomplete
+        expr: max by (job) (chronik_archive_complete) == 0
+        for: 30m
+        labels: { severity: critical }
+        annotations:
+          summary: "The archive of {{ $labels.job }} is not complete"
+          description: The first upload of a large cluster can take this long. "chronik-effect doctor" shows whether it is failing.
+      - alert: ChronikArchiveFailing
+        expr: min by (job) (chronik_archive_problems) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The archiver of {{ $labels.job }} reports a problem"
+          description: Run "chronik-effect doctor" to see it.
+      - alert: ChronikArchiveNotConfigured
+        expr: chronik_archive_enabled == 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "The node at {{ $labels.instance }} runs without its cluster's archive"
+          description: Set --archive on all nodes. If you have turned the archive off on purpose, set it to "off".

@@ -54,6 +54,20 @@ external:
 schemaRegistry:
   enabled: false
 
+# A continuous backup. See docs/backup.md.
+archive:
+  # Such as s3://bucket/prefix?region=eu-west-1. To end an existing archive, set it to "off".
+  location: ""
+  # A Secret whose keys become variables of the nodes: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  existingSecret: ""
+
+# Starts a new release from an archive, with the credentials of archive.existingSecret.
+restore:
+  from: ""
+  # Such as "2026-01-31T14:05:00Z". The default is the newest point.
+  at: ""
+  timeline: ""
+
 monitoring:
   # A PodMonitor for the Prometheus Operator. It uses the metrics key.
   podMonitor: false

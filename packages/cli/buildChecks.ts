@@ -39,7 +39,21 @@ function loadedBy(name: string, chunks: ReadonlyArray<OutputChunk>): ReadonlyArr
   return [...loaded].flatMap(({ moduleIds }) => moduleIds.map(posixId))
 }
 
+/** Every node needs the few exceptions, to check its settings and to report that it has no archive. */
+const ARCHIVE =
+  /\/src\/(client\/)?(archive|objects|restore)\/(?!(Archive|Location|Names|Status)\.ts$)|\/node_modules\/aws4/
+
+/** A node without an archive may load any of these chunks. */
+function checkArchive(chunks: ReadonlyArray<OutputChunk>): void {
+  for (const name of ["line", "node", "embedded", "testing", "Cluster", "AdminServer"]) {
+    const found = loadedBy(name, chunks).find((id) => ARCHIVE.test(id))
+    if (found !== undefined)
+      throw new Error(`The chunk "${name}" would load ${found} without --archive. Import its user dynamically.`)
+  }
+}
+
 export function checkStart(chunks: ReadonlyArray<OutputChunk>): void {
+  checkArchive(chunks)
   for (const name of ["line", "node", "embedded", "testing"]) {
     const modules = loadedBy(name, chunks)
     for (const [code, pattern] of Object.entries(ON_DEMAND)) {

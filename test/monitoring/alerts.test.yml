@@ -82,3 +82,30 @@ tests:
         exp_samples:
           - { labels: '{severity="warning",subject="soon"}', value: 1 }
           - { labels: '{severity="critical",subject="expired"}', value: 1 }
+
+  - name: archives are behind, never complete or forgotten, beside one with a cut-off node and one with a long interval
+    interval: 1m
+    input_series:
+      - { series: 'chronik_archive_lag_seconds{job="down",instance="1"}', values: 5+60x40 5x5 }
+      - { series: 'chronik_archive_complete{job="down",instance="1"}', values: 1x45 }
+      - { series: 'chronik_archive_problems{job="down",instance="1"}', values: 1x40 0x5 }
+      - { series: 'chronik_archive_lag_max_seconds{job="down",instance="1"}', values: 10x45 }
+      - { series: 'chronik_archive_lag_seconds{job="down",instance="restarting"}', values: 1x45 }
+      - { series: 'chronik_archive_complete{job="down",instance="restarting"}', values: 0x45 }
+      - { series: 'chronik_archive_complete{job="never",instance="1"}', values: 0x40 1x5 }
+      - { series: 'chronik_archive_enabled{job="forgotten",instance="1"}', values: 0x40 stale }
+      - { series: 'chronik_archive_lag_seconds{job="well",instance="1"}', values: 200x45 }
+      - { series: 'chronik_archive_complete{job="well",instance="1"}', values: 1x45 }
+      - { series: 'chronik_archive_lag_max_seconds{job="well",instance="1"}', values: 300x45 }
+      - { series: 'chronik_archive_lag_seconds{job="well",instance="cut"}', values: 5+60x45 }
+      - { series: 'chronik_archive_complete{job="well",instance="cut"}', values: 1x45 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing",job!=""}', eval_time: 4m, exp_samples: [] }
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 35m
+        exp_samples:
+          - { labels: '{alertname="ChronikArchiveBehind",job="down"}', value: 1 }
+          - { labels: '{alertname="ChronikArchiveFailing",job="down"}', value: 1 }
+          - { labels: '{alertname="ChronikArchiveIncomplete",job="never"}', value: 1 }
+          - { labels: '{alertname="ChronikArchiveNotConfigured",job="forgotten"}', value: 1 }
+      - { expr: 'ALERTS{job!=""}', eval_time: 44m, exp_samples: [] }

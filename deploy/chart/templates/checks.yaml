@@ -21,7 +21,28 @@
 {{- end }}
 {{- end }}
 
+{{- /* With --reuse-values, a release of an older chart has neither section. */}}
+{{- $archive := .Values.archive | default dict }}
+{{- $restore := .Values.restore | default dict }}
+{{- range append (without (list $archive.location) "off") $restore.from | compact }}
+{{- if not (regexMatch "^s3://[^/@:?]+(/[^?]*)?(\\?((endpoint|region)=[^&@]+&?)+)?$" .) }}
+{{- fail "archive.location and restore.from must have the form s3://BUCKET/PREFIX?region=REGION&endpoint=URL, because the pods share no directory. Credentials go in archive.existingSecret." }}
+{{- end }}
+{{- if not (or $archive.existingSecret (contains "\"AWS_" (toJson $.Values.env))) }}
+{{- fail "Set archive.existingSecret to a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY." }}
+{{- end }}
+{{- end }}
+{{- if and $archive.existingSecret (not (or $archive.location $restore.from)) }}
+{{- fail "archive.existingSecret alone archives nothing. Set archive.location." }}
+{{- end }}
+{{- if and (or $restore.at $restore.timeline) (not $restore.from) }}
+{{- fail "restore.at and restore.timeline need restore.from. Set it to the archive's location." }}
+{{- end }}
+
 {{- range $key, $value := include "chronik.config" . | fromYaml }}
+{{- if and (hasPrefix "archive." $key) (not $archive.location) }}
+{{- fail (printf "config sets %s, but nothing is archived. Set archive.location." $key) }}
+{{- end }}
 {{- if regexMatch "^((advertised\\.)?listeners|log\\.dirs?|(node|broker)\\.id|controller\\.quorum\\.voters|authorizer\\.class\\.name|security\\.inter\\.broker\\.protocol|ssl\\.(key|trust)store\\.location|schema\\.registry\\.(enable|port))$" $key }}
 {{- fail (printf "The chart sets %s itself. Remove it from config, and use the chart's values." $key) }}
 {{- end }}

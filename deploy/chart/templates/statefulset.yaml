@@ -61,9 +61,20 @@ spec:
             {{- if .Values.schemaRegistry.enabled }}
             - --schema-registry
             {{- end }}
+            {{- with (.Values.archive).location }}
+            - {{ printf "--archive=%s" . | replace "$" "$$" | quote }}
+            {{- end }}
+            {{- range $key, $value := .Values.restore }}
+            {{- if $value }}
+            - {{ printf "--restore-%s=%s" $key $value | replace "$" "$$" | quote }}
+            {{- end }}
+            {{- end }}
             {{- range $key, $value := $config }}
             - {{ printf "--set=%s=%s" $key $value | replace "$" "$$" | quote }}
             {{- end }}
+          {{- with (.Values.archive).existingSecret }}
+          envFrom: [{ secretRef: { name: {{ quote . }} } }]
+          {{- end }}
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_IPS, valueFrom: { fieldRef: { fieldPath: status.podIPs } } }

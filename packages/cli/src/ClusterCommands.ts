@@ -1,6 +1,8 @@
 /** Definitions of the `cluster` commands. */
+
 import type { Argument, Command, Flag } from "./args/Command.ts"
 import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { ARCHIVE_SETTINGS } from "./settings/ArchiveSettings.ts"
 
 const DEV_DIRECTORY: Flag = {
   name: "data-dir",
@@ -220,6 +222,7 @@ export const cluster: Command = {
           doc: "Schema registry port of node 1; node 2 uses the next port, and so on",
           fallback: "8081"
         },
+        ...ARCHIVE_SETTINGS,
         {
           name: "set",
           value: "NAME=VALUE",

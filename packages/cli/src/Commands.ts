@@ -2,7 +2,9 @@
  * The command tree. Each command's implementation is loaded on demand, so that `topic list` does not load the broker and `serve`
  * does not load the benchmark's histogram library.
  */
+
 import { acl } from "./AclCommands.ts"
+import { archive } from "./ArchiveCommands.ts"
 import type { Argument, Command, Flag } from "./args/Command.ts"
 import { backup, restore, salvage } from "./BackupCommands.ts"
 import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
@@ -242,6 +244,7 @@ export const ROOT: Command = {
     schema,
     group,
     transaction,
+    archive,
     backup,
     restore,
     salvage,

@@ -9,6 +9,7 @@ import { type DiskUse, HEALTH_KEY, type HealthItem } from "@chronik-effect/core/
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import * as Effect from "effect/Effect"
+import { type ArchiveHealth, archiveHealth } from "./ArchiveHealth.ts"
 import { brokerError, type ClientError, clientError } from "./ClientError.ts"
 import { type ClusterStatus, clusterStatus, type NodeStatus, type PartitionStatus } from "./ClusterAdmin.ts"
 import { RESOURCE_TYPES } from "./ConfigAdmin.ts"
@@ -39,6 +40,7 @@ export interface ClusterHealth extends ClusterStatus {
   readonly trouble: ReadonlyArray<PartitionTrouble>
   /** Nodes whose report this client is not authorized to read. That requires DescribeConfigs on the cluster. */
   readonly unchecked: ReadonlyArray<number>
+  readonly archive?: ArchiveHealth
 }
 
 const LIVE_NODE_TIMEOUT_MS = 5_000
@@ -127,6 +129,10 @@ export const clusterHealth: (client: KafkaClient) => Effect.Effect<ClusterHealth
       const { item: _, ...disk } = found
       return { ...node, disk }
     })
-    return { ...status, nodes, healthy, problems, trouble, unchecked }
+    const responses = reports.flatMap((report, i) =>
+      report._tag === "Success" ? [[status.nodes[i]!.node, report.success] as const] : []
+    )
+    const archive = archiveHealth(new Map(responses), status.controller)
+    return { ...status, nodes, healthy, problems, trouble, unchecked, ...(archive && { archive }) }
   }
 )

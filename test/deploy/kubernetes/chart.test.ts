@@ -61,6 +61,20 @@ withHelm("scales without changing the pods, and starts no node that the release 
   expect(() => settingsOf(five, "kafka-5")).toThrow("The release has 5 nodes, so kafka-5 does not start")
 })
 
+withHelm("passes the archive and a restore to the nodes, with credentials from a Secret", () => {
+  const find = render(
+    "archive.location=s3://b/new?region=eu,archive.existingSecret=s3,restore.from=s3://b/old,restore.at=2026-01-31T14:05:00Z"
+  )
+  expect(settingsOf(find, "kafka-1")).toMatchObject({
+    warnings: [],
+    values: { archive: "s3://b/new?region=eu", restore: { from: "s3://b/old", atMs: Date.UTC(2026, 0, 31, 14, 5) } }
+  })
+  expect(find("StatefulSet").spec.template.spec.containers[0].envFrom).toEqual([{ secretRef: { name: "s3" } }])
+  expect(settingsOf(render("archive.location=off,restore=null"), "kafka-1").values.isArchiveOff).toBe(true)
+  expect(() => render("archive.location=/backups")).toThrow("the pods share no directory")
+  expect(() => render("restore.from=s3://b")).toThrow("Set archive.existingSecret")
+})
+
 withHelm("renders secured settings that the broker accepts, and the files of monitoring/", () => {
   const find = render(EVERYTHING)
   const { values, warnings } = settingsOf(find, "kafka-2")

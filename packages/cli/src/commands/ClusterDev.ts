@@ -17,6 +17,7 @@ import { type Action, listenForCommands, sendCommand } from "../dev/DevControl.t
 import type { DevNode } from "../dev/DevNode.ts"
 import { print, stdout } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
+import { ARCHIVE_SETTINGS } from "../settings/ArchiveSettings.ts"
 import { readInt } from "../settings/Setting.ts"
 import { isSet } from "./Flags.ts"
 import { watchParent } from "./ParentWatch.ts"
@@ -73,6 +74,7 @@ export async function dev(parsed: Parsed): Promise<number> {
     registryPort,
     directory,
     set: parsed.flags.get("set") ?? [],
+    flags: ARCHIVE_SETTINGS.flatMap(({ name }) => parsed.flags.get(name)?.map((text) => `--${name}=${text}`) ?? []),
     report
   })
   const controlServer = await listenForCommands(directory, cluster.execute)

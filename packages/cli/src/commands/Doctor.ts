@@ -16,6 +16,7 @@ import { openFilesMax } from "@chronik-effect/server/io/Host.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
+import { lagText } from "../render/archive.ts"
 import { fewReplicasWarning } from "../render/fewReplicas.ts"
 import { print, stdout, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
@@ -125,6 +126,12 @@ export const replicaFindings = (cluster: ClusterHealth): ReadonlyArray<Finding> 
       )
   )
 
+const archiveFindings = ({ archive }: ClusterHealth): ReadonlyArray<Finding> => {
+  const { status = null, problems = [] } = archive ?? {}
+  const level = problems.length > 0 || status?.lagMs === null ? warning : ok
+  return [...(status === null ? [] : [level(lagText(status))]), ...problems.map(problem)]
+}
+
 const gigabytes = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 
 const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect<ReadonlyArray<Finding>, ClientError> =>
@@ -212,6 +219,7 @@ export async function doctor(parsed: Parsed): Promise<number> {
         ...findings,
         ...health(cluster),
         ...replicaFindings(cluster),
+        ...archiveFindings(cluster),
         ...(yield* disks(client, reachable)),
         ...(bootstrapAddresses.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
         ...(isSet(parsed, "write") ? yield* roundTrip(client) : [])

@@ -11,6 +11,7 @@ import { join, resolve } from "node:path"
 import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
 import type { RunningNode, StartReport } from "@chronik-effect/server/observe/StartReport.ts"
+import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { devLink } from "../dev/DevLink.ts"
@@ -46,6 +47,7 @@ export async function serve(parsed: Parsed): Promise<number> {
   const { values, startNode } = await modeOf(parsed, settings)
   const warn = (message: string) =>
     logEvent(values, { message: "warning", level: "WARN", sentence: `warning: ${message}` })
+  if (values.archive !== undefined) await checkStore(values.archive)
   const dataDir = resolve(values.dataDir)
   const { admin = DEFAULT_ADMIN } = values
   const needsKeys =
@@ -79,6 +81,7 @@ export async function serve(parsed: Parsed): Promise<number> {
   announce(config, {
     ...report,
     admin: report.admin && { ...report.admin, keyFile: generated?.file() },
+    archive: config.archive,
     version: VERSION
   })
   // Write the compile cache now rather than at exit, because a killed process would never save its compiled code for
@@ -90,6 +93,13 @@ export async function serve(parsed: Parsed): Promise<number> {
   } finally {
     removeReadyFile(readyFile)
   }
+}
+
+/** Fails if credentials are missing. It makes no request, because a store that is down must not keep a node down. */
+async function checkStore(location: string): Promise<void> {
+  const { openStore } = await import("@chronik-effect/server/client/objects/Open.ts")
+  const open = Effect.scoped(openStore(location, process.env))
+  await Effect.runPromise(Effect.mapError(open, ({ message }) => usage(`Cannot use --archive. ${message}`)))
 }
 
 /**

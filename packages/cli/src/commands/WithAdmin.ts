@@ -51,7 +51,11 @@ async function loginOf(parsed: Parsed, address: string, withoutUser: AdminApi): 
   return { user, password }
 }
 
-export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Promise<void>): Promise<number> {
+export async function withAdmin(
+  parsed: Parsed,
+  run: (target: AdminTarget) => Promise<void>,
+  timeoutMs?: number
+): Promise<number> {
   const given = textOf(parsed, "admin", "CHRONIK_ADMIN")
   const address = given ?? (await localAdminAddress(DEFAULT_ADDRESS)) ?? DEFAULT_ADDRESS
   if (!/^(https?:\/\/\S+|(\[[^\]\s]+\]|[^:\s]+):\d{1,5})$/.test(address)) {
@@ -69,7 +73,7 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
     // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
     const node = given === undefined ? {} : { address: given }
-    const options = { ...node, ...((await loginOf(parsed, address, clients.connect(node))) ?? { key }) }
+    const options = { ...node, timeoutMs, ...((await loginOf(parsed, address, clients.connect(node))) ?? { key }) }
     await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address })
     return 0
   } catch (error) {

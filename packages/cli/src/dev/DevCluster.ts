@@ -24,6 +24,8 @@ export interface DevClusterOptions {
   readonly directory: string
   /** Broker configs as `NAME=VALUE`. */
   readonly set: ReadonlyArray<string>
+  /** Further flags of `serve`, the same for all nodes. */
+  readonly flags?: ReadonlyArray<string>
   /** Reports a change in a node's state. */
   readonly report: (node: DevNode, what: string) => void
 }
@@ -69,7 +71,7 @@ export class DevCluster {
   #stopping: Promise<void> | undefined
   #updateListing: (() => void) | undefined
 
-  constructor({ nodes, kafkaPort, registryPort, directory, set, report }: DevClusterOptions) {
+  constructor({ nodes, kafkaPort, registryPort, directory, set, flags = [], report }: DevClusterOptions) {
     this.#report = report
     const ids = Array.from({ length: nodes }, (_, i) => i + 1)
     const portOf = (node: number) => kafkaPort + node - 1
@@ -87,7 +89,7 @@ export class DevCluster {
           ...(registryPort === undefined
             ? []
             : ["--schema-registry", "--schema-registry-port", String(registryPort + node - 1)]),
-          ...["--data-dir", join(directory, `node-${node}`), ...secret, ...peers],
+          ...["--data-dir", join(directory, `node-${node}`), ...secret, ...peers, ...flags],
           ...configs.flatMap((config) => ["--set", config.replaceAll(NODE, String(node))])
         ],
         terminal: {

@@ -4,6 +4,8 @@ import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
 import { localPathArgument } from "../args/LocalPath.ts"
+import { usage } from "../CliFailure.ts"
+import { archiveConfigIn } from "../settings/ArchiveSettings.ts"
 import { applyBrokerSetting, lowerSizes } from "../settings/BrokerSettings.ts"
 import type { EmbeddedOptions } from "./Options.ts"
 
@@ -12,6 +14,9 @@ export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Obse
   for (const [name, value] of Object.entries(options.config ?? {})) {
     applyBrokerSetting(name, String(value), "config", broker)
   }
+  const archiveConfig = archiveConfigIn(broker)
+  if (archiveConfig !== undefined)
+    throw usage(`config has ${archiveConfig}, but an embedded broker has no archive. Use "serve --archive".`)
   for (const warning of lowerSizes(broker)) process.emitWarning(`chronik-effect: ${warning}`)
   if (options.schemaRegistry !== undefined) broker.set("schema.registry.enable", String(options.schemaRegistry))
   if (booleanOf(broker.get("schema.registry.enable") ?? "false") && !broker.has("schema.registry.port")) {

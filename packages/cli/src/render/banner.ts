@@ -101,6 +101,7 @@ export function renderBanner(report: StartReport, paint: Paint = plain): Readonl
     ...openWarnings(report.listeners).map((text) => ["access", paint("yellow", text)] as const),
     ...(report.testing === true ? [["testing", paint("yellow", TESTING_WARNING)] as const] : []),
     ["data", report.dataDir ?? "none"],
+    ...(report.archive === undefined ? [] : [["archive", report.archive] as const]),
     ["durability", paint(safe ? "green" : "yellow", durability(report))],
     ...(report.metadataAcks === "leader" ? [["metadata", paint("yellow", METADATA_ACKS_WARNING)] as const] : []),
     ["recovered", recovered(report)],

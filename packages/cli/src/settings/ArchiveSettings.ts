@@ -1,10 +1,27 @@
 /** The settings of a node's archive, and of a restore from one. */
+import { existsSync, realpathSync } from "node:fs"
+import { basename, dirname, join, resolve, sep } from "node:path"
 import { isTimelineId } from "@chronik-effect/core/archive/Names.ts"
+import { isUrl, parseLocation } from "@chronik-effect/server/client/objects/Location.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import * as Result from "effect/Result"
+import { localPath } from "../args/LocalPath.ts"
 import { readTime } from "../args/Time.ts"
 import { usage } from "../CliFailure.ts"
+import { expandHome } from "./Environment.ts"
+import { LOOPBACK } from "./PeerChecks.ts"
 import type { Resolution } from "./Resolution.ts"
 import type { Setting } from "./Setting.ts"
+
+/** No error repeats the text, because it may contain a credential. */
+export function readLocation(text: string, where: string): string {
+  const location = /^\s*file:/i.test(text) ? localPath(text, where) : text.trim()
+  if (/^(true|false|on|off|yes|no|none|0|1)$/i.test(location))
+    throw usage(`${where} is not a switch. Set it to s3://BUCKET/PREFIX or to a directory.`)
+  const parsed = parseLocation(location)
+  if (Result.isFailure(parsed)) throw usage(`${where} is invalid. ${parsed.failure}`)
+  return location
+}
 
 export function readPointTime(text: string, where: string): number {
   const ms = readTime(text.trim(), where)
@@ -21,10 +38,11 @@ export const ARCHIVE_SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "archive",
     value: "LOCATION",
-    doc: "Keep a continuous backup in s3://bucket/prefix or in a directory, the same on all nodes",
-    show: ({ archive }) => archive ?? "",
-    read: (text, _where, draft) => {
-      draft.archive = text
+    doc: 'Keep a continuous backup in s3://bucket/prefix or in a directory, the same on all nodes. "off" confirms that a cluster no longer has one',
+    show: ({ archive, isArchiveOff }) => archive ?? (isArchiveOff ? "off" : ""),
+    read: (text, where, draft) => {
+      draft.isArchiveOff = /^(off|false)$/i.test(text.trim())
+      draft.archive = draft.isArchiveOff ? undefined : readLocation(text, where)
     }
   },
   {
@@ -32,8 +50,8 @@ export const ARCHIVE_SETTINGS: ReadonlyArray<Setting> = [
     value: "LOCATION",
     doc: "Start a new cluster from this archive, with the same offsets",
     show: ({ restore }) => restore?.from ?? "",
-    read: (text, _where, draft) => {
-      draft.restore = { ...draft.restore, from: text }
+    read: (text, where, draft) => {
+      draft.restore = { ...draft.restore, from: readLocation(text, where) }
     }
   },
   {
@@ -57,8 +75,42 @@ export const ARCHIVE_SETTINGS: ReadonlyArray<Setting> = [
   }
 ]
 
-export function archiveOf({ draft: { restore }, problems }: Resolution): Pick<NodeConfigValues, "restore"> {
-  if (restore?.from !== undefined) return { restore: { ...restore, from: restore.from } }
-  if (restore !== undefined) problems.push("--restore-at and --restore-timeline need --restore-from.")
-  return {}
+/** Resolves the links in the part of the path that exists. */
+const realPath = (path: string): string => {
+  if (existsSync(path)) return realpathSync(path)
+  return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path))
+}
+
+export const archiveConfigIn = (broker: ReadonlyMap<string, string>): string | undefined =>
+  [...broker.keys()].find((name) => name.startsWith("archive."))
+
+/** Checks the settings after all sources have been read, and makes their paths absolute. */
+export function archiveOf(
+  { archive, isArchiveOff, broker, dataDir, durability, peers = [] }: NodeConfigValues,
+  { draft: { restore }, environment, problems, warnings }: Resolution
+): Pick<NodeConfigValues, "archive" | "restore"> {
+  const locate = (location: string, flag: string): string => {
+    if (isUrl(location)) return location
+    const path = resolve(expandHome(location, environment.env))
+    if (durability !== "ephemeral" && (realPath(path) + sep).startsWith(realPath(resolve(dataDir)) + sep))
+      problems.push(
+        `${flag} ${path} is inside the data directory, and would be lost with it. Use another disk or a bucket.`
+      )
+    if (peers.length > 1 && !peers.every(({ host }) => LOOPBACK.test(host)))
+      warnings.push(`${flag} is a directory, so all nodes must mount the same shared file system at ${path}.`)
+    return path
+  }
+  const config = archiveConfigIn(broker)
+  if (config !== undefined && archive === undefined && isArchiveOff !== true)
+    problems.push(`${config} is set, but nothing is archived without --archive. Set that to a location, or to "off".`)
+  if (restore !== undefined && restore.from === undefined)
+    problems.push("--restore-at and --restore-timeline need --restore-from. Set it to the archive's location.")
+  if (archive !== undefined && durability === "ephemeral" && restore === undefined)
+    warnings.push(
+      "With --ephemeral, each start is a new cluster. To continue this archive next time, add --restore-from."
+    )
+  return {
+    ...(archive !== undefined && { archive: locate(archive, "--archive") }),
+    ...(restore?.from !== undefined && { restore: { ...restore, from: locate(restore.from, "--restore-from") } })
+  }
 }

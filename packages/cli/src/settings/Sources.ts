@@ -82,7 +82,7 @@ export function resolveSettings(input: SourceInput, compose: ReadonlyArray<Kafka
   const secret = secretsOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "cluster secret"))
   const admin = adminOf(resolution.draft, (file, what) => readFile(expandHome(file, input.env), input, what))
   const values = { ...defaultNodeConfig, ...resolved, ...secret, ...(admin === undefined ? {} : { admin }) }
-  Object.assign(values, peerHostOf(values, resolution.draft), avoidListenerPorts(values), archiveOf(resolution))
+  Object.assign(values, peerHostOf(values, resolution.draft), avoidListenerPorts(values), archiveOf(values, resolution))
   attempt(resolution, () => void resolution.warnings.push(...checkPeers(values)))
   checkListeners(values, resolution)
   throwProblems(resolution)
@@ -231,6 +231,7 @@ function* flatten(table: Record<string, unknown>, prefix: string): Generator<rea
 function scalar(value: unknown, path: string, key: string): string {
   if (typeof value === "string") return value
   if (typeof value === "number" || typeof value === "boolean" || typeof value === "bigint") return String(value)
+  if (value instanceof Date && key === "restore-at") return value.toISOString()
   if (Array.isArray(value) && value.every((item) => typeof item !== "object")) return value.join(",")
   throw usage(`"${key}" in ${path} must be a single value, but is a table or a date.`)
 }

@@ -29,6 +29,11 @@ export function checkSettings({ values, origins }: ResolvedSettings, mode: strin
   if (values.durability === "unsafe-no-fsync") throw conflict("unsafe-no-fsync", "unsafe-no-fsync", inMemory)
   if (values.durability === "durable" && origins.has("ephemeral"))
     throw conflict("ephemeral", "ephemeral=false", inMemory)
+  if (values.archive !== undefined) throw conflict("archive", "an archive", inMemory)
+  if (values.restore !== undefined) {
+    const advice = 'Remove that setting. To load archived topics, run "restore" once the broker has started.'
+    throw conflict("restore-from", "restore-from", advice)
+  }
   if (values.admin === "off") {
     throw conflict("admin-port", "admin-port=off", "Tests control the broker through that port. Use 0 for a free port.")
   }

@@ -3,6 +3,7 @@
 import type { Success } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
 import { bytes, count, formatTime, plural } from "../Format.ts"
+import { Archive } from "../parts/Archive.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { NodeActions } from "../parts/NodeActions.tsx"
 import { Empty, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
@@ -31,6 +32,7 @@ function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
   const behind = trouble.length + troubleLeftOut
   if (behind > 0) return [false, `${plural(behind, "partition is", "partitions are")} under-replicated`]
   if (healthy === false) return [false, "The cluster is electing leaders"]
+  if (view.archive?.problems.length) return [false, "The archive has a problem"]
   if (view.unchecked !== undefined) return [true, "No problems in the topics that you may see"]
   return [true, partitions === 0 ? "Ready for the first topic" : "All partitions are online and in sync"]
 }
@@ -98,6 +100,7 @@ export function ClusterPage() {
       </section>
       <NodeProblems view={value} />
       {value.trouble.length > 0 && <UnhealthyPartitions view={value} />}
+      {value.archive && <Archive {...value.archive} />}
       <RecentEvents />
     </>
   )

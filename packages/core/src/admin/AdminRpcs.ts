@@ -20,6 +20,7 @@ import {
   ResetPartition,
   SetReplicationFactor,
   SpreadReplicas,
+  SyncArchive,
   TransferLeadership,
   UpdateFeature
 } from "./ClusterRpcs.ts"
@@ -118,6 +119,7 @@ export class AdminRpcs extends AdminViews.add(
   DeleteOffsets,
   ResetPartition,
   UpdateFeature,
+  SyncArchive,
   Produce,
   ProduceWithSchema,
   DeleteRecords,

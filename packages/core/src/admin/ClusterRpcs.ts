@@ -1,6 +1,7 @@
 /** Admin calls for the whole cluster: its nodes, its problems and the placement of replicas. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
+import { ArchiveStatus } from "../archive/Status.ts"
 import { PROBLEM_KINDS } from "../node/Problem.ts"
 import { DescribeError, RequestError, ResourceError } from "./AdminErrors.ts"
 import { openLiterals } from "./Literals.ts"
@@ -68,6 +69,14 @@ export const Cluster = Rpc.make("Cluster", {
     /** Partitions that reject writes, followed by under-replicated partitions, at most 1,000 in total. */
     trouble: Schema.Array(PartitionProblem),
     troubleLeftOut: Schema.Int,
+    /** Absent if the cluster has no archive. Its problems do not affect `healthy`. */
+    archive: Schema.optional(
+      Schema.Struct({
+        /** Null if the cluster has had an archive, but no node runs with `--archive`. */
+        status: Schema.NullOr(ArchiveStatus),
+        problems: Schema.Array(Schema.String)
+      })
+    ),
     /** Reassignments in progress, or null if the cluster does not report them. */
     moves: Schema.NullOr(
       Schema.Array(
@@ -82,6 +91,9 @@ export const Cluster = Rpc.make("Cluster", {
   }),
   error: DescribeError
 })
+
+/** Waits until the archive has everything that was committed before the call. Fails if an upload fails. */
+export const SyncArchive = Rpc.make("SyncArchive", { success: ArchiveStatus, error: RequestError })
 
 /** A partition for which a change was rejected. */
 export const Refused = Schema.Struct({ topic: Schema.String, partition: Schema.Int, reason: Schema.String })

@@ -6,6 +6,7 @@
  * key `HEALTH_KEY` by name, with one entry per item, each a JSON object. Other Kafka brokers return no entry for that
  * key.
  */
+import type { ArchiveStatus } from "../archive/Status.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { HostedReplica } from "./HostedReplica.ts"
 import type { Problem } from "./Problem.ts"
@@ -35,6 +36,8 @@ export interface DiskUse {
 
 export type HealthItem =
   | ({ readonly item: "disk" } & DiskUse)
+  /** The status is null if the cluster has had an archive, and the node lacks the setting. */
+  | { readonly item: "archive"; readonly status: ArchiveStatus | null }
   | ({ readonly item: "problem" } & Problem)
   | ({ readonly item: "partition"; readonly topic: string; readonly partition: number } & PartitionHealth)
 

@@ -4,10 +4,12 @@ import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
+import { Archive } from "../archive/Archive.ts"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { ShareGroups } from "../share/ShareGroups.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
+import { archiveHandlers } from "./ArchiveHandlers.ts"
 import { clusterHandlers } from "./ClusterHandlers.ts"
 import { configHandlers } from "./ConfigHandlers.ts"
 import { devHandlers } from "./DevHandlers.ts"
@@ -42,6 +44,7 @@ export const handlersFor = Effect.fnUntraced(function* (
   return AdminRpcs.of({
     ...(yield* statusHandlers(user)),
     ...clusterHandlers(kafka),
+    ...archiveHandlers(yield* Archive),
     ...(yield* topicHandlers(kafka, allows)),
     ...configHandlers(kafka),
     ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows, yield* NodeConfig),

@@ -105,6 +105,8 @@ interface NodeSettings {
   readonly acceptedLoss?: ReadonlyArray<string> | undefined
   /** The bucket URL or the directory of the continuous backup. It contains no credential. */
   readonly archive?: string | undefined
+  /** Whether the operator has confirmed that the cluster no longer has an archive. */
+  readonly isArchiveOff?: boolean | undefined
   readonly restore?: RestoreSetting | undefined
   /** The address to bind: an IP address or a host name. */
   readonly host: string

@@ -40,6 +40,7 @@ import {
 } from "../metadata/ConfigEntries.ts"
 import { loggerEntries } from "../metadata/LoggerConfigs.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { makeArchiveReport } from "./ArchiveReport.ts"
 import type { Handler } from "./Handler.ts"
 
 type Resource = DescribeConfigsRequest["resources"][number]
@@ -56,6 +57,7 @@ export const make = Effect.gen(function* () {
   const levels = yield* LogLevels
   const { nodeId } = yield* NodeConfig
   const healthReport = yield* makeHealthReport
+  const archiveReport = yield* makeArchiveReport
   const diskReport = yield* makeDiskReport
 
   const describe = ({ resourceType, resourceName: name, configurationKeys: keys }: Resource): Described => {
@@ -68,7 +70,7 @@ export const make = Effect.gen(function* () {
           checkNodeId(name, nodeId, `expected ${nodeId} or empty string,`) ?? {
             entries:
               keys?.join() === HEALTH_KEY
-                ? [...healthReport(), ...diskReport()].map(healthEntry)
+                ? [...healthReport(), ...diskReport(), ...archiveReport()].map(healthEntry)
                 : brokerEntries(store.brokerConfig())
           }
         )

@@ -66,6 +66,8 @@ export interface StartReport {
   readonly metadataAcks?: "leader" | undefined
   /** An absolute path. Undefined for an ephemeral node. */
   readonly dataDir?: string | undefined
+  /** The location of the archive, if the node has one. */
+  readonly archive?: string | undefined
   /**
    * The p50 latency of writing and fdatasyncing one small block, measured at startup. Undefined if nothing is synced.
    */

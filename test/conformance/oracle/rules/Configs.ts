@@ -75,6 +75,8 @@ const ADDED: ReadonlyArray<string> = [
   "allow.everyone.if.no.acl.found",
   "super.users",
   "disk.stall.timeout.ms",
+  "archive.lag.max.ms",
+  "archive.retention.ms",
   "audit.log.enable",
   "log.scrub.bytes.per.second",
   "log.scrub.interval.ms",

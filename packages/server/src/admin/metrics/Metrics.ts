@@ -5,9 +5,11 @@
  * `observe/Measures`. Everything else is read here from the service that owns it.
  */
 import { Effect } from "effect"
+import { Archive } from "../../archive/Archive.ts"
 import { makeHealthReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
+import { makeArchiveReport } from "../../handlers/ArchiveReport.ts"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { KafkaListener } from "../../network/KafkaListener.ts"
@@ -23,6 +25,7 @@ import { Scrub } from "../../storage/cleaning/Scrub.ts"
 import { Flusher } from "../../storage/flush/Flusher.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
 import { Wal } from "../../storage/wal/Wal.ts"
+import { archiveMetrics } from "./ArchiveMetrics.ts"
 import { certificateMetrics } from "./CertificateMetrics.ts"
 import { clusterMetrics, healthMetrics, replicaMetrics } from "./ClusterMetrics.ts"
 import { endOffsets, groupMetrics } from "./GroupMetrics.ts"
@@ -63,6 +66,7 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
     partitions.replicasCreated()
   )
   healthMetrics(page, nodeId, (yield* makeHealthReport)())
+  archiveMetrics(page, (yield* makeArchiveReport)(), (yield* Archive)?.totals, performance.now())
   replicaMetrics(page, partitions.replication)
   const groups = yield* (yield* GroupCoordinator).summarize(endOffsets(partitions))
   const withShares = yield* shareMetrics(page, yield* ShareGroups, groups)

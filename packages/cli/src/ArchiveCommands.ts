@@ -1,0 +1,59 @@
+/** Definitions of the commands that inspect the continuous backup of `serve --archive`. */
+import type { Command, Flag, Parsed } from "./args/Command.ts"
+import { JSON_OUTPUT } from "./ClientFlags.ts"
+import { ADMIN } from "./InsightCommands.ts"
+
+const LOCATION = { name: "location", doc: "The archive: s3://bucket/prefix or a directory" }
+
+const POINT: ReadonlyArray<Flag> = [
+  {
+    name: "at",
+    value: "TIME",
+    doc: "Use the point as of this time, such as 2026-01-31T14:05:00Z",
+    fallback: "the newest point"
+  },
+  { name: "timeline", value: "ID", doc: "Use this timeline, if the archive has the histories of several clusters" }
+]
+
+const stored = async (name: "status" | "verify", parsed: Parsed): Promise<number> =>
+  (await import("./commands/ArchiveContents.ts"))[name](parsed)
+const live = async (name: "status" | "sync", parsed: Parsed): Promise<number> =>
+  (await import("./commands/ArchiveLag.ts"))[name](parsed)
+
+export const archive: Command = {
+  name: "archive",
+  doc: 'Inspect and verify the continuous backup of "serve --archive"',
+  flags: [],
+  examples: [["Show how far the archive is behind", "chronik-effect archive status"]],
+  subcommands: [
+    {
+      name: "status",
+      doc: "Show a cluster's archive lag, or what an archive can restore",
+      notes: [
+        "Without a location, the command asks a node, and exits with 1 unless the archive is current. With a location, it needs no cluster, and exits with 1 if it finds no point to restore."
+      ],
+      arguments: [{ ...LOCATION, optional: true }],
+      flags: [...POINT, ...ADMIN],
+      examples: [["List the restorable times and topics", "chronik-effect archive status s3://backups/kafka"]],
+      run: (parsed) => (parsed.arguments.length === 0 ? live : stored)("status", parsed)
+    },
+    {
+      name: "verify",
+      doc: "Check every batch of a restore point, and the archive's journal",
+      notes: [
+        "The command downloads the whole point. For the timeline's other points, it checks that all objects exist. It needs no cluster, is safe beside a running one, and exits with 1 if it finds damage."
+      ],
+      arguments: [LOCATION],
+      flags: [...POINT, JSON_OUTPUT],
+      examples: [["Verify the newest point", "chronik-effect archive verify s3://backups/kafka"]],
+      run: (parsed) => stored("verify", parsed)
+    },
+    {
+      name: "sync",
+      doc: "Wait until the archive has everything that is committed now",
+      flags: [{ name: "timeout", value: "SECONDS", doc: "How long to wait", fallback: "3600" }, ...ADMIN],
+      examples: [["Make a restore point before a risky change", "chronik-effect archive sync"]],
+      run: (parsed) => live("sync", parsed)
+    }
+  ]
+}

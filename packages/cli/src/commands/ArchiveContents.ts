@@ -1,0 +1,98 @@
+/** The `archive` commands that read the store, and need no cluster. */
+import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
+import {
+  type ChosenPoint,
+  choosePoint,
+  type PointRequest,
+  readHistories
+} from "@chronik-effect/server/client/archive/Points.ts"
+import { verifyArchive } from "@chronik-effect/server/client/archive/Verify.ts"
+import type { ObjectStore } from "@chronik-effect/server/client/objects/ObjectStore.ts"
+import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
+import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
+import type { Parsed } from "../args/Command.ts"
+import { Progress } from "../backup/Progress.ts"
+import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { print, stderr, warn } from "../render/Output.ts"
+import { plural } from "../render/plural.ts"
+import { renderTable } from "../render/table.ts"
+import { sizeText } from "../render/units.ts"
+import { readLocation, readPointTime, readTimeline } from "../settings/ArchiveSettings.ts"
+import { isSet } from "./Flags.ts"
+
+function withArchive<A>(
+  parsed: Parsed,
+  use: (store: ObjectStore, request: PointRequest) => Effect.Effect<A, { readonly message: string }>
+): Promise<A> {
+  const [at] = parsed.flags.get("at")?.map((text) => readPointTime(text, "--at")) ?? []
+  const [timeline] = parsed.flags.get("timeline")?.map((text) => readTimeline(text, "--timeline")) ?? []
+  return openStore(readLocation(parsed.arguments[0]!, "The location"), process.env).pipe(
+    Effect.flatMap((store) => use(store, { atMs: at, timeline })),
+    Effect.mapError((cause) => new CliFailure(cause.message, EXIT_FAILED, { cause })),
+    Effect.scoped,
+    Effect.runPromise
+  )
+}
+
+const timeOf = (name: EntryName | undefined): string | null => (name ? new Date(name.timeMs).toISOString() : null)
+
+const titled = (...titles: ReadonlyArray<string>) => titles.map((title) => ({ title }))
+
+const describePoint = ({ timeline, name, catalog, warnings }: ChosenPoint) => {
+  const logs = Map.groupBy(catalog.logs, ({ topicId }) => topicId)
+  const topics = catalog.state.topics.map(({ name, topicId, partitions }) => ({
+    name,
+    partitions,
+    bytes: bytesOf(logs.get(topicId)?.flatMap(({ extents }) => extents) ?? [])
+  }))
+  return { timeline, time: timeOf(name), topics, warnings }
+}
+
+export async function status(parsed: Parsed): Promise<number> {
+  const unused = parsed.command.flags.find(({ name, connection }) => connection && parsed.flags.has(name))
+  if (unused !== undefined) throw usage(`Pass either a location or --${unused.name}, which is for a running cluster.`)
+  const [histories, chosen] = await withArchive(parsed, (store, request) =>
+    Effect.all([readHistories(store), Effect.result(Effect.map(choosePoint(store, request), describePoint))])
+  )
+  const timelines = histories.map(({ id, clusterId, parent = null, oldest, newest }) => ({
+    id,
+    clusterId,
+    parent,
+    oldest: timeOf(oldest),
+    newest: timeOf(newest)
+  }))
+  const point = Result.getOrNull(chosen)
+  const problems = Result.isFailure(chosen) ? [chosen.failure.message] : []
+  if (isSet(parsed, "json")) print(JSON.stringify({ timelines, point, problems }))
+  else {
+    const rows = timelines.map((one) => Object.values(one).map((cell) => cell ?? "-"))
+    print([...renderTable(titled("TIMELINE", "CLUSTER", "PARENT", "OLDEST", "NEWEST"), rows), ""])
+    if (point === null) throw new CliFailure(problems)
+    const topics = point.topics.map(({ name, partitions, bytes }) => [name, String(partitions), sizeText(bytes)])
+    print(`The point of ${point.time} in timeline ${point.timeline} has ${plural(topics.length, "topic")}.`)
+    if (topics.length > 0) print(renderTable(titled("TOPIC", "PARTITIONS", "SIZE"), topics))
+    for (const message of point.warnings) warn(message)
+  }
+  return point === null ? EXIT_FAILED : 0
+}
+
+export async function verify(parsed: Parsed): Promise<number> {
+  const progress = new Progress(stderr, isSet(parsed, "json"))
+  const found = await withArchive(parsed, (store, request) => verifyArchive(store, request, progress)).finally(() =>
+    progress.clear()
+  )
+  const { bytes, batches, isPointIntact: pointIntact, problems } = found
+  const point = describePoint(found)
+  const intact = problems.length === 0
+  if (isSet(parsed, "json")) print(JSON.stringify({ intact, pointIntact, point, bytes, batches, problems }))
+  else {
+    for (const message of point.warnings) warn(message)
+    const verdict = pointIntact
+      ? `is intact: ${sizeText(bytes)} in ${plural(point.topics.length, "topic")}. ${intact ? "The journal is whole." : "Other points may be unusable."}`
+      : "is damaged. Try an earlier time with --at. If the cluster still runs, start a new archive under another prefix."
+    print([...problems, `The point of ${point.time} ${verdict}`])
+  }
+  return intact ? 0 : EXIT_FAILED
+}

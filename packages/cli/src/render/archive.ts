@@ -1,0 +1,9 @@
+/** Describes an archive's lag. */
+import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import { ageText, sizeText } from "./units.ts"
+
+export const pointText = ({ pointTimeMs, bytes }: ArchiveStatus): string =>
+  pointTimeMs === null ? "" : ` Its newest point is ${new Date(pointTimeMs).toISOString()} (${sizeText(bytes)}).`
+
+export const lagText = (status: ArchiveStatus): string =>
+  `The archive ${status.location} is ${status.lagMs === null ? "not complete yet" : `${ageText(status.lagMs)} behind`}.${pointText(status)}`

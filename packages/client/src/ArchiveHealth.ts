@@ -1,0 +1,40 @@
+/** Combines what the nodes report about their archive. The cluster keeps serving, so this is no part of `healthy`. */
+import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+
+export interface ArchiveHealth {
+  /** Null if no node runs with `--archive`. */
+  readonly status: ArchiveStatus | null
+  readonly problems: ReadonlyArray<string>
+}
+
+const STOPPED =
+  "This cluster had an archive, but no node runs with --archive, so nothing new is backed up. Set --archive on all " +
+  'nodes again. If you have turned the archive off on purpose, set it to "off".'
+
+const lagProblem = ({ lagMs, lagMaxMs, problem }: ArchiveStatus): string | null =>
+  problem !== null || lagMs === null || lagMs <= lagMaxMs
+    ? problem
+    : `The archive is further behind than archive.lag.max.ms (${lagMaxMs}). Check the speed of the store, and the controller's log.`
+
+/** `reports` has the nodes that have responded. Returns undefined for a cluster without an archive. */
+export const archiveHealth = (
+  reports: ReadonlyMap<number, ReadonlyArray<HealthItem>>,
+  controller: number
+): ArchiveHealth | undefined => {
+  const nodes = Array.from(reports, ([node, items]) => ({
+    node,
+    status: items.find((one) => one.item === "archive")?.status
+  }))
+  if (nodes.every(({ status }) => status === undefined)) return undefined
+  // The other nodes learn the status from the controller.
+  const status = nodes.find(({ node }) => node === controller)?.status ?? nodes.find(({ status }) => status)?.status
+  if (!status) return { status: null, problems: [STOPPED] }
+  const differences = nodes.flatMap(({ node, status: own }) => {
+    if (own?.location === status.location) return []
+    const setting = own ? `archives to ${own.location}` : "runs without --archive"
+    return `Node ${node} ${setting}, but the cluster's archive is ${status.location}. Give all nodes the same --archive.`
+  })
+  const lag = lagProblem(status)
+  return { status, problems: lag === null ? differences : [...differences, lag] }
+}

@@ -1,0 +1,27 @@
+/** The lag and the problems of the cluster's archive. */
+import type { Success } from "../api/Calls.ts"
+import { bytes, formatDuration, formatTime } from "../Format.ts"
+import { Table } from "./Table.tsx"
+
+export const Archive = ({ status, problems }: NonNullable<Success<"Cluster">["archive"]>) => (
+  <section>
+    <h2>Archive</h2>
+    {status !== null && (
+      <Table columns={["Location", "Behind by", "Newest point", "Size"]}>
+        <tr>
+          <td class="code">{status.location}</td>
+          <td class={status.lagMs === null ? "warn" : status.lagMs > status.lagMaxMs ? "bad" : "good"}>
+            {status.lagMs === null ? "not complete yet" : formatDuration(status.lagMs)}
+          </td>
+          <td>{status.pointTimeMs === null ? "none" : formatTime(status.pointTimeMs)}</td>
+          <td>{bytes(status.bytes)}</td>
+        </tr>
+      </Table>
+    )}
+    {problems.map((problem) => (
+      <p key={problem} class="bad">
+        {problem}
+      </p>
+    ))}
+  </section>
+)

@@ -1,0 +1,71 @@
+/** The metrics of the archive. A node without one exports no series, unless its cluster has had one. */
+import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import type { ArchiveService } from "../../archive/Archive.ts"
+import type { MetricPage } from "../../observe/MetricPage.ts"
+
+const series = (value: number | undefined): ReadonlyArray<readonly [Record<string, string>, number]> =>
+  value === undefined ? [] : [[{}, value]]
+
+export function archiveMetrics(
+  page: MetricPage,
+  report: ReadonlyArray<HealthItem>,
+  totals: ArchiveService["totals"] | undefined,
+  uptimeMs: number
+): void {
+  const item = report.find((one) => one.item === "archive")
+  const status = item?.status ?? undefined
+  page.labelled(
+    "chronik_archive_enabled",
+    "gauge",
+    "1 with --archive. 0 if the cluster has had an archive, and this node has neither a location nor --archive off.",
+    series(item && Number(status !== undefined))
+  )
+  page.labelled(
+    "chronik_archive_complete",
+    "gauge",
+    "1 if this node knows of a time up to which the archive has everything, and 0 before that.",
+    series(status && Number(status.lagMs !== null))
+  )
+  page.labelled(
+    "chronik_archive_lag_seconds",
+    "gauge",
+    "The archive has everything that was committed longer ago than this. Until it is complete, the process's uptime.",
+    series(status && (status.lagMs ?? uptimeMs) / 1_000)
+  )
+  page.labelled(
+    "chronik_archive_lag_max_seconds",
+    "gauge",
+    "The value of archive.lag.max.ms.",
+    series(status && status.lagMaxMs / 1_000)
+  )
+  page.labelled(
+    "chronik_archive_problems",
+    "gauge",
+    "1 if the archiver reports a problem, which doctor shows.",
+    series(status && Number(status.problem !== null))
+  )
+  page.labelled(
+    "chronik_archive_bytes",
+    "gauge",
+    "Size of the records in the newest restore point.",
+    series(status?.bytes)
+  )
+  page.labelled(
+    "chronik_archive_requests_total",
+    "counter",
+    "Requests of this node to the archive's store.",
+    series(totals?.requests)
+  )
+  page.labelled(
+    "chronik_archive_failed_requests_total",
+    "counter",
+    "Requests to the archive's store that have failed.",
+    series(totals?.failedRequests)
+  )
+  page.labelled(
+    "chronik_archive_uploaded_bytes_total",
+    "counter",
+    "Bytes that this node has uploaded to the archive.",
+    series(totals?.uploadedBytes)
+  )
+}
