@@ -40,8 +40,17 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(SERVER, 10, "metadata"),
   ...at(SERVER, 11, "replication", "quota", "access", "security"),
   ...at(SERVER, 12, "cluster", "coordinator", "share"),
-  ...at(SERVER, 13, "handlers", "admin", "registry", "salvage", "archive"),
-  ...at(SERVER, 14, "Layers.ts", "SchemaRegistry.ts", "Telemetry.ts", "Standalone.ts", "Cluster.ts"),
+  ...at(SERVER, 13, "handlers", "admin", "registry", "salvage", "archive", "restore"),
+  ...at(
+    SERVER,
+    14,
+    "Layers.ts",
+    "SchemaRegistry.ts",
+    "ClusterRestore.ts",
+    "Telemetry.ts",
+    "Standalone.ts",
+    "Cluster.ts"
+  ),
   ...at(SERVER, 15, "testing"),
   { path: CLI, layer: 16 }
 ]

@@ -290,8 +290,9 @@ export const layerClusterNode = (
   const directory = directoryOf(config)
   const startAfter = (startsMin: number | undefined) => {
     const Registration = layerRegistration(config, lifecycle, startsMin !== undefined)
-    const parts = { Metadata: layerMetadata(config, peers), Replicas, Registration }
-    return buildRetryable(Layer.provideMerge(PeerServices, layerNode(config, parts, { ...platform, startsMin })))
+    const rejected = Deferred.await(lifecycle.rejected)
+    const parts = { Metadata: layerMetadata(config, peers), Replicas, Registration, PeerServices, rejected }
+    return buildRetryable(layerNode(config, parts, { ...platform, startsMin }))
   }
   // A registration of the previous directory can commit late, and raise the start count a second time.
   const startFrom = (startsMin: number | undefined): ReturnType<typeof startAfter> =>

@@ -2,11 +2,14 @@ import { ConnectionWatch } from "@chronik-effect/client/ConnectionWatch.ts"
 import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { clientAuthOf, isOpen } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
 import { layerWallClock } from "./actor/WallClock.ts"
 import type { NodeRef, NodeServices } from "./admin/AdminServer.ts"
+import { restoreLayers } from "./ClusterRestore.ts"
+import type { ObjectStore } from "./client/objects/ObjectStore.ts"
 import { superviseConnection } from "./client/SupervisedConnection.ts"
 import { layerClusterEvents } from "./cluster/ClusterEvents.ts"
 import { usesSasl, usesTls } from "./config/Listeners.ts"
@@ -33,6 +36,7 @@ import { layerLossWarnings } from "./metadata/LossWarnings.ts"
 import { MetadataLog, START_BLOCKS } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { METADATA_LOG_ID } from "./metadata/RaftRecords.ts"
+import { watchRestore } from "./metadata/RestoreWatch.ts"
 import { layerStoreChanges } from "./metadata/StoreChanges.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { makeListenerCertificates } from "./network/Certificates.ts"
@@ -228,7 +232,11 @@ const layerListener = ({ broker, listeners }: NodeConfigShape, { descriptors, sh
         drainMs: DRAIN_MS,
         ...shutdown,
         requestBytesMax: broker.integer("socket.request.max.bytes"),
-        connectionLimits: () => ({ ...connectionLimitsOf(metadata.brokerConfig()), descriptors }),
+        connectionLimits: () => ({
+          ...connectionLimitsOf(metadata.brokerConfig()),
+          descriptors,
+          isClosed: isRestoring(metadata.image())
+        }),
         connectionRates: () => connectionRatesOf(metadata.brokerConfig(), listeners),
         inFlightBytesMax: inFlightBytesMaxOf(broker),
         connectionsMaxIdleMs: broker.integer("connections.max.idle.ms"),
@@ -309,6 +317,8 @@ export interface Platform {
     never,
     RequestHandler | MetadataStore | NodeConfig | Deadlines | GroupCoordinator | Partitions.Partitions
   >
+  /** Replaces the real store at a location. */
+  readonly objectStore?: (location: string) => ObjectStore
   /** Replaces the node's own admin port. The test kit's port stays bound while the node restarts. */
   readonly adminPort?: (nodeRef: NodeRef) => ReturnType<typeof AdminPort.layer>
   /** Wraps the layer of the schema registry's port, for the same purpose. */
@@ -399,17 +409,20 @@ const layerExposeToAdmin = (nodeRef: NodeRef) =>
     Effect.gen(function* () {
       const { admin } = yield* NodeConfig
       if (typeof admin === "object") admin.generated?.onServing()
-      nodeRef.node = yield* Effect.context<NodeServices>()
+      const node = yield* Effect.context<NodeServices>()
       yield* Effect.addFinalizer(() =>
         Effect.sync(() => {
           nodeRef.node = undefined
         })
       )
+      yield* watchRestore((isRestoring) => {
+        nodeRef.node = isRestoring ? undefined : node
+      })
     })
   )
 
 /** The layers that differ between a standalone node and a cluster node. */
-export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
+export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR, RS> {
   readonly Metadata: Layer.Layer<MetadataLog | MetadataStore | OM, EM, RM>
   readonly Replicas: Layer.Layer<Partitions.Partitions, EP, RP>
   /**
@@ -417,6 +430,10 @@ export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
    * applied.
    */
   readonly Registration: Layer.Layer<OR, ER, RR>
+  /** What other nodes can call. It starts with the Kafka listener, because a restore needs it. */
+  readonly PeerServices: Layer.Layer<never, never, RS>
+  /** Completes with the reason if the node has to leave its cluster. */
+  readonly rejected?: Effect.Effect<string>
 }
 
 /**
@@ -449,15 +466,37 @@ const Coordinators = layerTransactionHandlers.pipe(
   Layer.provideMerge(Layer.merge(GroupCoordinator.layer, ProducerIds.layer))
 )
 
+/** The partitions' files, and the background work on them. */
+const layerLogs = (config: NodeConfigShape, { descriptors, ...platform }: Platform) =>
+  Layer.mergeAll(
+    Cleaning,
+    Scrubbing,
+    Retention.layer({ checkIntervalMs: config.broker.integer("log.retention.check.interval.ms") })
+  ).pipe(
+    Layer.provideMerge(Flusher.layer),
+    Layer.provideMerge(
+      PartitionStores.layer({
+        dataDir: directoryOf(config),
+        decompress,
+        hasPeers: config.peers !== undefined,
+        syncs: config.durability === "durable",
+        verifiesRecent: config.broker.boolean("log.verify.recent.reads"),
+        warmBytes: divideMemory(platform.memoryBytes).pageCacheBytes,
+        producerBytesMax: divideMemory(platform.memoryBytes).producerBytes,
+        ...(platform.directBytesMin === undefined ? {} : { directBytesMin: platform.directBytesMin }),
+        ...(descriptors === undefined ? {} : { openFilesMax: descriptors.segmentFiles })
+      })
+    )
+  )
+
 /** All layers of a node except its configuration. */
-export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
+export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
   config: NodeConfigShape,
-  { Metadata, Replicas, Registration }: NodeParts<OM, EM, RM, EP, RP, OR, ER, RR>,
+  { Metadata, Replicas, Registration, PeerServices, rejected }: NodeParts<OM, EM, RM, EP, RP, OR, ER, RR, RS>,
   platform: Platform = platformOf(config)
 ) => {
   const { descriptors } = platform
   const directory = directoryOf(config)
-  const { broker } = config
   const nodeRef: NodeRef = { node: undefined }
   const registry = registryLayers(config, descriptors)
   const Base = Layer.mergeAll(
@@ -469,40 +508,22 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     layerPort(config)
   )
   const Storage = layerWal(config, platform).pipe(Layer.provideMerge(layerIdentity(config, platform)))
-  const Logs = Layer.mergeAll(
-    Cleaning,
-    Scrubbing,
-    Retention.layer({ checkIntervalMs: broker.integer("log.retention.check.interval.ms") })
-  ).pipe(
-    Layer.provideMerge(Flusher.layer),
-    Layer.provideMerge(
-      PartitionStores.layer({
-        dataDir: directory,
-        decompress,
-        hasPeers: config.peers !== undefined,
-        syncs: config.durability === "durable",
-        verifiesRecent: broker.boolean("log.verify.recent.reads"),
-        warmBytes: divideMemory(platform.memoryBytes).pageCacheBytes,
-        producerBytesMax: divideMemory(platform.memoryBytes).producerBytes,
-        ...(platform.directBytesMin === undefined ? {} : { directBytesMin: platform.directBytesMin }),
-        ...(descriptors === undefined ? {} : { openFilesMax: descriptors.segmentFiles })
-      })
-    )
-  )
   const Serving = layerHandlers.pipe(
     Layer.provideMerge(ShareGroups.layer),
     Layer.provideMerge(Coordinators),
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)
   )
+  const restore = restoreLayers(config, { objectStore: platform.objectStore, rejected })
   const Listener = registry.Running.pipe(
+    Layer.provideMerge(Layer.provideMerge(restore.Completed, PeerServices)),
     Layer.provideMerge(
       Layer.provide(
         layerListener(config, { ...platform, descriptors: registry.descriptors }),
         platform.interceptor ?? Layer.empty
       )
     ),
-    Layer.provideMerge(layerSaslIfUsed(config))
+    Layer.provideMerge(Layer.provideMerge(restore.Claimed, layerSaslIfUsed(config)))
   )
   return Layer.mergeAll(layerExposeToAdmin(nodeRef), layerExporters(config), ShareShutdown, layerLossWarnings).pipe(
     Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),
@@ -513,7 +534,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(AccessControl.layer),
     Layer.provideMerge(Replicas),
     Layer.provideMerge(Layer.merge(WalNotifications, layerClusterEvents)),
-    Layer.provideMerge(Layer.provide(Logs, layerImport(config))),
+    Layer.provideMerge(Layer.provide(layerLogs(config, platform), layerImport(config))),
     Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),
     Layer.provideMerge(Base),

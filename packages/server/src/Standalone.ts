@@ -84,7 +84,12 @@ const layerMetadata = (directory: string) =>
 export const layerStandaloneNode = (config: NodeConfigShape, platform?: Platform) =>
   layerNode(
     config,
-    { Metadata: layerMetadata(directoryOf(config)), Replicas: Partitions.layer, Registration },
+    {
+      Metadata: layerMetadata(directoryOf(config)),
+      Replicas: Partitions.layer,
+      Registration,
+      PeerServices: Layer.empty
+    },
     platform
   )
 

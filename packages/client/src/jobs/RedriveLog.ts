@@ -15,7 +15,9 @@ import { topicExists } from "./TopicSetup.ts"
 
 type Offsets = Omit<Range, "topic">
 
-export const redriveLogOf = (group: string): string => topicNameOf("queue.redriven.", group)
+export const REDRIVE_PREFIX = "queue.redriven."
+
+export const redriveLogOf = (group: string): string => topicNameOf(REDRIVE_PREFIX, group)
 
 export class RedriveLog {
   readonly #topicId: string

@@ -88,7 +88,7 @@ const namedConfigs = (map: MetadataImage["groupConfigs"]): typeof NamedConfigs.T
   sorted(map).map(([name, configs]) => ({ name, configs: recordOf(configs) }))
 
 /** An unknown key may hold a secret, or belong to a listener or a reassignment of the old nodes. */
-const isPortable = (name: string): boolean => {
+export const isPortable = (name: string): boolean => {
   const definition = BROKER_CONFIGS.get(name)
   return definition?.mutability === "cluster-wide" && definition.type !== "password"
 }

@@ -20,12 +20,14 @@
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Result, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { watchRestore } from "../metadata/RestoreWatch.ts"
 import { createTopic } from "../metadata/TopicCreation.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -79,7 +81,7 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
     partitions,
     (partition) => new CoordinatorShard(partitionLog(partition), kind, spawn, deadlines, now)
   )
-  hostedShards.startAll()
+  yield* watchRestore(() => hostedShards.startAll())
   const unsubscribe = metadata.subscribe((delta) => hostedShards.applied(delta))
   const unfollow = partitions.onLeadership((partition) => hostedShards.leadershipMoved(partition))
   yield* Effect.addFinalizer(() =>
@@ -263,6 +265,8 @@ class HostedShards<Machine, Command, Record, Response> {
     const serves = partition?.closedWith === ErrorCode.NONE && partition.leads && partition.isEpochCommitted
     const leads = image?.leader === this.#nodeId && serves
     if (this.#closed || image === undefined || partition === undefined || !leads) return undefined
+    // A restore writes to the log directly, and a shard would miss those records.
+    if (isRestoring(this.#metadata.image())) return undefined
     const shard = this.#makeShard(partition)
     this.#shards.set(number, { shard, partition, leaderEpoch: image.leaderEpoch })
     return shard

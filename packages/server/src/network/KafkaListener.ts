@@ -33,6 +33,8 @@ import { Traffic, type TrafficLimits, type TrafficStats } from "./Traffic.ts"
 import type { WaitingRequest } from "./WaitingRequests.ts"
 
 export interface ConnectionLimits {
+  /** Whether only the nodes themselves may connect. */
+  readonly isClosed?: boolean
   /** `max.connections`. */
   readonly connectionsMax: number
   /** `max.connections.per.ip`. */
@@ -108,6 +110,7 @@ export class KafkaListener extends Context.Service<
      * first listener, from `host` or else from loopback.
      */
     readonly connectInProcess: (principal: Principal, handlers: ClientSocketHandlers, host?: string) => ClientSocket
+    readonly disconnectAll: () => void
     /** Lists the requests that are waiting on any connection. */
     readonly waiting: () => ReadonlyArray<WaitingRequest>
     /** Live counters, read by metrics. */
@@ -175,6 +178,9 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
     port: port.port,
     connectInProcess: (principal, handlers, host) =>
       openPipe(handlers, (socket) => connections.add(socket, { name: port.listeners[0]!.name, principal }), host),
+    disconnectAll: () => {
+      for (const connection of connections.all) connection.close(null)
+    },
     waiting: () => [...connections.all].flatMap((connection) => [...connection.waiting()]),
     stats: traffic.stats,
     receivedBytesInUse: () => traffic.slabs.bytesInUse,
@@ -254,7 +260,7 @@ class Connections implements ConnectionHandler {
 
   /** Handles a new network connection. It is added as soon as the connection rates allow it. */
   arrive(socket: NetSocket, origin: Origin): void {
-    const rejection = this.rejectionFor(socket.remoteAddress, origin.name)
+    const rejection = this.rejectionFor(socket.remoteAddress, origin)
     if (rejection !== undefined) this.reject(socket, rejection)
     else if (
       !this.rate.offer(origin.name, { start: () => this.add(socket, origin), destroy: () => socket.destroy() })
@@ -270,7 +276,7 @@ class Connections implements ConnectionHandler {
   }
 
   readonly add = (socket: NetSocket, origin: Origin): void => {
-    const rejection = this.rejectionFor(socket.remoteAddress, origin.name)
+    const rejection = this.rejectionFor(socket.remoteAddress, origin)
     if (rejection !== undefined) {
       this.reject(socket, rejection)
       return
@@ -331,8 +337,9 @@ class Connections implements ConnectionHandler {
    * Returns the reason why a new connection is rejected, or undefined if it is allowed. An empty string rejects it
    * without logging.
    */
-  private rejectionFor(address: string, listener: string): string | undefined {
-    const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors } = this.limits()
+  private rejectionFor(address: string, { name: listener, principal }: Origin): string | undefined {
+    const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors, isClosed } = this.limits()
+    if (isClosed === true && principal === undefined) return ""
     const open = this.all.size + this.delayedCloses.size + this.rate.waiting
     if (open >= connectionsMax) return `the limit max.connections=${connectionsMax} is reached.`
     const override = overrides?.size ? overrides.get(canonicalHost(address)) : undefined

@@ -9,6 +9,7 @@ import { advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
 import { hostName, routableAddress } from "../io/Host.ts"
 import { listenHttp } from "../io/HttpPort.ts"
 import { addressText } from "../metadata/BrokerSettings.ts"
+import { watchRestore } from "../metadata/RestoreWatch.ts"
 import { isLoopback } from "../network/AdminPort.ts"
 import { makeListenerCertificates } from "../network/Certificates.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
@@ -83,7 +84,10 @@ export const layerPort = (connectionsMax: number) =>
 export const layerRunning = Layer.effectDiscard(
   Effect.gen(function* () {
     const running = (yield* Running)!
-    running.registry = yield* makeRegistry(running.highestIds)
+    const registry = yield* makeRegistry(running.highestIds)
     yield* Effect.addFinalizer(() => Effect.sync(() => (running.registry = undefined)))
+    yield* watchRestore((isRestoring) => {
+      running.registry = isRestoring ? undefined : registry
+    })
   })
 )

@@ -1,0 +1,25 @@
+/** Adds the restore from an archive to a node's start. Its code is loaded only if there is one. */
+import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { Effect, Layer } from "effect"
+import type { NodeConfigShape } from "./config/NodeConfig.ts"
+import { MetadataStore } from "./metadata/MetadataStore.ts"
+import { watchRestore } from "./metadata/RestoreWatch.ts"
+import { KafkaListener } from "./network/KafkaListener.ts"
+import type { RestoreHost } from "./restore/Startup.ts"
+
+const load = Effect.promise(() => import("./restore/Startup.ts"))
+
+/** `Claimed` precedes the Kafka listener. `Completed` follows it, because the restore is a Kafka client of the nodes. */
+export const restoreLayers = ({ restore }: NodeConfigShape, host: RestoreHost) => ({
+  Claimed: Layer.effectDiscard(
+    restore === undefined ? Effect.void : Effect.flatMap(load, ({ beginRestore }) => beginRestore(restore, host))
+  ),
+  Completed: Layer.effectDiscard(
+    Effect.gen(function* () {
+      const { disconnectAll } = yield* KafkaListener
+      yield* watchRestore((hasBegun) => hasBegun && disconnectAll())
+      if (restore !== undefined || isRestoring((yield* MetadataStore).image()))
+        yield* (yield* load).completeRestore(host)
+    })
+  )
+})

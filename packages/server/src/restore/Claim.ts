@@ -1,0 +1,82 @@
+/** Compares `--restore-from` with what the cluster has, and records the plan if there is something to restore. */
+import { formatEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { RESTORE_PLAN } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { Effect, HashMap } from "effect"
+import { readTimelines } from "../client/archive/Journal.ts"
+import { choosePoint } from "../client/archive/Points.ts"
+import type { RestoreSetting } from "../config/NodeConfig.ts"
+import { type Metadata, type OpenStore, type Plan, planOf, propose, RestoreFailed, setVariable } from "./Plan.ts"
+
+const describe = ({ from, atMs, timeline }: Plan): string =>
+  `${from} (timeline ${timeline}) ${atMs === null ? "without --restore-at" : `with --restore-at ${new Date(atMs).toISOString()}`}`
+
+const asksFor = ({ atMs, timeline }: RestoreSetting, plan: Plan): boolean =>
+  (atMs ?? null) === plan.atMs && (timeline ?? plan.timeline) === plan.timeline
+
+const notNew = (data: string): RestoreFailed =>
+  new RestoreFailed({
+    message: `--restore-from needs a new cluster, but this one has ${data}. Start all nodes with empty data directories and with that setting, or remove it. The "restore" command copies topics into a running cluster.`
+  })
+
+/** Fails unless the setting names what was restored. It reads the store only if the archive seems to have moved. */
+export const checkRestored = Effect.fnUntraced(function* (
+  image: MetadataImage,
+  setting: RestoreSetting,
+  open: OpenStore
+) {
+  const plan = planOf(image)
+  if (plan === undefined) return yield* notNew("other data")
+  const hasTimeline = Effect.map(Effect.flatMap(open(setting.from), readTimelines), (all) =>
+    all.some(({ id }) => id === plan.timeline)
+  )
+  if (asksFor(setting, plan) && (setting.from === plan.from || (yield* Effect.scoped(hasTimeline)))) return
+  return yield* new RestoreFailed({
+    message: `This cluster was already restored from ${describe(plan)}. To keep its data, use those settings. To restore something else, start all nodes with empty data directories.`
+  })
+})
+
+/** Users do not count, because an operator may add one to a data directory before its first start. */
+const otherData = (image: MetadataImage): RestoreFailed | undefined => {
+  const [topic] = image.topics()
+  if (topic === undefined && HashMap.isEmpty(image.acls)) return undefined
+  return notNew(topic === undefined ? "ACLs" : `the topic ${topic.name}`)
+}
+
+const choose = Effect.fnUntraced(function* (node: number, setting: RestoreSetting, open: OpenStore) {
+  const { from, atMs = null } = setting
+  const { timeline, name, warnings } = yield* choosePoint(yield* open(from), setting)
+  for (const warning of warnings) yield* Effect.logWarning(warning)
+  return { node, from, atMs, timeline, entry: formatEntryName(name), stage: "records" } satisfies Plan
+}, Effect.scoped)
+
+const begin = Effect.fnUntraced(function* (metadata: Metadata, node: number, setting: RestoreSetting, open: OpenStore) {
+  yield* otherData(metadata.image()) ?? Effect.void
+  const [old] = nodesWithoutSupport(metadata.image(), { _tag: "CompareAndSet" })
+  if (old !== undefined)
+    return yield* new RestoreFailed({
+      message: `Node ${old} runs a release that cannot restore an archive. Upgrade it.`
+    })
+  const value = JSON.stringify(yield* choose(node, setting, open))
+  yield* propose(metadata, { _tag: "CompareAndSet", name: RESTORE_PLAN, expected: null, value })
+  if (metadata.image().variables.get(RESTORE_PLAN) !== value) return
+  // A node without the setting has served clients until now.
+  const problem = otherData(metadata.image())
+  if (problem !== undefined) yield* Effect.andThen(setVariable(metadata, RESTORE_PLAN, null), problem)
+})
+
+export const claim = Effect.fnUntraced(function* (
+  metadata: Metadata,
+  node: number,
+  setting: RestoreSetting,
+  open: OpenStore
+) {
+  const plan = planOf(metadata.image())
+  if (plan === undefined) return yield* begin(metadata, node, setting, open)
+  if (plan.stage === "state") return yield* checkRestored(metadata.image(), setting, open)
+  if (plan.node !== node || (asksFor(setting, plan) && setting.from === plan.from)) return
+  const next = yield* choose(node, setting, open)
+  const stage = next.timeline === plan.timeline && next.entry === plan.entry ? plan.stage : "discard"
+  yield* setVariable(metadata, RESTORE_PLAN, JSON.stringify({ ...next, stage }))
+})

@@ -1,0 +1,84 @@
+/** The plan of a cluster's restore, which the metadata log holds so that the restore can continue after a crash. */
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { RESTORE_PLAN } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { Data, Effect, type Scope } from "effect"
+import * as Schema from "effect/Schema"
+import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
+import type { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
+
+export type Metadata = MetadataStore["Service"]
+export type OpenStore = (location: string) => Effect.Effect<ObjectStore, StoreError, Scope.Scope>
+
+export class RestoreFailed extends Data.TaggedError("RestoreFailed")<{ readonly message: string }> {}
+
+const Plan = Schema.Struct({
+  /** The node that does the work. No other node takes over, so there is never a second writer. */
+  node: Schema.Int,
+  /** What the operator asked for. */
+  from: Schema.String,
+  atMs: Schema.NullOr(Schema.Finite),
+  /** The point that was chosen for it. */
+  timeline: Schema.String,
+  entry: Schema.String,
+  /**
+   * - `discard`: an attempt with another point has left topics and defaults.
+   * - `records`: the records and the groups are being copied.
+   * - `state`: they are complete. The rest cannot be discarded, so the point is now final.
+   */
+  stage: Schema.Literals(["discard", "records", "state"])
+})
+export type Plan = typeof Plan.Type
+
+const decodePlan = Schema.decodeUnknownSync(Schema.fromJsonString(Plan))
+
+export const planOf = (image: MetadataImage): Plan | undefined => {
+  const text = image.variables.get(RESTORE_PLAN)
+  return text === undefined ? undefined : decodePlan(text)
+}
+
+/** Waits without a timeout, because an abandoned command could still take effect after a later step. */
+export const propose = (metadata: Metadata, command: Command): Effect.Effect<CommandResult, MetadataError> =>
+  metadata.propose(command, Number.POSITIVE_INFINITY)
+
+/** Commits commands that do not depend on each other. */
+export const commit = (
+  metadata: Metadata,
+  commands: Iterable<Command>
+): Effect.Effect<void, MetadataError | RestoreFailed> =>
+  Effect.forEach(
+    commands,
+    (command) =>
+      Effect.flatMap(propose(metadata, command), (result) =>
+        result._tag === "Rejected" ? Effect.fail(new RestoreFailed({ message: result.message })) : Effect.void
+      ),
+    { concurrency: 64, discard: true }
+  )
+
+export const setVariable = (
+  metadata: Metadata,
+  name: string,
+  value: string | null
+): Effect.Effect<void, MetadataError | RestoreFailed> =>
+  Effect.suspend(() =>
+    commit(metadata, [{ _tag: "CompareAndSet", name, expected: metadata.image().variables.get(name) ?? null, value }])
+  )
+
+/**
+ * Like `commit`, for repeatable commands that `metadata.acks=leader` acknowledges early. They are committed and applied
+ * once a later command of the same term is.
+ */
+export const commitConfigs = Effect.fnUntraced(function* (metadata: Metadata, commands: () => Iterable<Command>) {
+  let term: number | undefined
+  do {
+    term = metadata.shared?.log.term()
+    yield* commit(metadata, commands())
+    yield* setVariable(metadata, RESTORE_PLAN, metadata.image().variables.get(RESTORE_PLAN)!)
+  } while (term !== metadata.shared?.log.term())
+})
+
+/** Completes when the metadata satisfies the condition. */
+export const until = (metadata: Metadata, holds: (image: MetadataImage) => boolean): Effect.Effect<void> =>
+  Effect.gen(function* () {
+    while (!holds(metadata.image())) yield* metadata.awaitOffset(metadata.image().offset + 1)
+  })

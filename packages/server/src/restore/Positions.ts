@@ -1,0 +1,90 @@
+/**
+ * Writes the restored groups to `__consumer_offsets`, without members. The coordinators load it after the restore.
+ * Topics get new ids, which makes running clients forget their leader epochs, so records that name an id are rewritten.
+ */
+import { REDRIVE_PREFIX } from "@chronik-effect/client/jobs/RedriveLog.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
+import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
+import type { GroupRecord } from "@chronik-effect/core/group/GroupRecord.ts"
+import { type EncodedRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
+import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { encodeDeliveryState } from "@chronik-effect/core/share/DeliveryState.ts"
+import { Array as Arrays, Clock, Effect } from "effect"
+import { forEachKeyedRecord, type GroupPosition, readGroups } from "../client/archive/Groups.ts"
+import type { ObjectStore } from "../client/objects/ObjectStore.ts"
+import type { Point } from "../client/restore/RestoreLogs.ts"
+import { BATCH_OVERHEAD_BYTES, bytesOf } from "../coordinator/CoordinatorLog.ts"
+import { OFFSETS_TOPIC } from "../coordinator/GroupCoordinator.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+
+const recordOf = (position: GroupPosition, image: MetadataImage, nowMs: number): GroupRecord => {
+  const { group: groupId, topic, partition, offset, metadata } = position
+  const { topicId } = image.topic(topic)!
+  if (!position.isShare) {
+    const value = { offset, metadata, topicId, leaderEpoch: -1, commitTimestamp: nowMs, expireTimestamp: -1 }
+    return { _tag: "Offset", groupId, topic, partition, value }
+  }
+  const { initialPartitions } = position
+  const state = encodeDeliveryState(position.state)
+  const value = { metadataOffset: image.offset, initialPartitions, leaderEpoch: 0, owner: null, sequence: 0, state }
+  return { _tag: "SharePartition", groupId, topicId, partition, value }
+}
+
+const append = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: TopicImage,
+  partition: number,
+  records: ReadonlyArray<EncodedRecord>
+) {
+  const { maxMessageBytes, segmentBytes } = topicSettings(topic, (yield* MetadataStore).brokerConfig())
+  const largest = records.reduce((most, record) => Math.max(most, bytesOf(record)), 1)
+  const perBatch = Math.max(1, Math.floor((Math.min(maxMessageBytes, segmentBytes) - BATCH_OVERHEAD_BYTES) / largest))
+  const producer = yield* makeProducer(client)
+  const timestamp = yield* Clock.currentTimeMillis
+  for (const batch of Arrays.chunksOf(records, perBatch))
+    yield* producer.send(
+      topic.name,
+      partition,
+      batch.map((record) => ({ ...record, timestamp }))
+    )
+})
+
+export const restoreGroups = Effect.fnUntraced(function* (client: KafkaClient, store: ObjectStore, point: Point) {
+  const positions = yield* readGroups(store, point.timeline, point.catalog)
+  const image = (yield* MetadataStore).image()
+  const topic = image.topic(OFFSETS_TOPIC)!
+  const nowMs = yield* Clock.currentTimeMillis
+  const byPartition = Arrays.groupBy(positions, ({ group }) =>
+    String(coordinatorPartition(group, topic.partitions.length))
+  )
+  for (const [partition, own] of Object.entries(byPartition))
+    yield* append(
+      client,
+      topic,
+      Number(partition),
+      own.map((position) => encodeGroupRecord(recordOf(position, image, nowMs)))
+    )
+})
+
+/** Without this, the job queue would offer dead letters again that were already redriven. */
+export const restoreRedrives = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  store: ObjectStore,
+  { timeline, catalog }: Point
+) {
+  const image = (yield* MetadataStore).image()
+  const { topics } = catalog.state
+  const newIds = new Map(topics.map(({ name, topicId }) => [topicId, image.topic(name)?.topicId]))
+  for (const topic of topics.filter(({ name }) => name.startsWith(REDRIVE_PREFIX))) {
+    const records = new Map<string, EncodedRecord>()
+    yield* forEachKeyedRecord(store, timeline, catalog, topic, (oldKey, value) => {
+      const [topicId = "", ...range] = utf8Text(oldKey).split(" ")
+      const key = [newIds.get(topicId), ...range].join(" ")
+      if (newIds.has(topicId)) records.set(key, { key: utf8Bytes(key), value: value && Uint8Array.from(value) })
+    })
+    yield* append(client, image.topic(topic.name)!, 0, [...records.values()])
+  }
+})

@@ -1,0 +1,186 @@
+/** Carries out the plan of a cluster's restore. Every step can be repeated, and skips what an earlier run has done. */
+import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import type { ArchivedTopic, ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
+import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import {
+  changedDefaults,
+  defaultsCommand,
+  discardCommands,
+  finalCommands,
+  type PointAge,
+  restoredConfigs,
+  restoredFactor
+} from "@chronik-effect/core/archive/StateCommands.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { type Decision, decideCreatePartitions, NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { Clock, Effect, Random, Result } from "effect"
+import { unenforceable } from "../access/OpenPeerPort.ts"
+import { loadCatalog } from "../client/archive/Journal.ts"
+import type { ObjectStore } from "../client/objects/ObjectStore.ts"
+import { type Point, restoreLogs, sourceOf } from "../client/restore/RestoreLogs.ts"
+import { usesSasl } from "../config/Listeners.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { decide, randomUuid } from "../metadata/TopicCreation.ts"
+import { inProcessClients } from "../security/InProcessClient.ts"
+import { commit, commitConfigs, type Metadata, type Plan, planOf, RestoreFailed, setVariable, until } from "./Plan.ts"
+import { restoreGroups, restoreRedrives } from "./Positions.ts"
+
+const NODES_WAIT_MS = 30_000
+const PROGRESS_MS = 5_000
+/** As in Kafka, only this client id may produce to an internal topic. */
+const CLIENT_ID = "__admin_client"
+const PRODUCER_ID_GAP_MIN = 2 ** 32
+const PRODUCER_ID_GAP_MAX = 2 ** 50
+
+const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
+
+/** An archive does not have the nodes' own settings, so an operator can forget those that its contents need. */
+const checkSettings = Effect.fnUntraced(function* ({ acls, users, topics }: ClusterState) {
+  const config = yield* NodeConfig
+  const { broker, listeners } = config
+  const message = acls.map((acl) => unenforceable(config, acl)).find(Boolean)
+  if (message !== undefined) return yield* new RestoreFailed({ message })
+  if (acls.length > 0 && !broker.text("authorizer.class.name"))
+    yield* Effect.logWarning("The archive has ACLs, but this node does not enforce them without authorizer.class.name.")
+  if (users.length > 0 && !listeners.some(({ protocol }) => usesSasl(protocol)))
+    yield* Effect.logWarning("The archive has users, but this node has no listener with SASL.")
+  if (topics.some(({ name }) => name === SCHEMAS_TOPIC) && !broker.boolean("schema.registry.enable"))
+    yield* Effect.logWarning("The archive has schemas. To serve them, start the nodes with --schema-registry.")
+})
+
+/** Waits for the other nodes, so that they get their share of the replicas. */
+const awaitNodes = Effect.fnUntraced(function* (metadata: Metadata) {
+  const { peers = [] } = yield* NodeConfig
+  const absent = (): ReadonlyArray<number> =>
+    peers.map(({ node }) => node).filter((node) => !metadata.image().brokers.has(node))
+  yield* Effect.timeoutOrElse(
+    until(metadata, () => absent().length === 0),
+    {
+      duration: NODES_WAIT_MS,
+      orElse: () =>
+        Effect.logWarning(`Node ${absent().join(", ")} has not started, so the restore continues without it.`)
+    }
+  )
+})
+
+/**
+ * Skips a random number of producer ids. With a fixed cluster id, a new producer would otherwise get the id of one that
+ * is still running, from the archived cluster or from an earlier restore.
+ */
+const skipProducerIds = Effect.fnUntraced(function* (metadata: Metadata, nodeId: number) {
+  if (metadata.image().nextProducerId >= PRODUCER_ID_GAP_MIN) return
+  const count = yield* Random.nextIntBetween(PRODUCER_ID_GAP_MIN, PRODUCER_ID_GAP_MAX)
+  yield* commit(metadata, [{ _tag: "AllocateProducerIds", nodeId, count }])
+})
+
+const commitDecision = (metadata: Metadata, topic: string, decision: Decision<Command>): ReturnType<typeof commit> =>
+  Result.isSuccess(decision)
+    ? commit(metadata, [decision.success])
+    : Effect.fail(new RestoreFailed({ message: `Topic ${topic}: ${decision.failure.message}` }))
+
+const createTopic = Effect.fnUntraced(function* (
+  metadata: Metadata,
+  point: Point,
+  topic: ArchivedTopic,
+  age: PointAge
+) {
+  const { name, internal, partitions } = topic
+  const broker = metadata.brokerConfig()
+  const { configs, warning } = restoredConfigs(point.catalog, topic, broker, age)
+  const all = internal ? topic.configs : { ...configs, [IMPORT_SOURCE]: sourceOf(point, topic) }
+  const decision = decide(metadata, {
+    name,
+    topicId: yield* randomUuid,
+    numPartitions: Math.min(partitions, NEW_PARTITIONS_MAX),
+    replicationFactor: internal ? -1 : restoredFactor(point.catalog.state, topic, broker),
+    allowFewerReplicas: true,
+    assignments: [],
+    configs: Object.entries(all).map(([name, value]) => ({ name, value }))
+  })
+  if (warning !== undefined) yield* Effect.logWarning(warning)
+  yield* commitDecision(metadata, name, decision)
+})
+
+/** Adds the partitions that did not fit into the command that created the topic. */
+const growTopic = Effect.fnUntraced(function* (metadata: Metadata, { name, partitions }: ArchivedTopic) {
+  while (true) {
+    const image = metadata.image()
+    const topic = image.topic(name)!
+    if (topic.partitions.length >= partitions) return
+    const count = Math.min(partitions, topic.partitions.length + NEW_PARTITIONS_MAX)
+    const context = { image, broker: metadata.brokerConfig(), start: image.nextLogId }
+    yield* commitDecision(metadata, name, decideCreatePartitions({ topic, count, assignments: null }, context))
+  }
+})
+
+const createTopics = Effect.fnUntraced(function* (metadata: Metadata, point: Point, { atMs }: Plan) {
+  const { state } = point.catalog
+  const missing = state.topics.filter(({ name }) => metadata.image().topic(name) === undefined)
+  if (missing.length === 0) return
+  yield* awaitNodes(metadata)
+  yield* commitConfigs(metadata, () => [defaultsCommand(state)])
+  for (const [name, value] of Object.entries(changedDefaults(state, metadata.brokerConfig())))
+    yield* Effect.logInfo(`The restored topics keep the archived cluster's default ${name}=${value}.`)
+  const nowMs = yield* Clock.currentTimeMillis
+  const age = { nowMs, ageMs: Math.max(0, nowMs - point.name.timeMs), isChosen: atMs !== null }
+  yield* Effect.forEach(missing, (topic) => createTopic(metadata, point, topic, age), {
+    concurrency: 16,
+    discard: true
+  })
+})
+
+const makeProgress = Effect.fnUntraced(function* (totalBytes: number) {
+  const clock = yield* Clock.Clock
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  let [copied, loggedMs] = [0, clock.currentTimeMillisUnsafe()]
+  return (bytes: number): void => {
+    copied += bytes
+    if (clock.currentTimeMillisUnsafe() - loggedMs < PROGRESS_MS) return
+    loggedMs = clock.currentTimeMillisUnsafe()
+    runFork(Effect.logInfo(`Restored ${megabytes(copied)} of ${megabytes(totalBytes)}.`))
+  }
+})
+
+const copyRecords = Effect.fnUntraced(function* (metadata: Metadata, store: ObjectStore, point: Point) {
+  const { state, logs } = point.catalog
+  const client = yield* (yield* inProcessClients({ clientId: CLIENT_ID })).make
+  const targets = state.topics
+    .filter((topic) => metadata.image().topic(topic.name)!.configs.get(IMPORT_SOURCE) === sourceOf(point, topic))
+    .map((topic) => ({ topic, name: topic.name }))
+  const ids = new Set(targets.map(({ topic }) => topic.topicId))
+  const totalBytes = logs.reduce((sum, { topicId, extents }) => sum + (ids.has(topicId) ? bytesOf(extents) : 0), 0)
+  yield* restoreLogs(client, store, point, targets, yield* makeProgress(totalBytes))
+  yield* restoreGroups(client, store, point)
+  yield* restoreRedrives(client, store, point)
+}, Effect.scoped)
+
+export const restoreCluster = Effect.fnUntraced(function* (store: ObjectStore) {
+  const metadata = yield* MetadataStore
+  const plan = planOf(metadata.image())!
+  const reach = (stage: Plan["stage"]) => setVariable(metadata, RESTORE_PLAN, JSON.stringify({ ...plan, stage }))
+  const [{ timeline }, name] = [plan, parseEntryName(plan.entry)!]
+  const what = `the point of ${new Date(name.timeMs).toISOString()} from ${store.location}`
+  yield* Effect.logInfo(`Restoring ${what}. Clients cannot connect until it is complete.`)
+  const { catalog } = yield* loadCatalog(store, timeline, name)
+  const point = { timeline, name, catalog }
+  yield* checkSettings(catalog.state)
+  if (plan.stage === "discard") {
+    yield* Effect.logInfo("Discarding the unfinished restore of another point.")
+    yield* commitConfigs(metadata, () => discardCommands(metadata.image()))
+    yield* reach("records")
+  }
+  if (plan.stage !== "state") {
+    yield* skipProducerIds(metadata, plan.node)
+    yield* createTopics(metadata, point, plan)
+    for (const topic of catalog.state.topics) yield* growTopic(metadata, topic)
+    yield* copyRecords(metadata, store, point)
+    yield* reach("state")
+  }
+  yield* commitConfigs(metadata, () => finalCommands(catalog.state, metadata.image()))
+  yield* setVariable(metadata, RESTORED_FROM, timeline)
+  yield* Effect.logInfo(`Restored ${what}.`)
+})

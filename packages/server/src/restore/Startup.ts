@@ -1,0 +1,111 @@
+/**
+ * The two steps of a node's start that restore a cluster from an archive (docs/internals/archive.md). The first node
+ * to record a plan does the work, and the others wait. A failure fails that node's start, and its next start continues.
+ */
+import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { Cause, Deferred, Effect, Schedule } from "effect"
+import { supervise } from "../actor/Supervisor.ts"
+import { ArchiveError } from "../client/archive/Documents.ts"
+import { type ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
+import { openStore } from "../client/objects/Open.ts"
+import { NodeConfig, type RestoreSetting } from "../config/NodeConfig.ts"
+import { processEnvironment } from "../io/Environment.ts"
+import { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
+import { BatchProposer } from "../replication/BatchProposer.ts"
+import { checkRestored, claim } from "./Claim.ts"
+import { type OpenStore, planOf, RestoreFailed, until } from "./Plan.ts"
+import { restoreCluster } from "./Restore.ts"
+
+export interface RestoreHost {
+  readonly objectStore?: ((location: string) => ObjectStore) | undefined
+  /** Completes with the reason if the node has to leave its cluster. */
+  readonly rejected?: Effect.Effect<string> | undefined
+}
+
+const RETRIES = Schedule.min([Schedule.exponential("200 millis"), Schedule.spaced("5 seconds")])
+/** A store that has never responded is more likely a wrong address than an outage. */
+const FIRST_RETRIES = Schedule.upTo(RETRIES, { duration: "30 seconds" })
+
+const opener =
+  ({ objectStore }: RestoreHost): OpenStore =>
+  (location) =>
+    objectStore ? Effect.sync(() => objectStore(location)) : openStore(location, processEnvironment.env)
+
+const isTransient = (error: Error): boolean =>
+  (error instanceof StoreError && error.reason === "unavailable") ||
+  (error instanceof ClientError && error.retriable) ||
+  (error instanceof MetadataError && error.reason !== "stopped" && error.reason !== "too-large")
+
+const retried = <R>(
+  step: Effect.Effect<void, Error, R>,
+  schedule: Schedule.Schedule<unknown>
+): Effect.Effect<void, Error, R> =>
+  step.pipe(
+    Effect.tapError((error) =>
+      isTransient(error) ? Effect.logWarning(`The restore has to wait: ${error.message}`) : Effect.void
+    ),
+    Effect.retry({ schedule, while: isTransient })
+  )
+
+/** Runs a step under the supervisor. Nothing else watches for a failure of the node before its start has ended. */
+const run = Effect.fnUntraced(function* <R>(host: RestoreHost, step: Effect.Effect<void, Error, R>) {
+  const outcome = yield* Deferred.make<string | undefined>()
+  yield* supervise(
+    {
+      name: "cluster restore",
+      part: "metadata",
+      restart: "never",
+      onGiveUp: (cause) => Effect.asVoid(Deferred.die(outcome, Cause.squash(cause)))
+    },
+    Effect.matchEffect(step, {
+      onFailure: ({ message }) => Deferred.succeed(outcome, message),
+      onSuccess: () => Deferred.succeed(outcome, undefined)
+    })
+  )
+  const message = yield* Effect.raceAllFirst([
+    Deferred.await(outcome),
+    Effect.map((yield* BatchProposer).failure, (error) => error.message),
+    (yield* MetadataStore).failure,
+    host.rejected ?? Effect.never
+  ])
+  if (message !== undefined) return yield* new RestoreFailed({ message })
+}, Effect.scoped)
+
+export const beginRestore = Effect.fnUntraced(function* (setting: RestoreSetting, host: RestoreHost) {
+  const { nodeId } = yield* NodeConfig
+  yield* run(host, retried(claim(yield* MetadataStore, nodeId, setting, opener(host)), FIRST_RETRIES))
+})
+
+const withAdvice = (error: Error): RestoreFailed => {
+  const advice =
+    error instanceof ArchiveError
+      ? "Start this node again with an intact copy of the archive, or with another --restore-at."
+      : "The restore continues when this node starts again."
+  return new RestoreFailed({ message: `Cannot restore the cluster. ${error.message} ${advice}` })
+}
+
+const complete = Effect.fnUntraced(function* (open: OpenStore) {
+  const { nodeId, restore } = yield* NodeConfig
+  const metadata = yield* MetadataStore
+  const plan = planOf(metadata.image())
+  if (plan !== undefined && isRestoring(metadata.image())) {
+    if (plan.node !== nodeId) {
+      yield* Effect.logInfo(
+        `Node ${plan.node} is restoring the cluster from ${plan.from}. This node serves clients when it has finished.`
+      )
+      yield* until(metadata, (image) => !isRestoring(image))
+    } else if (restore === undefined) {
+      return yield* new RestoreFailed({
+        message: `The restore from ${plan.from} is unfinished. Continue it with --restore-from, or start all nodes with empty data directories.`
+      })
+    } else
+      yield* Effect.mapError(
+        retried(Effect.scoped(Effect.flatMap(open(restore.from), restoreCluster)), RETRIES),
+        withAdvice
+      )
+  }
+  if (restore !== undefined) yield* checkRestored(metadata.image(), restore, open)
+})
+
+export const completeRestore = (host: RestoreHost) => run(host, complete(opener(host)))
