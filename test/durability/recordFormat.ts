@@ -27,7 +27,11 @@ try {
   assert.deepEqual(await imageOf(broker.port, TIMES), before)
   using peer = await Peer.connect(broker.port)
   for (const name of [`format-${format}`, "deleted-again"]) {
-    const topic = await createTopic(peer, name, { "retention.ms": "-1" })
+    // The broker's clock is set back, so these records come from its future.
+    const topic = await createTopic(peer, name, {
+      "retention.ms": "-1",
+      "message.timestamp.after.max.ms": `${2 ** 50}`
+    })
     // A large batch goes straight to a segment file, and the small one stays in the WAL.
     for (const size of [300_000, 10])
       assert.equal((await produce(peer, topic, batchOf([name.padEnd(size, ".")]))).errorCode, 0)

@@ -68,7 +68,7 @@ export const survivingPartitions = (image: MetadataImage, self: ReplicaId): Read
 
 /**
  * Returns the single-node image. `offset` must be beyond every entry of the old log. Configs, ACLs, users and quotas
- * are kept.
+ * are kept. So are the variables, so that the archive continues and `--restore-from` stays accepted.
  */
 export const soleSurvivorImage = (
   image: MetadataImage,

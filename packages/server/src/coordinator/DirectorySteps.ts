@@ -53,5 +53,10 @@ export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partit
     from: 10,
     what: "it can now contain files that were set aside, and a record of each node's former directories",
     run: Effect.void
+  },
+  {
+    from: 11,
+    what: "its metadata can now record an archive and an unfinished restore, which older versions cannot read",
+    run: Effect.void
   }
 ]
