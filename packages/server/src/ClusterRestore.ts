@@ -5,21 +5,28 @@ import type { NodeConfigShape } from "./config/NodeConfig.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { watchRestore } from "./metadata/RestoreWatch.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
-import type { RestoreHost } from "./restore/Startup.ts"
+import type * as Startup from "./restore/Startup.ts"
 
-const load = Effect.promise(() => import("./restore/Startup.ts"))
+export type RestoreCode = typeof Startup
+
+const load = (code: RestoreCode | undefined): Effect.Effect<RestoreCode> =>
+  code ? Effect.succeed(code) : Effect.promise(() => import("./restore/Startup.ts"))
 
 /** `Claimed` precedes the Kafka listener. `Completed` follows it, because the restore is a Kafka client of the nodes. */
-export const restoreLayers = ({ restore }: NodeConfigShape, host: RestoreHost) => ({
+export const restoreLayers = (
+  { restore }: NodeConfigShape,
+  host: Startup.RestoreHost,
+  code: RestoreCode | undefined
+) => ({
   Claimed: Layer.effectDiscard(
-    restore === undefined ? Effect.void : Effect.flatMap(load, ({ beginRestore }) => beginRestore(restore, host))
+    restore === undefined ? Effect.void : Effect.flatMap(load(code), ({ beginRestore }) => beginRestore(restore, host))
   ),
   Completed: Layer.effectDiscard(
     Effect.gen(function* () {
       const { disconnectAll } = yield* KafkaListener
       yield* watchRestore((hasBegun) => hasBegun && disconnectAll())
       if (restore !== undefined || isRestoring((yield* MetadataStore).image()))
-        yield* (yield* load).completeRestore(host)
+        yield* (yield* load(code)).completeRestore(host)
     })
   )
 })

@@ -8,7 +8,7 @@ import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
 import { layerWallClock } from "./actor/WallClock.ts"
 import type { NodeRef, NodeServices } from "./admin/AdminServer.ts"
-import { restoreLayers } from "./ClusterRestore.ts"
+import { type RestoreCode, restoreLayers } from "./ClusterRestore.ts"
 import type { ObjectStore } from "./client/objects/ObjectStore.ts"
 import { superviseConnection } from "./client/SupervisedConnection.ts"
 import { layerClusterEvents } from "./cluster/ClusterEvents.ts"
@@ -319,6 +319,8 @@ export interface Platform {
   >
   /** Replaces the real store at a location. */
   readonly objectStore?: (location: string) => ObjectStore
+  /** Replaces a dynamic import, which a simulation cannot wait for. */
+  readonly restoreCode?: RestoreCode
   /** Replaces the node's own admin port. The test kit's port stays bound while the node restarts. */
   readonly adminPort?: (nodeRef: NodeRef) => ReturnType<typeof AdminPort.layer>
   /** Wraps the layer of the schema registry's port, for the same purpose. */
@@ -514,7 +516,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)
   )
-  const restore = restoreLayers(config, { objectStore: platform.objectStore, rejected })
+  const restore = restoreLayers(config, { objectStore: platform.objectStore, rejected }, platform.restoreCode)
   const Listener = registry.Running.pipe(
     Layer.provideMerge(Layer.provideMerge(restore.Completed, PeerServices)),
     Layer.provideMerge(

@@ -20,6 +20,7 @@ import type { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts
 import type { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import * as restoreCode from "@chronik-effect/server/restore/Startup.ts"
 import { layerStandaloneNode } from "@chronik-effect/server/Standalone.ts"
 import type { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
@@ -79,8 +80,8 @@ export class ServerNode {
   readonly suspicions: Array<string> = []
   /** Settings for the next start, which override the usual ones. */
   settings: Partial<NodeConfigValues> = {}
-  /** The storage sizes for the next start. */
-  sizes: Pick<Platform, "wal" | "directBytesMin"> = { wal: WAL, directBytesMin: PLACED_BYTES_MIN }
+  /** The storage sizes and the object store for the next start. */
+  sizes: Pick<Platform, "wal" | "directBytesMin" | "objectStore"> = { wal: WAL, directBytesMin: PLACED_BYTES_MIN }
   /** The amount by which the host's wall clock is off at the next start. */
   wallOffsetMs = 0
   readonly #parts: NodeParts
@@ -150,6 +151,7 @@ export class ServerNode {
       locks: false,
       memoryBytes: 1024 * KIB * KIB,
       descriptors: undefined,
+      restoreCode,
       ...this.sizes
     }
     const lines = Logger.make<unknown, void>(({ logLevel, message }) => {

@@ -7,6 +7,7 @@
  * undo something that other nodes have already acted on.
  */
 import { unreachable } from "../base/Assert.ts"
+import { IMPORT_SOURCE } from "../config/TopicConfig.ts"
 import type { Command } from "./Command.ts"
 import { MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import { REPLICAS_CONFIG } from "./WantedReplicas.ts"
@@ -16,8 +17,8 @@ export type MetadataAcks = "quorum" | "leader"
 export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => {
   switch (command._tag) {
     case "AlterConfigs":
-      // Node membership and replica counts are stored as configs, but must not be lost, so they wait for a quorum.
-      return command.changes.some(({ name }) => name === MEMBERSHIP_CONFIG || name === REPLICAS_CONFIG)
+      // Node membership, replica counts and the end of an import are stored as configs, but must not be lost.
+      return command.changes.some(({ name }) => [MEMBERSHIP_CONFIG, REPLICAS_CONFIG, IMPORT_SOURCE].includes(name))
         ? "quorum"
         : policy
     case "AlterClientQuotas":

@@ -1,0 +1,191 @@
+/** Nodes that start with `--restore-from`. */
+import { createTopic, lastStableOffset } from "@chronik-effect/client/Admin.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
+import { storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
+import { loadRedriveLog } from "@chronik-effect/client/jobs/RedriveLog.ts"
+import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
+import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import type { RestoreSetting } from "@chronik-effect/server/config/NodeConfig.ts"
+import { Started } from "@chronik-effect/server/Layers.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { Context, Effect, Scope } from "effect"
+import { expect, it } from "vitest"
+import { MemoryStore, storeFailure } from "../../../archive/stores/MemoryStore.ts"
+import { ServerCluster } from "../ServerCluster.ts"
+import { takeRan } from "../SimProcess.ts"
+import { Scene } from "../scenes/Scene.ts"
+import { DAY_MS, FIRST_MS, LAST_PACK, SETTINGS, sampleArchive } from "./SampleArchive.ts"
+
+const NEWEST = { from: "s3://memory" }
+const FIRST = { ...NEWEST, atMs: FIRST_MS }
+const EMPTY = { from: "s3://empty" }
+
+class RestoreScene extends Scene {
+  readonly store = sampleArchive()
+  readonly exits: Array<string> = []
+
+  restart(id: number, restore?: RestoreSetting): void {
+    const node = this.cluster.node(id)
+    this.cluster.onExit = (_, reason) => void this.exits.push(reason)
+    if (node.up) node.crash("lost")
+    node.settings = restore ? { restore } : {}
+    node.sizes = { ...node.sizes, objectStore: (at) => (at === EMPTY.from ? new MemoryStore(at) : this.store) }
+    node.start()
+  }
+
+  ready(): void {
+    this.until("all nodes are ready", () => this.cluster.serves || this.exits.length > 0, 60_000)
+    expect(this.exits).toEqual([])
+  }
+
+  failureOf(restore?: RestoreSetting): string {
+    this.restart(1, restore)
+    this.until("the start fails", () => this.exits.length > 0, 60_000)
+    return this.exits.pop()!
+  }
+
+  /** Lets the restore run until it needs a pack that the store withholds. */
+  stallAt(suffix: string): void {
+    const { store } = this
+    store.fault = ({ key }, perform) => (key.endsWith(suffix) ? storeFailure("unavailable") : perform)
+    this.until("the store fails", () => store.requests.some(({ key }) => key.endsWith(suffix)))
+  }
+
+  get metadata(): MetadataStore["Service"] {
+    return Context.get(this.cluster.node(1).services!, MetadataStore)
+  }
+
+  get orders(): string {
+    return this.ask("the records", (kafka) =>
+      Effect.flatMap(lastStableOffset(kafka, "orders", 0), (end) => readPartition(kafka, "orders", 0, 100, end))
+    )
+      .map(({ offset, value }) => offset + utf8Text(value!))
+      .join(" ")
+  }
+
+  expectNewest(): void {
+    this.ready()
+    expect(this.orders).toBe("100a 101b 102c 103d 104e")
+    const offsets = ["app", "ahead", "workers"].flatMap((groupId) =>
+      this.ask("the offsets", (kafka) => storedOffsets(kafka, { groupId, isShare: groupId === "workers" }))
+    )
+    expect(offsets).toMatchObject([{ offset: 101, metadata: "note" }, { offset: 105 }, { offset: 101 }])
+    expect(clusterStateOf(this.metadata.image(), this.metadata.brokerConfig())).toMatchObject(SETTINGS)
+  }
+}
+
+const play = (nodes: number, steps: (scene: RestoreScene) => void, broker: Record<string, string> = {}): void =>
+  ServerCluster.simulated(() => {
+    takeRan()
+    const scene = new RestoreScene(nodes, undefined, [], { "offsets.retention.check.interval.ms": "500", ...broker })
+    steps(scene)
+    expect(scene.cluster.complaints).toEqual([])
+  })
+
+it("restores a node whose records, groups and jobs outlast their old retention", () =>
+  play(1, (scene) => {
+    scene.restart(1, NEWEST)
+    scene.ready()
+    expect(
+      scene
+        .ask("the groups", listGroups)
+        .map(({ groupId }) => groupId)
+        .sort()
+    ).toEqual(["ahead", "app", "workers"])
+    scene.pass(2_000)
+    scene.expectNewest()
+    const { configs, topicId } = scene.metadata.image().topic("orders")!
+    expect([...configs.keys()].sort()).toEqual(["max.message.bytes", "retention.ms"])
+    expect(Number(configs.get("retention.ms")) / DAY_MS).toBeCloseTo(7 + 30 + 1)
+    expect(scene.metadata.image().nextProducerId).toBeGreaterThan(2 ** 32)
+    const redriven = scene.ask("the redrives", (kafka) => loadRedriveLog(kafka, "workers", "orders"))
+    expect(redriven.remaining({ topic: "orders", partition: 0, from: 100, end: 105 })).toMatchObject([{ from: 102 }])
+    const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 10_000, maxRecords: 10, batchSize: 10 }
+    const topics = [{ topicId, partitions: [{ partitionIndex: 0 }] }]
+    const request = { ...limits, groupId: "workers", memberId: topicId, shareSessionEpoch: 0, topics }
+    const { responses } = scene.ask("a job", (kafka) => kafka.atAny((at) => at.request(ShareFetchApi, request)))
+    expect(responses[0]!.partitions[0]!.acquiredRecords).toEqual([
+      { firstOffset: 101, lastOffset: 101, deliveryCount: 3 }
+    ])
+  }))
+
+it("fails on a wrong or damaged archive, and then accepts only the corrected settings", () =>
+  play(1, (scene) => {
+    expect(scene.failureOf(EMPTY)).toContain("There is no archive in s3://empty")
+    scene.store.fault = () => storeFailure("unavailable")
+    expect(scene.failureOf(NEWEST)).toContain("made this request fail (unavailable)")
+    scene.store.fault = undefined
+    scene.store.objects.get(LAST_PACK)!.fill(0)
+    expect(scene.failureOf(NEWEST)).toMatch(/wrong checksum.*another --restore-at/)
+    expect(scene.failureOf()).toContain("The restore from s3://memory is unfinished")
+    for (const restore of [FIRST, undefined, { ...FIRST, from: "s3://moved" }]) {
+      scene.restart(1, restore)
+      scene.ready()
+      expect(scene.orders).toBe("100a 101b 102c")
+      expect(scene.metadata.brokerConfig().isSet("log.retention.bytes")).toBe(false)
+    }
+    for (const other of [NEWEST, { ...FIRST, ...EMPTY }, { ...FIRST, timeline: "f".repeat(16) }])
+      expect(scene.failureOf(other)).toMatch(/already restored from s3:..memory .* --restore-at 2029-12-02T/)
+  }))
+
+it("rejects a cluster that has other data, and leaves it usable", () =>
+  play(1, (scene) => {
+    scene.begin()
+    scene.ask("a topic", (kafka) => createTopic(kafka, { name: "mine" }))
+    expect(scene.failureOf(NEWEST)).toContain("needs a new cluster, but this one has the topic mine")
+    scene.restart(1)
+    scene.ready()
+  }))
+
+it("closes the nodes that lack the setting until the restore is complete", () =>
+  play(3, (scene) => {
+    scene.begin()
+    const client = scene.cluster.makeClient()
+    const early = scene.ended(
+      "a connection",
+      scene.start(Scope.provide(scene.connection(2), Scope.makeUnsafe()), client)
+    )
+    const { nodeRef } = Context.get(scene.cluster.node(2).services!, Started)
+    scene.restart(1, NEWEST)
+    scene.stallAt(LAST_PACK)
+    scene.restart(3)
+    scene.pass(2_000)
+    for (const connection of [early, ...[1, 2, 3].map((node) => scene.connection(node))]) {
+      const request = Effect.flatMap(connection, (at) => at.request(MetadataApi, { topics: null }))
+      expect(String(scene.ended("a request", scene.start(request, client)))).toMatch(/closed|reset/i)
+    }
+    expect([nodeRef.node, scene.cluster.node(3).services].map(Boolean)).toEqual([false, false])
+    scene.store.fault = undefined
+    scene.expectNewest()
+    expect(nodeRef.node).toBeDefined()
+  }))
+
+it("replicates the topics of a single node, and needs no store for a replaced node", () =>
+  play(3, (scene) => {
+    for (const node of [1, 2, 3]) scene.restart(node, NEWEST)
+    scene.expectNewest()
+    for (const { partitions } of scene.metadata.image().topics()) expect(partitions[0]!.replicas).toHaveLength(3)
+    scene.store.fault = () => storeFailure("rejected")
+    scene.cluster.node(1).crash("killed")
+    scene.cluster.node(1).wipe()
+    scene.restart(1, NEWEST)
+    scene.expectNewest()
+  }))
+
+it.each([1, 3])("continues after crashes at many moments, with %i nodes", (nodes) => {
+  const stepMs = 20 * nodes
+  for (let run = 0, isDone = false; !isDone; run++) {
+    const crash = (scene: RestoreScene): void => {
+      for (const { node } of scene.cluster.nodes) scene.restart(node, NEWEST)
+      scene.until("the restore begins", () => scene.store.requests.length > 0)
+      scene.pass(run * stepMs)
+      isDone = scene.cluster.serves
+      scene.restart(1 + (run % nodes), NEWEST)
+      scene.expectNewest()
+    }
+    play(nodes, crash, nodes > 1 ? { "metadata.acks": "leader" } : {})
+  }
+})
