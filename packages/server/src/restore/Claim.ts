@@ -15,7 +15,7 @@ const describe = ({ from, atMs, timeline }: Plan): string =>
 const asksFor = ({ atMs, timeline }: RestoreSetting, plan: Plan): boolean =>
   (atMs ?? null) === plan.atMs && (timeline ?? plan.timeline) === plan.timeline
 
-const notNew = (data: string): RestoreFailed =>
+export const notNew = (data: string): RestoreFailed =>
   new RestoreFailed({
     message: `--restore-from needs a new cluster, but this one has ${data}. Start all nodes with empty data directories and with that setting, or remove it. The "restore" command copies topics into a running cluster.`
   })
@@ -48,7 +48,7 @@ const choose = Effect.fnUntraced(function* (node: number, setting: RestoreSettin
   const { from, atMs = null } = setting
   const { timeline, name, warnings } = yield* choosePoint(yield* open(from), setting)
   for (const warning of warnings) yield* Effect.logWarning(warning)
-  return { node, from, atMs, timeline, entry: formatEntryName(name), stage: "records" } satisfies Plan
+  return { node, from, atMs, timeline, entry: formatEntryName(name), stage: "topics" } satisfies Plan
 }, Effect.scoped)
 
 const begin = Effect.fnUntraced(function* (metadata: Metadata, node: number, setting: RestoreSetting, open: OpenStore) {

@@ -23,10 +23,11 @@ const Plan = Schema.Struct({
   entry: Schema.String,
   /**
    * - `discard`: an attempt with another point has left topics and defaults.
+   * - `topics`: the topics are being created.
    * - `records`: the records and the groups are being copied.
    * - `state`: they are complete. The rest cannot be discarded, so the point is now final.
    */
-  stage: Schema.Literals(["discard", "records", "state"])
+  stage: Schema.Literals(["discard", "topics", "records", "state"])
 })
 export type Plan = typeof Plan.Type
 

@@ -26,6 +26,7 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { decide, randomUuid } from "../metadata/TopicCreation.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
+import { notNew } from "./Claim.ts"
 import { commit, commitConfigs, type Metadata, type Plan, planOf, RestoreFailed, setVariable, until } from "./Plan.ts"
 import { restoreGroups, restoreRedrives } from "./Positions.ts"
 
@@ -80,7 +81,7 @@ const skipProducerIds = Effect.fnUntraced(function* (metadata: Metadata, nodeId:
 const commitDecision = (metadata: Metadata, topic: string, decision: Decision<Command>): ReturnType<typeof commit> =>
   Result.isSuccess(decision)
     ? commit(metadata, [decision.success])
-    : Effect.fail(new RestoreFailed({ message: `Topic ${topic}: ${decision.failure.message}` }))
+    : Effect.fail(new RestoreFailed({ message: `Cannot restore the topic ${topic}: ${decision.failure.message}` }))
 
 const createTopic = Effect.fnUntraced(function* (
   metadata: Metadata,
@@ -119,6 +120,11 @@ const growTopic = Effect.fnUntraced(function* (metadata: Metadata, { name, parti
 
 const createTopics = Effect.fnUntraced(function* (metadata: Metadata, point: Point, { atMs }: Plan) {
   const { state } = point.catalog
+  // A request to a node without the setting may have been under way when the restore began.
+  const foreign = [...metadata.image().topics()].find(
+    ({ internal, configs }) => !internal && !configs.has(IMPORT_SOURCE)
+  )
+  if (foreign !== undefined) return yield* notNew(`the topic ${foreign.name}`)
   const missing = state.topics.filter(({ name }) => metadata.image().topic(name) === undefined)
   if (missing.length === 0) return
   yield* awaitNodes(metadata)
@@ -171,12 +177,15 @@ export const restoreCluster = Effect.fnUntraced(function* (store: ObjectStore) {
   if (plan.stage === "discard") {
     yield* Effect.logInfo("Discarding the unfinished restore of another point.")
     yield* commitConfigs(metadata, () => discardCommands(metadata.image()))
-    yield* reach("records")
+    yield* reach("topics")
   }
-  if (plan.stage !== "state") {
+  if (plan.stage === "discard" || plan.stage === "topics") {
     yield* skipProducerIds(metadata, plan.node)
     yield* createTopics(metadata, point, plan)
     for (const topic of catalog.state.topics) yield* growTopic(metadata, topic)
+    yield* reach("records")
+  }
+  if (plan.stage !== "state") {
     yield* copyRecords(metadata, store, point)
     yield* reach("state")
   }

@@ -37,16 +37,23 @@ const isTransient = (error: Error): boolean =>
   (error instanceof ClientError && error.retriable) ||
   (error instanceof MetadataError && error.reason !== "stopped" && error.reason !== "too-large")
 
-const retried = <R>(
-  step: Effect.Effect<void, Error, R>,
+const retried = <A, E extends Error, R>(
+  step: Effect.Effect<A, E, R>,
   schedule: Schedule.Schedule<unknown>
-): Effect.Effect<void, Error, R> =>
+): Effect.Effect<A, E, R> =>
   step.pipe(
     Effect.tapError((error) =>
       isTransient(error) ? Effect.logWarning(`The restore has to wait: ${error.message}`) : Effect.void
     ),
-    Effect.retry({ schedule, while: isTransient })
+    Effect.retry({ schedule, while: (error): boolean => isTransient(error) })
   )
+
+/** Repeats each failed read, so that a long series of reads finishes on an unreliable store. */
+const withRetries = (store: ObjectStore): ObjectStore => ({
+  ...store,
+  get: (key, range) => retried(store.get(key, range), RETRIES),
+  list: (prefix, after) => retried(store.list(prefix, after), RETRIES)
+})
 
 /** Runs a step under the supervisor. Nothing else watches for a failure of the node before its start has ended. */
 const run = Effect.fnUntraced(function* <R>(host: RestoreHost, step: Effect.Effect<void, Error, R>) {
@@ -78,6 +85,7 @@ export const beginRestore = Effect.fnUntraced(function* (setting: RestoreSetting
 })
 
 const withAdvice = (error: Error): RestoreFailed => {
+  if (error instanceof RestoreFailed) return error
   const advice =
     error instanceof ArchiveError
       ? "Start this node again with an intact copy of the archive, or with another --restore-at."
@@ -92,18 +100,17 @@ const complete = Effect.fnUntraced(function* (open: OpenStore) {
   if (plan !== undefined && isRestoring(metadata.image())) {
     if (plan.node !== nodeId) {
       yield* Effect.logInfo(
-        `Node ${plan.node} is restoring the cluster from ${plan.from}. This node serves clients when it has finished.`
+        `Node ${plan.node} is restoring the cluster from ${plan.from}. This node serves clients when it has finished. If node ${plan.node} stops, start it again.`
       )
       yield* until(metadata, (image) => !isRestoring(image))
     } else if (restore === undefined) {
       return yield* new RestoreFailed({
         message: `The restore from ${plan.from} is unfinished. Continue it with --restore-from, or start all nodes with empty data directories.`
       })
-    } else
-      yield* Effect.mapError(
-        retried(Effect.scoped(Effect.flatMap(open(restore.from), restoreCluster)), RETRIES),
-        withAdvice
-      )
+    } else {
+      const store = withRetries(yield* open(restore.from))
+      yield* Effect.mapError(retried(restoreCluster(store), RETRIES), withAdvice)
+    }
   }
   if (restore !== undefined) yield* checkRestored(metadata.image(), restore, open)
 })

@@ -6,11 +6,13 @@ import { storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import { loadRedriveLog } from "@chronik-effect/client/jobs/RedriveLog.ts"
 import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
+import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import type { RestoreSetting } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Started } from "@chronik-effect/server/Layers.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import * as Creation from "@chronik-effect/server/metadata/TopicCreation.ts"
 import { Context, Effect, Scope } from "effect"
 import { expect, it } from "vitest"
 import { MemoryStore, storeFailure } from "../../../archive/stores/MemoryStore.ts"
@@ -163,6 +165,27 @@ it("closes the nodes that lack the setting until the restore is complete", () =>
     expect(nodeRef.node).toBeDefined()
   }))
 
+it.each(["before", "after"])("never skips a topic that a client creates just %s the restore begins", (moment) =>
+  play(3, (scene) => {
+    scene.begin()
+    const other = Context.get(scene.cluster.node(2).services!, MetadataStore)
+    let isHeld = false
+    scene.store.fault = (_, perform) => {
+      isHeld = other.image().topicCount === 0 && (moment === "before" || isRestoring(other.image()))
+      return Effect.delay(perform, isHeld ? 500 : 5)
+    }
+    scene.restart(1, NEWEST)
+    scene.until("the restore waits", () => isHeld)
+    const process = scene.cluster.node(2).process!
+    const topic = { name: "orders", numPartitions: 2, replicationFactor: 1, assignments: [], configs: [] }
+    process.call(() => scene.cluster.network.run(process, Creation.createTopic(other, topic)))
+    scene.until("the start fails", () => scene.exits.length > 0)
+    expect(scene.exits[0]).toContain("this one has the topic orders")
+    scene.pass(200)
+    expect(isRestoring(other.image())).toBe(moment === "after")
+  })
+)
+
 it("replicates the topics of a single node, and needs no store for a replaced node", () =>
   play(3, (scene) => {
     for (const node of [1, 2, 3]) scene.restart(node, NEWEST)
@@ -176,7 +199,7 @@ it("replicates the topics of a single node, and needs no store for a replaced no
   }))
 
 it.each([1, 3])("continues after crashes at many moments, with %i nodes", (nodes) => {
-  const stepMs = 20 * nodes
+  const stepMs = 25 * nodes
   for (let run = 0, isDone = false; !isDone; run++) {
     const crash = (scene: RestoreScene): void => {
       for (const { node } of scene.cluster.nodes) scene.restart(node, NEWEST)

@@ -1,0 +1,101 @@
+import { expect, it } from "vitest"
+import { Catalog } from "../../src/archive/Catalog.ts"
+import { clusterStateOf } from "../../src/archive/ClusterState.ts"
+import { finalCommands, restoredConfigs, restoredFactor } from "../../src/archive/StateCommands.ts"
+import { defaultBrokerConfig } from "../../src/config/BrokerConfig.ts"
+import { type Command, ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
+import { emptyImage, type MetadataImage } from "../../src/metadata/MetadataImage.ts"
+import { replay } from "../../src/metadata/Replay.ts"
+
+const broker = defaultBrokerConfig("cluster").withDynamic(new Map([["cluster.replicas", "3"]]), new Map())
+
+const imageOf = (commands: ReadonlyArray<Command>, start = emptyImage("c")): MetadataImage =>
+  commands.reduce((image, command) => replay(image, command, image.offset).image, start)
+
+const set = (resource: string, name: string): Command => ({
+  _tag: "AlterConfigs",
+  resourceType: ConfigResource.BROKER,
+  resource,
+  changes: [{ name, op: ConfigOp.SET, value: "3" }]
+})
+
+const user = (name: string, byte: number): Command => {
+  const key = Uint8Array.of(byte)
+  const credential = { salt: key, storedKey: key, serverKey: key, iterations: 4096 }
+  return { _tag: "AlterScramCredentials", user: name, changes: [{ mechanism: 1, credential }] }
+}
+
+const COMMANDS: ReadonlyArray<Command> = [
+  ...["max.connections", "log.roll.ms", "cluster.replicas", "ssl.key.password", "my.secret"].map((name) =>
+    set("", name)
+  ),
+  set("1", "log.retention.ms"),
+  user("ann", 1),
+  user("__proto__", 1),
+  {
+    _tag: "CreateTopic",
+    name: "t",
+    topicId: "id",
+    internal: false,
+    partitions: [{ replicas: [1], isr: [1], leader: 1 }],
+    configs: Object.entries({
+      "retention.ms": "1000",
+      "cluster.replicas": "3",
+      "leader.replication.throttled.replicas": "0:1"
+    })
+  }
+]
+const state = clusterStateOf(imageOf(COMMANDS), broker)
+const topic = state.topics[0]!
+
+it("leaves out secrets and the configs of the old nodes, and keeps the wanted replication factor", () => {
+  expect(Object.keys(state.brokerConfigs)).toEqual(["log.roll.ms", "max.connections"])
+  expect([topic.replicationFactor, topic.configs]).toEqual([3, { "retention.ms": "1000" }])
+})
+
+it("has the same JSON for any order of changes", () => {
+  expect(JSON.stringify(clusterStateOf(imageOf(COMMANDS.toReversed()), broker))).toBe(JSON.stringify(state))
+})
+
+it("keeps a password that was set before the restore", () => {
+  const before = imageOf([user("ann", 2)])
+  const after = imageOf(finalCommands(state, before), before)
+  expect(["ann", "__proto__"].map((name) => after.scramCredentials(name, 1)?.storedKey[0])).toEqual([2, 1])
+})
+
+it.each([
+  [1, 1, 3],
+  [1, 3, 1],
+  [5, 5, 5]
+])("restores %i replicas on %i nodes as %i", (replicationFactor, nodes, expected) => {
+  expect(restoredFactor({ ...state, nodes }, { ...topic, replicationFactor }, broker)).toBe(expected)
+})
+
+it.each([
+  [{ nowMs: 900, ageMs: 500, isChosen: true }, "1000", /^$/],
+  [{ nowMs: 1010, ageMs: 20, isChosen: false }, "1000", /Retention will delete them/],
+  [{ nowMs: 1010, ageMs: 20, isChosen: true }, "2020", /topic alter t --config retention.ms=1000/],
+  [{ nowMs: 9000, ageMs: 8500, isChosen: false }, "10500", /now has retention.ms=10500/]
+])("gives a topic at %o retention.ms=%s", (age, retention, message) => {
+  const catalog = new Catalog()
+  const extent = {
+    baseOffset: 0,
+    endOffset: 1,
+    epoch: 0,
+    maxTimestamp: 0,
+    pack: "",
+    packBytes: 1,
+    position: 0,
+    bytes: 1,
+    crc32c: 0
+  }
+  catalog.apply({
+    name: "",
+    state,
+    packsFrom: 0,
+    logs: [{ topicId: "id", partition: 0, startOffset: 0, extents: [extent] }]
+  })
+  const { configs, warning = "" } = restoredConfigs(catalog, topic, broker, age)
+  expect(configs).toEqual({ "retention.ms": retention })
+  expect(warning).toMatch(message)
+})
