@@ -18,6 +18,11 @@ export interface NodesOptions {
   readonly count?: 1 | typeof NODES
   /** Whether each node serves the schema registry. */
   readonly registry?: boolean
+  /** Whether each node has an admin port with a known address. */
+  readonly admin?: boolean
+  /** Whether clients must authenticate. */
+  readonly sasl?: boolean
+  readonly logLevel?: string
 }
 
 /** Nodes are indexed from 0 here. A node's id is its index plus one. */
@@ -26,16 +31,25 @@ export class Nodes {
   /** `links[from][to]`. */
   readonly links: ReadonlyArray<ReadonlyArray<Link | undefined>>
   readonly registryUrls: ReadonlyArray<string>
+  readonly adminAddresses: ReadonlyArray<string>
 
-  private constructor(processes: Nodes["processes"], links: Nodes["links"], registryPorts: ReadonlyArray<number>) {
+  private constructor(
+    processes: Nodes["processes"],
+    links: Nodes["links"],
+    registryPorts: ReadonlyArray<number>,
+    adminPorts: ReadonlyArray<number>
+  ) {
+    this.adminAddresses = adminPorts.map((port) => `127.0.0.1:${port}`)
     this.registryUrls = registryPorts.map((port) => `http://127.0.0.1:${port}`)
     this.processes = processes
     this.links = links
   }
 
-  static async make({ links: linked, args = [], entry, count = NODES, registry }: NodesOptions): Promise<Nodes> {
+  static async make(options: NodesOptions): Promise<Nodes> {
+    const { links: linked, args = [], entry, count = NODES, registry, admin, sasl, logLevel = "warn" } = options
     const freePorts = (): Promise<Array<number>> => Promise.all(Array.from({ length: count }, freePort))
     const [ports, own, registryPorts] = [await freePorts(), await freePorts(), registry ? await freePorts() : []]
+    const adminPorts = admin ? await freePorts() : []
     const links = await Promise.all(
       own.map((_, from) =>
         Promise.all(own.map((port, to) => (linked && from !== to ? Link.to(port) : Promise.resolve(undefined))))
@@ -44,14 +58,16 @@ export class Nodes {
     const processes = own.map((_, node) => {
       const peers = own.flatMap((port, peer) => ["--peer", `${peer + 1}@127.0.0.1:${links[node]![peer]?.port ?? port}`])
       const identity = count === 1 ? [] : ["--node-id", String(node + 1), ...peers]
-      const flags = [...identity, "--log-level", "warn", ...args]
+      const flags = [...identity, "--log-level", logLevel, ...args]
       if (registry) flags.push("--schema-registry", "--schema-registry-port", String(registryPorts[node]))
-      const broker = new BrokerProcess(ports[node]!, temporaryDirectory(), flags, entry)
+      if (admin) flags.push("--admin-port", String(adminPorts[node]))
+      if (sasl) flags.push("--listener", `clients=127.0.0.1:${ports[node]},protocol=SASL_PLAINTEXT`)
+      const broker = new BrokerProcess(ports[node]!, temporaryDirectory(), flags, entry, !sasl)
       // Three nodes start at once, and a node that starts alone waits for its links to heal.
       broker.readyMsMax *= NODES
       return broker
     })
-    return new Nodes(processes, links, registryPorts)
+    return new Nodes(processes, links, registryPorts, adminPorts)
   }
 
   get bootstraps(): ReadonlyArray<string> {
