@@ -1,0 +1,76 @@
+/** What the archiver and the nodes exchange in a round. `peer/RequestRpcs.ts` makes calls of it. */
+import * as Schema from "effect/Schema"
+import { Extent, OpenTransaction } from "./Format.ts"
+
+const { Array: List, Boolean: Flag, Finite, Int, Literals, NullOr, optionalKey, String: Text, Struct } = Schema
+
+/** One log in a cut, as its leader reports it. */
+export const LogCut = Struct({
+  topicId: Text,
+  partition: Int,
+  leader: Int,
+  leaderEpoch: Int,
+  startOffset: Int,
+  endOffset: Int,
+  /** The leader epoch of the last offset. */
+  epoch: Int,
+  /** Set for a compacted log. `source` changes whenever compaction rewrites a file. */
+  compacted: optionalKey(Struct({ source: Text, bytes: Int })),
+  /** For a partition of `__transaction_state`, the producers whose commit markers are being written. */
+  committing: optionalKey(List(Int))
+})
+export type LogCut = typeof LogCut.Type
+
+export const CutStep = Literals(["hold", "groups", "records", "release"])
+export type CutStep = typeof CutStep.Type
+
+export const UploadRange = Struct({
+  topicId: Text,
+  partition: Int,
+  leaderEpoch: Int,
+  baseOffset: Int,
+  endOffset: Int,
+  /** The extent that the range continues. */
+  previous: optionalKey(Struct({ epoch: Int, open: List(OpenTransaction) })),
+  /** If set, batches that compaction may have changed are accepted only from this source. */
+  source: optionalKey(Text)
+})
+export type UploadRange = typeof UploadRange.Type
+
+export const Upload = Struct({
+  timeline: Text,
+  sequence: Int,
+  /** The uploader starts no further pack after this time, but always one. */
+  budgetMs: Finite,
+  ranges: List(UploadRange)
+})
+export type Upload = typeof Upload.Type
+
+/** Why a range cannot be uploaded. After `diverged` or `compacted`, the copy that it continues has to be replaced. */
+export const Obstacle = Literals(["moved", "deleted", "unreadable", "diverged", "compacted"])
+export type Obstacle = typeof Obstacle.Type
+
+export const UploadedRange = Struct({ extents: List(Extent), obstacle: optionalKey(Obstacle) })
+export type UploadedRange = typeof UploadedRange.Type
+
+/** `ranges` is in the order of the request, and may end early. `problem` is the store's error. */
+export const Uploaded = Struct({ ranges: List(UploadedRange), problem: NullOr(Text) })
+export type Uploaded = typeof Uploaded.Type
+
+/** How far a round has come. The archiver tells every node. */
+export const RoundReport = Struct({
+  round: Text,
+  /** `complete` is a point in which no log is behind. */
+  outcome: Literals(["complete", "point", "progress", "failed"]),
+  /** How long the round's poll took. */
+  pollMs: Finite,
+  /** The keys of the logs that are being copied again. Compacting one would make its copy start over. */
+  copying: List(Text),
+  timeline: NullOr(Text),
+  pointTimeMs: NullOr(Finite),
+  bytes: Finite,
+  problem: NullOr(Text),
+  /** Whether the store has lost what it had, so that earlier rounds no longer count. */
+  isLost: Flag
+})
+export type RoundReport = typeof RoundReport.Type

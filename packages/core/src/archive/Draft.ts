@@ -1,0 +1,219 @@
+/**
+ * The next journal entry: decides which ranges to upload, and collects the results. It outlives a failed round, so that
+ * nothing is uploaded twice. Losing it is safe, because its packs are then swept.
+ */
+import { assert } from "../base/Assert.ts"
+import type { LogCut, Obstacle, UploadedRange, UploadRange } from "./Calls.ts"
+import { type ArchivedLog, applyChange, bytesOf, type Catalog, endOffsetOf, isContiguous, type LogName, logKey } from "./Catalog.ts"
+import type { Entry, Extent, LogChange } from "./Format.ts"
+import { planMerges, sparsePacks } from "./MergePlan.ts"
+import { sequenceOfPack } from "./Names.ts"
+
+/** A compacted log is copied again once its copy exceeds twice its size by this much. */
+const SLACK_BYTES = 64 * 1024
+
+/** A second copy of a log or of a part of it, which replaces the first once it is complete. */
+interface Rewrite {
+  copy: ArchivedLog
+  /** Undefined for the whole log. */
+  readonly endOffset?: number
+  /** Whether the first copy cannot be continued, so that the log is behind until this one is complete. */
+  readonly isRequired?: boolean
+}
+
+export interface UploadTask {
+  readonly cut: LogCut
+  readonly range: UploadRange
+  readonly rewrite: Rewrite | undefined
+}
+
+/** The new extents may end a committing transaction, and the producer's next one must not inherit its outcome. */
+const extended = (log: ArchivedLog, extents: ReadonlyArray<Extent>): ArchivedLog => {
+  const { committing = [], ...next } = applyChange(log, { ...log, extents })
+  const older = next.extents.at(-1)?.open?.filter(({ firstOffset }) => firstOffset < endOffsetOf(log)) ?? []
+  const stillOpen = committing.filter((id) => older.some(({ producerId }) => producerId === id))
+  return stillOpen.length > 0 ? { ...next, committing: stillOpen } : next
+}
+
+/** A new leader may report an older start, but the records below the known one were deleted. */
+const startingAt = (log: ArchivedLog, startOffset: number): ArchivedLog =>
+  startOffset <= log.startOffset ? log : applyChange(log, { ...log, startOffset, extents: [] })
+
+/** An uploader detects the other case, in which the log has grown again. */
+const hasDiverged = (log: ArchivedLog, { endOffset, epoch }: LogCut): boolean =>
+  endOffset < endOffsetOf(log) || (endOffset === endOffsetOf(log) && (log.extents.at(-1)?.epoch ?? epoch) !== epoch)
+
+export class Draft {
+  readonly #catalog: Catalog
+  /** The logs that differ from the catalog. */
+  readonly #changed = new Map<string, ArchivedLog>()
+  /** For each log, either one rewrite of the whole, or rewrites of separate parts. */
+  readonly #rewrites = new Map<string, Array<Rewrite>>()
+  #cuts: ReadonlyMap<string, LogCut> = new Map()
+  /** The logs that cannot be uploaded any further in this round. */
+  readonly obstacles = new Map<string, Obstacle>()
+
+  constructor(catalog: Catalog) {
+    this.#catalog = catalog
+  }
+
+  get hasChanges(): boolean {
+    return this.#changed.size > 0
+  }
+  get hasRewrites(): boolean {
+    return this.#rewrites.size > 0
+  }
+  /** The keys of the logs that are being copied again as a whole. */
+  get copying(): ReadonlyArray<string> {
+    return [...this.#rewrites].flatMap(([key, [first]]) => (first!.endOffset === undefined ? [key] : []))
+  }
+
+  /** Starts a round. `lostPacks` are the packs that the store no longer has. */
+  begin(cuts: ReadonlyArray<LogCut>, topicIds: ReadonlySet<string>, lostPacks: ReadonlySet<string>): void {
+    this.#cuts = new Map(cuts.map((cut) => [logKey(cut), cut]))
+    this.obstacles.clear()
+    for (const [key, { topicId }] of this.#changed) if (!topicIds.has(topicId)) this.#changed.delete(key)
+    for (const key of this.#rewrites.keys()) if (!this.#cuts.has(key)) this.#rewrites.delete(key)
+    for (const [key, cut] of this.#cuts) {
+      const log = startingAt(this.#log(cut), cut.startOffset)
+      if (log !== this.#log(cut)) this.#changed.set(key, log)
+      for (const rewrite of this.#rewrites.get(key) ?? []) {
+        rewrite.copy = startingAt(rewrite.copy, cut.startOffset)
+        if (hasDiverged(rewrite.copy, cut)) this.#rewrites.delete(key)
+      }
+      const isLost = lostPacks.size > 0 && log.extents.some(({ pack }) => lostPacks.has(pack))
+      if (this.#required(key) === undefined && (isLost || hasDiverged(log, cut))) this.#copyAgain(cut, true)
+      this.#finishRewrites(cut)
+    }
+  }
+
+  /** Returns whether the archive will have the log up to the cut once this entry is written. */
+  isCurrent(name: LogName): boolean {
+    const key = logKey(name)
+    return this.#required(key) === undefined && endOffsetOf(this.#log(name)) === this.#cuts.get(key)?.endOffset
+  }
+
+  /** Returns the uploads that the point still needs. */
+  requiredTasks(): ReadonlyArray<UploadTask> {
+    return [...this.#cuts].flatMap(([key, cut]) =>
+      this.obstacles.has(key) || this.isCurrent(cut) ? [] : [this.#task(cut, this.#required(key))]
+    )
+  }
+
+  /** Returns the uploads that only make the archive smaller. */
+  optionalTasks(): ReadonlyArray<UploadTask> {
+    return [...this.#rewrites].flatMap(([key, rewrites]) => {
+      const cut = this.#cuts.get(key)!
+      return this.isCurrent(cut) ? rewrites.map((rewrite) => this.#task(cut, rewrite)) : []
+    })
+  }
+
+  planRewrites(sequence: number): void {
+    const cuts = [...this.#cuts.values()]
+    const sparse = sparsePacks(cuts.map((cut) => this.#log(cut)), sequence)
+    for (const cut of cuts) {
+      if (this.#rewrites.has(logKey(cut)) || !this.isCurrent(cut)) continue
+      const log = this.#log(cut)
+      const merges = planMerges(log.extents, sparse).map(({ baseOffset, endOffset }) => ({
+        copy: { ...log, startOffset: Math.max(baseOffset, log.startOffset), extents: [] },
+        endOffset
+      }))
+      if (cut.compacted && bytesOf(log.extents) > 2 * cut.compacted.bytes + SLACK_BYTES) this.#copyAgain(cut, false)
+      else if (merges.length > 0) this.#rewrites.set(logKey(cut), merges)
+    }
+  }
+
+  accept({ cut, range, rewrite }: UploadTask, { extents, obstacle }: UploadedRange): void {
+    const key = logKey(cut)
+    if (rewrite !== undefined && !this.#rewrites.get(key)?.includes(rewrite)) return
+    if (extents.length > 0) {
+      const before = rewrite?.copy ?? this.#log(cut)
+      assert(extents[0]!.baseOffset === endOffsetOf(before), "an upload must continue its copy")
+      const copy = extended(range.source ? { ...before, source: range.source } : before, extents)
+      if (rewrite === undefined) this.#changed.set(key, copy)
+      else rewrite.copy = copy
+    }
+    const isRequired = rewrite === undefined || rewrite.isRequired === true
+    if (obstacle !== undefined) this.obstacles.set(key, obstacle)
+    if (obstacle === "diverged" || obstacle === "compacted") this.#copyAgain(cut, isRequired)
+    else if (obstacle !== undefined && !isRequired) this.#rewrites.delete(key)
+    this.#finishRewrites(cut)
+  }
+
+  /** Records what a point needs to know about a log. `completeMs` is the time of the last point without a log behind. */
+  conclude(name: LogName, committingProducers: ReadonlySet<number>, completeMs: number): void {
+    const log = this.#log(name)
+    const { committing: before = [], behindSinceMs, ...rest } = log
+    if (!this.isCurrent(name)) {
+      if (behindSinceMs === undefined) this.#changed.set(logKey(name), { ...log, behindSinceMs: completeMs })
+      return
+    }
+    const open = log.extents.at(-1)?.open ?? []
+    const committing = open.map(({ producerId }) => producerId).filter((id) => committingProducers.has(id))
+    if (behindSinceMs !== undefined || committing.join() !== before.join())
+      this.#changed.set(logKey(name), committing.length > 0 ? { ...rest, committing } : rest)
+  }
+
+  entry(sequence: number): Pick<Entry, "logs" | "packsFrom"> {
+    const logs = Array.from(this.#changed.values(), (log): LogChange => {
+      assert(isContiguous(log), "an archived log must have no gaps")
+      const known = new Set(this.#catalog.log(log).extents)
+      const extents = log.extents.filter((extent) => !known.has(extent))
+      return { ...log, extents, ...(extents.length === log.extents.length && { replaces: true }) }
+    })
+    let packsFrom = sequence + 1
+    for (const { copy } of [...this.#rewrites.values()].flat())
+      if (copy.extents.length > 0) packsFrom = Math.min(packsFrom, sequenceOfPack(copy.extents[0]!.pack)!)
+    return { logs, packsFrom }
+  }
+
+  /** Call this when the catalog has applied `entry`. */
+  committed(): void {
+    this.#changed.clear()
+  }
+
+  #log(name: LogName): ArchivedLog {
+    return this.#changed.get(logKey(name)) ?? this.#catalog.log(name)
+  }
+
+  #required(key: string): Rewrite | undefined {
+    return this.#rewrites.get(key)?.find(({ isRequired }) => isRequired)
+  }
+
+  #copyAgain({ topicId, partition, startOffset }: LogCut, isRequired: boolean): void {
+    const copy = { topicId, partition, startOffset, extents: [] }
+    this.#rewrites.set(logKey(copy), [{ copy, isRequired }])
+  }
+
+  #task(cut: LogCut, rewrite: Rewrite | undefined): UploadTask {
+    const { topicId, partition, leaderEpoch, compacted } = cut
+    const copy = rewrite?.copy ?? this.#log(cut)
+    const baseOffset = endOffsetOf(copy)
+    const isPart = rewrite?.endOffset !== undefined
+    const last = copy.extents.at(-1) ?? (isPart ? this.#log(cut).extents.findLast(({ endOffset }) => endOffset === baseOffset) : undefined)
+    // Batches from before a compaction and from after it do not add up: a key could lose its tombstone.
+    const hasOneSource = (!isPart && last === undefined) || copy.source === compacted?.source
+    const range = {
+      topicId,
+      partition,
+      leaderEpoch,
+      baseOffset,
+      endOffset: rewrite?.endOffset ?? cut.endOffset,
+      ...(last && { previous: { epoch: last.epoch, open: last.open ?? [] } }),
+      ...(compacted && { source: hasOneSource ? compacted.source : "" })
+    }
+    return { cut, range, rewrite }
+  }
+
+  #finishRewrites(cut: LogCut): void {
+    const key = logKey(cut)
+    const unfinished: Array<Rewrite> = []
+    for (const rewrite of this.#rewrites.get(key) ?? []) {
+      const { copy, endOffset } = rewrite
+      if (endOffsetOf(copy) < (endOffset ?? cut.endOffset)) unfinished.push(rewrite)
+      else this.#changed.set(key, endOffset === undefined ? copy : extended(this.#log(cut), copy.extents))
+    }
+    if (unfinished.length === 0) this.#rewrites.delete(key)
+    else this.#rewrites.set(key, unfinished)
+  }
+}

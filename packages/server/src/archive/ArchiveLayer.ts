@@ -1,0 +1,149 @@
+/** Starts a node's uploader, archiver and sweeper, and connects them to the other nodes. */
+import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import { Clock, Effect, Exit, Layer, Option } from "effect"
+import { Actor } from "../actor/Actor.ts"
+import { Alarm } from "../actor/Alarm.ts"
+import { Deadlines } from "../actor/Deadlines.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import { monotonicMsOf, watchClockJumps } from "../actor/WallClock.ts"
+import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
+import { openStore } from "../client/objects/Open.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
+import { processEnvironment } from "../io/Environment.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { asIdle } from "../observe/Fibers.ts"
+import { type CallHandler, PeerRpc } from "../peer/PeerRpc.ts"
+import { Partitions } from "../replication/Partitions.ts"
+import { LogCleaner } from "../storage/cleaning/LogCleaner.ts"
+import { Archive, type ArchiveService } from "./Archive.ts"
+import { Archiver, type ArchiverMessage } from "./Archiver.ts"
+import type { ArchiveCall, ArchiveTag } from "./Nodes.ts"
+import { ownershipsOf } from "./Ownership.ts"
+import { Participant } from "./Participant.ts"
+import type { ArchiverParts } from "./Rounds.ts"
+import { sweep } from "./Sweeper.ts"
+import { Uploader } from "./Uploader.ts"
+
+const SWEEP_INTERVAL_MS_MAX = 3_600_000
+/** How long a shutdown waits for the last restore point. */
+const SHUTDOWN_MS = 5_000
+
+type Handlers = { readonly [Tag in ArchiveTag]: (payload: PayloadOf<Tag>) => Effect.Effect<SuccessOf<Tag>> }
+
+const counted = (inner: ObjectStore): { readonly store: ObjectStore; readonly totals: ArchiveService["totals"] } => {
+  const totals = { requests: 0, failedRequests: 0, uploadedBytes: 0 }
+  const count = <A>(request: Effect.Effect<A, StoreError>, chunks: ReadonlyArray<Uint8Array> = []) =>
+    Effect.onExit(request, (exit) =>
+      Effect.sync(() => {
+        totals.requests++
+        if (Exit.isFailure(exit)) totals.failedRequests++
+        else for (const { length } of chunks) totals.uploadedBytes += length
+      })
+    )
+  const store: ObjectStore = {
+    location: inner.location,
+    put: (key, chunks, crc) => count(inner.put(key, chunks, crc), chunks),
+    get: (key, range) => count(inner.get(key, range)),
+    list: (prefix, after) => count(inner.list(prefix, after)),
+    remove: (keys) => count(inner.remove(keys))
+  }
+  return { store, totals }
+}
+
+const startSweeper = Effect.fnUntraced(function* ({ store, retentionMs, lagMaxMs, wallMs, nowMs }: ArchiverParts, archiver: Archiver) {
+  const jumps = yield* watchClockJumps("always")
+  const intervalMs = Math.min(retentionMs / 8, SWEEP_INTERVAL_MS_MAX)
+  const isExpired = (timeMs: number) => wallMs() - timeMs - jumps().excludedMs(timeMs) >= retentionMs
+  const sweeping = Effect.gen(function* () {
+    let dueMs = 0
+    while (true) {
+      yield* asIdle(Effect.sleep(lagMaxMs / 2))
+      const { journal } = archiver
+      if (journal === undefined || nowMs() < dueMs) continue
+      dueMs = nowMs() + intervalMs
+      yield* Effect.catch(sweep(store, journal, isExpired), ({ message }) => Effect.logWarning(`Expired restore points stay in the archive for now. ${message}`))
+    }
+  })
+  const waits = { time: "its next round" }
+  yield* supervise({ name: "archive sweeper", part: "archive", waits, restart: withBackoff }, sweeping)
+})
+
+/** Returns the function that calls any node. */
+const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participant: Participant) {
+  const { nodeId } = yield* NodeConfig
+  const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
+  const uploader = yield* Actor.make(new Uploader(parts.store, yield* Partitions, parts.nowMs))
+  const handlers: Handlers = {
+    ArchivePoll: ({ round }) => Effect.sync(() => participant.poll(round)),
+    ArchiveCut: ({ round, step }) => Effect.sync(() => participant.cut(round, step)),
+    ArchiveUpload: (upload) => uploader.ask((reply) => ({ upload, reply })),
+    ArchiveReport: (report) => Effect.sync(() => participant.report(report)),
+    ArchiveSync: () => actor.ask((reply) => ({ reply }))
+  }
+  const call: ArchiveCall = (node, tag, payload) =>
+    node === nodeId || peers === undefined ? handlers[tag](payload) : peers.call(node, tag, payload)
+  const alarm = new Alarm(yield* Deadlines, parts.nowMs, () => actor.tell({}))
+  yield* Effect.addFinalizer(() => Effect.sync(() => alarm.stop()))
+  const archiver = new Archiver({ ...parts, nodeId, call, alarm })
+  const actor: Actor<ArchiverMessage> = yield* Actor.make(archiver)
+  for (const tag of Object.keys(handlers) as Array<ArchiveTag>)
+    yield* peers?.serve(tag, handlers[tag] as CallHandler<ArchiveTag>) ?? Effect.void
+  yield* parts.metadata.shared?.watchLeader({ tell: () => actor.tell({}) }) ?? Effect.void
+  yield* startSweeper(parts, archiver)
+  actor.tell({})
+  return call
+})
+
+/** Until an archiver reports, the status comes from the metadata. */
+const statusOf = ({ store: { location }, metadata, lagMaxMs, nowMs, wallMs }: ArchiverParts, participant: Participant) => {
+  const stored = ownershipsOf(metadata.image())
+    .filter((one) => one.location === location)
+    .sort((a, b) => (b.completeMs ?? 0) - (a.completeMs ?? 0))[0]
+  if (stored?.completeMs !== undefined) participant.completeMs = nowMs() - Math.max(0, wallMs() - stored.completeMs)
+  return (): ArchiveStatus => {
+    const { lastReport, completeMs } = participant
+    const { timeline = null, pointTimeMs = null } = (lastReport?.timeline ? lastReport : stored) ?? {}
+    const { bytes = 0, problem = null } = lastReport ?? {}
+    const lagMs = completeMs === undefined ? null : nowMs() - completeMs
+    return { location, timeline, pointTimeMs, lagMs, lagMaxMs, bytes, problem }
+  }
+}
+
+const make = Effect.fnUntraced(function* (location: string, replacement: ObjectStore | undefined) {
+  const { nodeId, broker } = yield* NodeConfig
+  const metadata = yield* MetadataStore
+  const clock = yield* Clock.Clock
+  const { store, totals } = counted(replacement ?? (yield* openStore(location, processEnvironment())))
+  const retentionMs = broker.integer("archive.retention.ms")
+  const parts: ArchiverParts = {
+    store,
+    metadata,
+    lagMaxMs: broker.integer("archive.lag.max.ms"),
+    retentionMs: retentionMs < 0 ? Number.POSITIVE_INFINITY : retentionMs,
+    nowMs: () => monotonicMsOf(clock),
+    wallMs: () => Math.floor(clock.currentTimeMillisUnsafe())
+  }
+  const { markerHold: markers } = yield* TransactionCoordinator
+  const participant = new Participant({ nodeId, markers, partitions: yield* Partitions, deadlines: yield* Deadlines, nowMs: parts.nowMs })
+  yield* Effect.addFinalizer(() => Effect.sync(() => participant.release()))
+  const cleaner = yield* LogCleaner
+  cleaner.limitTo(participant.compactionLimit)
+  const status = statusOf(parts, participant)
+  const call = yield* startActors(parts, participant)
+  const sync = Effect.suspend(() => call(metadata.shared?.log.leader()?.node ?? nodeId, "ArchiveSync", {})).pipe(
+    Effect.mapError(({ message }) => `The controller is unavailable or runs without --archive: ${message}.`),
+    Effect.flatMap((problem) => (problem === null ? Effect.sync(status) : Effect.fail(problem)))
+  )
+  const beforeShutdown = sync.pipe(
+    Effect.timeoutOrElse({ duration: SHUTDOWN_MS, orElse: () => Effect.fail("The upload did not finish in time.") }),
+    Effect.catch((problem) => Effect.logWarning(`The archive may lack the newest records. ${problem}`))
+  )
+  // A cluster node does this earlier, while it still leads its partitions.
+  if (metadata.shared === undefined) yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? beforeShutdown : Effect.void))
+  return { status, sync, totals, beforeShutdown } satisfies ArchiveService
+})
+
+export const layerArchive = (location: string, replacement: ObjectStore | undefined) =>
+  Layer.effect(Archive, make(location, replacement))

@@ -1,0 +1,154 @@
+/** Opens the cluster's timeline, and appends to its journal: first to the store, then to the metadata log. */
+import { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
+import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
+import { Draft } from "@chronik-effect/core/archive/Draft.ts"
+import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
+import { type EntryKind, type EntryName, formatEntryName, keyOf, NO_PARENT, parseEntryName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { Effect, Equal } from "effect"
+import { ArchiveError, putDocument } from "../client/archive/Documents.ts"
+import { type LoadedCatalog, loadCatalog, readEntry, readTimelines } from "../client/archive/Journal.ts"
+import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
+import type { MetadataStore } from "../metadata/MetadataStore.ts"
+import { commitOwnership, currentImage, inspectJournal, type Ownership, ownershipsOf, type Unconfirmed } from "./Ownership.ts"
+import { randomId } from "./RandomId.ts"
+
+export type JournalError = ArchiveError | StoreError | Unconfirmed
+
+/** A write of this many earlier archivers may still be on its way to the store. */
+const RECENT_WRITERS = 8
+
+export interface JournalParts {
+  readonly store: ObjectStore
+  readonly metadata: MetadataStore["Service"]
+}
+
+export interface NewEntry {
+  readonly kind: EntryKind
+  readonly timeMs: number
+  readonly state: ClusterState
+  /** Set if no log is behind. */
+  readonly completeMs?: number | undefined
+}
+
+export class JournalWriter {
+  readonly timeline: Timeline
+  readonly catalog: Catalog
+  readonly draft: Draft
+  ownership: Ownership
+  checkpoint: EntryName | undefined
+  /** What the sweeper has found missing, until it is written again. */
+  readonly lost = { packs: new Set<string>(), entries: false }
+  readonly #parts: JournalParts
+
+  constructor(parts: JournalParts, timeline: Timeline, ownership: Ownership, { catalog, checkpoint }: LoadedCatalog) {
+    this.#parts = parts
+    this.timeline = timeline
+    this.ownership = ownership
+    this.catalog = catalog
+    this.checkpoint = checkpoint
+    this.draft = new Draft(catalog)
+  }
+
+  get head(): EntryName | undefined {
+    return parseEntryName(this.ownership.head ?? "")
+  }
+  get nextSequence(): number {
+    return (this.head?.sequence ?? 0) + 1
+  }
+  get hasLosses(): boolean {
+    return this.lost.entries || this.lost.packs.size > 0
+  }
+
+  hasState(state: ClusterState): boolean {
+    const { catalog } = this
+    return !catalog.isEmpty && (catalog.state === state || Equal.equals(catalog.state, state))
+  }
+
+  /** Fails if another cluster has written to the journal, or if its newest entry is gone. */
+  *check(): Effect.fn.Return<void, JournalError> {
+    const { store, metadata } = this.#parts
+    const { head, ownership } = this
+    const { hasHead } = yield* inspectJournal(store, metadata, ownership)
+    // A listing may be late, but a read is not.
+    if (!hasHead) yield* readEntry(store, this.timeline.id, "journal", head!)
+  }
+
+  *append({ kind, timeMs, state, completeMs }: NewEntry): Effect.fn.Return<void, JournalError> {
+    const { store, metadata } = this.#parts
+    const { ownership, nextSequence: sequence } = this
+    yield* this.check()
+    const [writer, parent] = [ownership.writers.at(-1)!, this.head?.id ?? NO_PARENT]
+    const name = formatEntryName({ sequence, timeMs, kind, writer, id: yield* randomId, parent })
+    const entry = { name, ...(!this.hasState(state) && { state }), ...this.draft.entry(sequence) }
+    yield* putDocument(store, keyOf(this.timeline.id, "journal", name), entry)
+    this.ownership = yield* commitOwnership(metadata, ownership, {
+      ...ownership,
+      head: name,
+      ...(kind !== "progress" && { pointTimeMs: timeMs }),
+      ...(completeMs !== undefined && { completeMs })
+    })
+    this.catalog.apply(entry)
+    this.draft.committed()
+  }
+
+  *writeCheckpoint(): Effect.fn.Return<void, StoreError> {
+    const { head } = this
+    const { state, logs, packsFrom } = this.catalog
+    const name = formatEntryName(head!)
+    yield* putDocument(this.#parts.store, keyOf(this.timeline.id, "checkpoints", name), { name, state, packsFrom, logs })
+    this.checkpoint = head
+    this.lost.entries = false
+  }
+}
+
+const resume = Effect.fnUntraced(function* (parts: JournalParts, timeline: Timeline, before: Ownership) {
+  const { store, metadata } = parts
+  const listed = yield* inspectJournal(store, metadata, before)
+  const head = parseEntryName(before.head ?? "")
+  if (!listed.hasHead) yield* readEntry(store, timeline.id, "journal", head!)
+  const loaded = head === undefined ? blank() : yield* loadCatalog(store, timeline.id, head)
+  const earlier = new Set([...listed.writers, ...(head ? [head.writer] : []), ...before.writers.slice(-RECENT_WRITERS)])
+  const writers = [...before.writers.filter((writer) => earlier.has(writer)), yield* randomId]
+  const ownership = yield* commitOwnership(metadata, before, { ...before, location: store.location, writers })
+  return new JournalWriter(parts, timeline, ownership, loaded)
+})
+
+const blank = (): LoadedCatalog => ({ catalog: new Catalog(), checkpoint: undefined })
+
+/** The metadata comes first, so that the cluster never mistakes its own timeline for another's. */
+const create = Effect.fnUntraced(function* (parts: JournalParts, image: MetadataImage, parent: string | undefined) {
+  const { store, metadata } = parts
+  const { location } = store
+  const unused = ownershipsOf(image).find((one) => one.head === undefined && one.location === location)
+  const id = unused?.timeline ?? (yield* randomId)
+  const writers = [...(unused?.writers.slice(-RECENT_WRITERS) ?? []), yield* randomId]
+  const ownership = yield* commitOwnership(metadata, unused, { timeline: id, location, writers })
+  const timeline = { id, clusterId: image.clusterId, ...(parent !== undefined && { parent }) }
+  yield* putDocument(store, TIMELINES + id, timeline)
+  yield* Effect.logInfo(`Started timeline ${id} in the archive ${location}.`)
+  return new JournalWriter(parts, timeline, ownership, blank())
+})
+
+/** Makes this node the cluster's archiver. No earlier archiver can commit an entry afterward. */
+export const openJournal = Effect.fnUntraced(function* (parts: JournalParts): Effect.fn.Return<JournalWriter, JournalError> {
+  const { store, metadata } = parts
+  const image = yield* currentImage(metadata)
+  const timelines = yield* readTimelines(store)
+  const ownerships = new Map(ownershipsOf(image).map((one) => [one.timeline, one]))
+  const own = timelines.filter(({ id }) => ownerships.has(id))
+  const newest = own.find(({ id }) => !own.some(({ parent }) => parent === id))
+  const source = timelines.find(({ id }) => id === image.variables.get("restored-from"))
+  if (newest !== undefined) {
+    return yield* Effect.catchTag(resume(parts, newest, ownerships.get(newest.id)!), "ArchiveError", (error) =>
+      error.reason === "damaged"
+        ? Effect.andThen(Effect.logError(`${error.message} Everything is uploaded again.`), create(parts, image, newest.id))
+        : Effect.fail(error)
+    )
+  }
+  if (timelines.length === 0 || source !== undefined) return yield* create(parts, image, source?.id)
+  const message =
+    `${store.location} is the archive of another cluster, so this cluster has no backup. To get that cluster's data, ` +
+    "start with empty data directories and --restore-from. Otherwise give --archive an empty prefix."
+  return yield* new ArchiveError({ reason: "rejected", message })
+})

@@ -1,0 +1,117 @@
+/** The archiver's calls to the nodes of its cluster, including its own. */
+import type { LogCut, RoundReport, Upload, Uploaded } from "@chronik-effect/core/archive/Calls.ts"
+import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { CallTag, PayloadOf, PeerUnavailable, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import { Effect } from "effect"
+import { TRANSACTIONS_TOPIC } from "../coordinator/TransactionCoordinator.ts"
+import type { MetadataStore } from "../metadata/MetadataStore.ts"
+import { currentImage, type Unconfirmed } from "./Ownership.ts"
+
+export type ArchiveTag = Extract<CallTag, `Archive${string}`>
+export type ArchiveCall = <Tag extends ArchiveTag>(
+  node: number,
+  tag: Tag,
+  payload: PayloadOf<Tag>
+) => Effect.Effect<SuccessOf<Tag>, PeerUnavailable>
+
+const STEP_TIMEOUT_MS = 2_000
+/** The store's own deadlines are shorter. This one is for a disk that hangs. */
+const UPLOAD_TIMEOUT_MS = 1_800_000
+
+export interface Cut {
+  /** The metadata just after the cut. */
+  readonly image: MetadataImage
+  /** The logs whose leader has responded, without `__transaction_state`. */
+  readonly logs: ReadonlyArray<LogCut>
+  /** Every log that the point should have. */
+  readonly names: ReadonlyArray<LogName>
+  readonly committing: ReadonlySet<number>
+  /** A number that grows with each step of any transaction. Undefined if a transaction coordinator did not take part. */
+  readonly transactionSteps: number | undefined
+}
+
+/** The nodes in one round. A node that fails a call gets no further work in that round. */
+export class Nodes {
+  readonly round: string
+  /** Why each failed node has failed, as complete sentences. */
+  readonly failures = new Map<number, string>()
+  readonly #metadata: MetadataStore["Service"]
+  readonly #call: ArchiveCall
+  #polled: ReadonlyArray<number> = []
+
+  constructor(round: string, metadata: MetadataStore["Service"], call: ArchiveCall) {
+    this.round = round
+    this.#metadata = metadata
+    this.#call = call
+  }
+
+  /** Returns a text that changes with any log. A node that hangs is found here, before transactions are held for it. */
+  *poll(self: number): Effect.fn.Return<string> {
+    const live = this.#metadata.image().liveBrokers()
+    const nodes = [...new Set([self, ...live.map(({ nodeId }) => nodeId)])]
+    const sums = yield* this.#askAll(nodes, "ArchivePoll", { round: this.round })
+    this.#polled = nodes.filter((node) => !this.failures.has(node))
+    return JSON.stringify([nodes, sums])
+  }
+
+  /** See "The cut" in docs/internals/archive.md. */
+  *cut(): Effect.fn.Return<Cut, Unconfirmed> {
+    const step = (step: PayloadOf<"ArchiveCut">["step"]) => {
+      const nodes = this.#polled.filter((node) => !this.failures.has(node))
+      return this.#askAll(nodes, "ArchiveCut", { round: this.round, step })
+    }
+    yield* step("hold")
+    yield* step("groups")
+    const rest = Effect.flatMap(step("records"), () => step("release"))
+    const [before, responses] = yield* Effect.all([currentImage(this.#metadata), rest], { concurrency: 2 })
+    return cutOf(before, responses.flatMap((logs) => logs ?? []), yield* currentImage(this.#metadata))
+  }
+
+  upload(node: number, upload: Upload): Effect.Effect<Uploaded["ranges"]> {
+    return Effect.map(this.#ask(node, "ArchiveUpload", upload, UPLOAD_TIMEOUT_MS), (result) => {
+      if (result?.problem) this.failures.set(node, `Node ${node} cannot upload. ${result.problem}`)
+      return result?.ranges ?? []
+    })
+  }
+
+  report(report: Omit<RoundReport, "round">): Effect.Effect<unknown> {
+    return this.#askAll(this.#polled, "ArchiveReport", { ...report, round: this.round })
+  }
+
+  #askAll<Tag extends ArchiveTag>(nodes: ReadonlyArray<number>, tag: Tag, payload: PayloadOf<Tag>) {
+    return Effect.forEach(nodes, (node) => this.#ask(node, tag, payload, STEP_TIMEOUT_MS), { concurrency: "unbounded" })
+  }
+
+  #ask<Tag extends ArchiveTag>(node: number, tag: Tag, payload: PayloadOf<Tag>, timeoutMs: number): Effect.Effect<SuccessOf<Tag> | undefined> {
+    const fail = (problem: string) => Effect.sync(() => void this.failures.set(node, `Node ${node} ${problem}.`))
+    return this.#call(node, tag, payload).pipe(
+      Effect.catch(({ reason, message }) =>
+        fail(reason === "rejected" ? "runs without --archive, or is starting" : `is unavailable: ${message}`)
+      ),
+      Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => fail("does not respond") })
+    )
+  }
+}
+
+/** A deposed leader may not know that it is, so `image` decides. A log that is newer than `before` counts as empty. */
+const cutOf = (before: MetadataImage, reported: ReadonlyArray<LogCut>, image: MetadataImage): Cut => {
+  const fromLeaders = reported.filter(({ topicId, partition, leader, leaderEpoch }) => {
+    const current = image.topicById(topicId)?.partitions[partition]
+    return current?.leader === leader && current.leaderEpoch === leaderEpoch && current.logId < before.nextLogId
+  })
+  const names = [...image.topics()].flatMap(({ topicId, partitions }) =>
+    partitions.flatMap(({ partition, logId }) => (logId < before.nextLogId ? [{ topicId, partition }] : []))
+  )
+  const transactionsId = image.topic(TRANSACTIONS_TOPIC)?.topicId
+  const isCoordinator = ({ topicId }: LogName) => topicId === transactionsId
+  const coordinators = fromLeaders.filter(isCoordinator)
+  const isWhole = coordinators.length === names.filter(isCoordinator).length
+  return {
+    image,
+    logs: fromLeaders.filter((log) => !isCoordinator(log)),
+    names: names.filter((name) => !isCoordinator(name)),
+    committing: new Set(coordinators.flatMap(({ committing = [] }) => committing)),
+    transactionSteps: isWhole ? coordinators.reduce((sum, { endOffset }) => sum + endOffset, 0) : undefined
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * Which timeline belongs to this cluster, and which archiver may continue it. Both are decided in the metadata log,
+ * because some stores ignore conditional writes.
+ */
+import { formatEntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { Data, Effect } from "effect"
+import { ArchiveError } from "../client/archive/Documents.ts"
+import { listEntries } from "../client/archive/Journal.ts"
+import type { ObjectStore } from "../client/objects/ObjectStore.ts"
+import type { MetadataStore } from "../metadata/MetadataStore.ts"
+
+const PREFIX = "archive/"
+const METADATA_TIMEOUT_MS = 10_000
+
+/** The value of the metadata variable `archive/<timeline>`. */
+export interface Ownership {
+  readonly timeline: string
+  readonly location: string
+  /** The archivers whose uncommitted entries may be in the store. The last one is the current archiver. */
+  readonly writers: ReadonlyArray<string>
+  /** The name of the newest committed entry. */
+  readonly head?: string
+  /** The time of the newest point, and the time before which the archive has everything. */
+  readonly pointTimeMs?: number
+  readonly completeMs?: number
+}
+
+/** This node may no longer be the archiver, so what it knows about the journal may be outdated. */
+export class Unconfirmed extends Data.TaggedError("Unconfirmed") {
+  override get message() {
+    return "The controller has changed, or cannot reach a majority of the nodes."
+  }
+}
+
+export const ownershipsOf = ({ variables }: MetadataImage): ReadonlyArray<Ownership> =>
+  [...variables].flatMap(([name, value]) => (name.startsWith(PREFIX) ? [JSON.parse(value) as Ownership] : []))
+
+/** Returns an image with everything that was committed before the call. */
+export const currentImage = ({ shared, image }: MetadataStore["Service"]): Effect.Effect<MetadataImage, Unconfirmed> =>
+  Effect.flatMap(shared?.awaitCurrent(METADATA_TIMEOUT_MS) ?? Effect.succeed(true), (isCurrent) =>
+    isCurrent && shared?.log.leads() !== false ? Effect.succeed(image()) : Effect.fail(new Unconfirmed())
+  )
+
+export const isInImage = (ownership: Ownership, { variables }: MetadataImage): boolean =>
+  variables.get(PREFIX + ownership.timeline) === JSON.stringify(ownership)
+
+export const commitOwnership = Effect.fnUntraced(function* (
+  metadata: MetadataStore["Service"],
+  before: Ownership | undefined,
+  next: Ownership
+) {
+  const [older] = nodesWithoutSupport(metadata.image(), { _tag: "CompareAndSet" })
+  if (older !== undefined) {
+    const message = `Node ${older} runs a release without the archive. Archiving starts when all nodes are upgraded.`
+    return yield* new ArchiveError({ reason: "rejected", message })
+  }
+  const expected = before === undefined ? null : JSON.stringify(before)
+  const command = { _tag: "CompareAndSet", name: PREFIX + next.timeline, expected, value: JSON.stringify(next) } as const
+  const result = yield* Effect.mapError(metadata.propose(command, METADATA_TIMEOUT_MS), () => new Unconfirmed())
+  return result._tag === "Applied" ? next : yield* new Unconfirmed()
+})
+
+/** Lists the end of the journal. Fails if another copy of this cluster has written to it. */
+export const inspectJournal = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  metadata: MetadataStore["Service"],
+  ownership: Ownership
+) {
+  const { timeline, head, writers } = ownership
+  const last = parseEntryName(head ?? "")?.sequence ?? 0
+  const names = yield* listEntries(store, timeline, "journal", last)
+  if (names.every(({ sequence, writer }) => sequence <= last + 1 && writers.includes(writer))) {
+    const hasHead = head === undefined || names.some((name) => formatEntryName(name) === head)
+    return { hasHead, writers: names.map(({ writer }) => writer) }
+  }
+  if (!isInImage(ownership, yield* currentImage(metadata))) return yield* new Unconfirmed()
+  const message =
+    `${store.location} has entries that this cluster did not write, so nothing is added to it. Either this cluster ` +
+    "runs on an older copy of its data directory, or another one runs on a copy. Give --archive an empty prefix."
+  return yield* new ArchiveError({ reason: "rejected", message })
+})

@@ -1,0 +1,82 @@
+/** Collects the batches of many logs in one buffer. They are copied, so that a slow store pins no memory of the log. */
+import type { Obstacle, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
+import { ExtentScan } from "@chronik-effect/core/archive/ExtentScan.ts"
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
+import { Effect } from "effect"
+import type { Partition } from "../replication/Partition.ts"
+import { BUFFER_BYTES } from "../storage/segment/SegmentFileBuffers.ts"
+import { readRange } from "./LedLog.ts"
+
+const PACK_BYTES = 8 * 1024 * 1024
+/** A pack ends with the read that fills it. */
+export const PACK_BUFFER_BYTES: number = PACK_BYTES + BUFFER_BYTES
+/** Other work gets a turn after this many bytes. Each read counts as at least 1/64 of them. */
+const TURN_BYTES = 512 * 1024
+
+export class Pack {
+  readonly name: string
+  crc32c = 0
+  /** The extents, by the index of their range in the request. */
+  readonly #extents = new Map<number, Omit<Extent, "pack" | "packBytes">>()
+  #buffer: Uint8Array
+  #length = 0
+  #turnBytes = 0
+
+  constructor(name: string, buffer: Uint8Array) {
+    this.name = name
+    this.#buffer = buffer
+  }
+
+  get isFull(): boolean {
+    return this.#length >= PACK_BYTES
+  }
+  get bytes(): Uint8Array {
+    return this.#buffer.subarray(0, this.#length)
+  }
+  get extents(): ReadonlyArray<readonly [index: number, Extent]> {
+    return Array.from(this.#extents, ([index, extent]) => [index, { ...extent, pack: this.name, packBytes: this.#length }])
+  }
+
+  /** Adds as much of a range as fits. Returns the rest of it, or the obstacle. */
+  *add(log: Partition, range: UploadRange, index: number): Effect.fn.Return<UploadRange | Obstacle> {
+    const scan = new ExtentScan(range.previous?.open)
+    const position = this.#length
+    let rest = range
+    let crc = 0
+    while (rest.baseOffset < rest.endOffset && !this.isFull) {
+      const obstacle = yield* readRange(log, rest, ({ slices, bytes, nextOffset: endOffset }) => {
+        const from = this.#length
+        this.#append(slices, bytes)
+        // A file's slice is checksummed in place. The WAL's many small ones are cheaper together.
+        const added = slices.length === 1 ? slices[0]! : this.bytes.subarray(from)
+        this.crc32c = crc32c(added, 0, bytes, this.crc32c)
+        crc = position === 0 ? this.crc32c : crc32c(added, 0, bytes, crc)
+        scan.add(added)
+        const epoch = log.store.epochs.epochAt(endOffset - 1)
+        const place = { position, bytes: this.#length - position, crc32c: crc }
+        const extent = { baseOffset: range.baseOffset, endOffset, epoch, ...place, ...scan.result }
+        this.#extents.set(index, extent)
+        rest = { ...range, baseOffset: endOffset, previous: { epoch, open: extent.open ?? [] } }
+      })
+      if (obstacle !== undefined) return obstacle
+      if (this.#turnBytes < TURN_BYTES) continue
+      this.#turnBytes = 0
+      yield* Effect.yieldNow
+    }
+    return rest
+  }
+
+  #append(slices: ReadonlyArray<Uint8Array>, bytes: number): void {
+    if (this.#length + bytes > this.#buffer.length) {
+      const larger = new Uint8Array(this.#length + bytes)
+      larger.set(this.bytes)
+      this.#buffer = larger
+    }
+    for (const slice of slices) {
+      this.#buffer.set(slice, this.#length)
+      this.#length += slice.length
+    }
+    this.#turnBytes += Math.max(bytes, TURN_BYTES / 64)
+  }
+}

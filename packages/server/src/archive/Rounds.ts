@@ -1,0 +1,171 @@
+/** The rounds of one archiver, from the moment that it has opened the journal (docs/internals/archive.md, "A round"). */
+import type { Obstacle, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
+import { type LogName, logKey } from "@chronik-effect/core/archive/Catalog.ts"
+import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
+import type { UploadTask } from "@chronik-effect/core/archive/Draft.ts"
+import { MERGE_INTERVAL } from "@chronik-effect/core/archive/MergePlan.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { Effect } from "effect"
+import type { JournalError, JournalParts, JournalWriter, NewEntry } from "./JournalWriter.ts"
+import type { Cut, Nodes } from "./Nodes.ts"
+import { currentImage, isInImage, Unconfirmed } from "./Ownership.ts"
+
+/** A long upload saves its progress this often. */
+const PROGRESS_MS = 10_000
+/** A restore reads at most about this many entries. */
+const CHECKPOINT_INTERVAL = 256
+/** A log gets at least this long to find a leader before a point is made without it. */
+const PATIENCE_MS_MIN = 2_000
+
+const OBSTACLES: Record<Obstacle, string> = {
+  moved: "has no leader that responds",
+  deleted: "deletes its records faster than they are uploaded",
+  unreadable: "cannot be read from its leader's disk",
+  diverged: "has lost records, and is uploaded again",
+  compacted: "was compacted before its upload, and is uploaded again"
+}
+
+export interface ArchiverParts extends JournalParts {
+  readonly lagMaxMs: number
+  /** Infinity keeps all points. */
+  readonly retentionMs: number
+  /** The monotonic clock. */
+  readonly nowMs: () => number
+  readonly wallMs: () => number
+}
+
+export interface Round {
+  readonly nodes: Nodes
+  /** The result of the poll, and the wall clock before it. */
+  readonly fingerprint: string
+  readonly startedMs: number
+  /** Whether someone waits for the result, who must not get it from memory. */
+  readonly isAwaited: boolean
+  readonly onProgress: Effect.Effect<unknown>
+}
+
+export type RoundResult = Pick<RoundReport, "outcome" | "problem">
+
+const COMPLETE: RoundResult = { outcome: "complete", problem: null }
+
+export class Rounds {
+  readonly journal: JournalWriter
+  readonly #parts: ArchiverParts
+  /** The last round in which no log was behind. */
+  #complete: (Pick<Cut, "image" | "transactionSteps"> & { readonly fingerprint: string }) | undefined
+  #incompleteSinceMs: number | undefined
+  #state: { readonly offset: number; readonly state: ClusterState } | undefined
+  #mergeAt: number
+
+  constructor(parts: ArchiverParts, journal: JournalWriter) {
+    this.#parts = parts
+    this.journal = journal
+    this.#mergeAt = Math.ceil(journal.nextSequence / MERGE_INTERVAL) * MERGE_INTERVAL
+  }
+
+  *run(round: Round): Effect.fn.Return<RoundResult, JournalError> {
+    const { journal } = this
+    const { draft, lost } = journal
+    const image = yield* currentImage(this.#parts.metadata)
+    if (!isInImage(journal.ownership, image)) return yield* new Unconfirmed()
+    if (round.isAwaited || lost.entries) yield* journal.check()
+    if (lost.entries) yield* journal.writeCheckpoint()
+    if (this.#isIdle(round, image)) return COMPLETE
+    const cut = yield* round.nodes.cut()
+    const progress: NewEntry = { kind: "progress", timeMs: this.#parts.wallMs(), state: this.#stateOf(cut.image) }
+    const lostPacks = new Set(lost.packs)
+    draft.begin(cut.logs, new Set(progress.state.topics.map(({ topicId }) => topicId)), lostPacks)
+    yield* this.#uploadRequired(round, progress)
+    const problem = this.#problemOf(cut, round.nodes)
+    if (this.#shouldRetry(problem)) return { outcome: "failed", problem }
+    yield* this.#uploadOptional(round.nodes)
+    for (const name of cut.names) draft.conclude(name, cut.committing, journal.ownership.completeMs ?? 0)
+    const { transactionSteps } = cut
+    const isConsistent = problem === null || transactionSteps === (this.#complete?.transactionSteps ?? 0)
+    const kind = isConsistent ? "point" : "partial"
+    if (draft.hasChanges || journal.head?.kind !== kind || !journal.hasState(progress.state))
+      yield* journal.append({ ...progress, kind, completeMs: problem === null ? round.startedMs : undefined })
+    if (problem !== null) return { outcome: "point", problem }
+    for (const pack of lostPacks) lost.packs.delete(pack)
+    this.#complete = { image, transactionSteps, fingerprint: round.fingerprint }
+    return COMPLETE
+  }
+
+  /** Points expire a checkpoint at a time, so a short retention and an idle cluster need additional ones. */
+  get isCheckpointDue(): boolean {
+    const { head, checkpoint } = this.journal
+    const { retentionMs, wallMs } = this.#parts
+    if (head === undefined || head.sequence === checkpoint?.sequence) return false
+    if (head.sequence - (checkpoint?.sequence ?? 0) >= CHECKPOINT_INTERVAL) return true
+    return head.timeMs - (checkpoint?.timeMs ?? 0) >= retentionMs / 8 || wallMs() - head.timeMs >= retentionMs
+  }
+
+  #isIdle({ fingerprint }: Round, image: MetadataImage): boolean {
+    const { journal } = this
+    if (this.#complete?.fingerprint !== fingerprint || this.#incompleteSinceMs !== undefined) return false
+    const hasSameLeaders = image.fields.topicsById === this.#complete.image.fields.topicsById
+    const hasWork = journal.draft.hasChanges || journal.draft.hasRewrites || journal.hasLosses
+    return hasSameLeaders && !hasWork && journal.head?.kind === "point" && journal.hasState(this.#stateOf(image))
+  }
+
+  #stateOf(image: MetadataImage): ClusterState {
+    if (this.#state?.offset !== image.offset)
+      this.#state = { offset: image.offset, state: clusterStateOf(image, this.#parts.metadata.brokerConfig()) }
+    return this.#state.state
+  }
+
+  *#uploadRequired({ nodes, onProgress }: Round, progress: NewEntry): Effect.fn.Return<void, JournalError> {
+    const { journal } = this
+    for (let isFirst = true; ; isFirst = false) {
+      const tasks = journal.draft.requiredTasks().filter(({ cut }) => !nodes.failures.has(cut.leader))
+      if (tasks.length === 0) return
+      if (!isFirst) {
+        yield* journal.append(progress)
+        yield* onProgress
+      }
+      yield* this.#upload(nodes, tasks, PROGRESS_MS)
+    }
+  }
+
+  #uploadOptional(nodes: Nodes): Effect.Effect<unknown> {
+    const { draft, nextSequence } = this.journal
+    if (nextSequence >= this.#mergeAt && draft.hasChanges) {
+      draft.planRewrites(nextSequence)
+      this.#mergeAt = nextSequence + MERGE_INTERVAL
+    }
+    const tasks = draft.optionalTasks().filter(({ cut }) => !nodes.failures.has(cut.leader))
+    return this.#upload(nodes, tasks, this.#parts.lagMaxMs / 8)
+  }
+
+  #upload(nodes: Nodes, tasks: ReadonlyArray<UploadTask>, budgetMs: number): Effect.Effect<unknown> {
+    const { draft, timeline, nextSequence: sequence } = this.journal
+    const uploadOn = (node: number) => {
+      const own = tasks.filter(({ cut }) => cut.leader === node)
+      const upload = { timeline: timeline.id, sequence, budgetMs, ranges: own.map(({ range }) => range) }
+      return Effect.map(nodes.upload(node, upload), (results) => {
+        for (const [i, result] of results.entries()) draft.accept(own[i]!, result)
+      })
+    }
+    return Effect.forEach(new Set(tasks.map(({ cut }) => cut.leader)), uploadOn, { concurrency: "unbounded" })
+  }
+
+  /** Returns whether to take another cut, instead of making a point in which some logs are behind. */
+  #shouldRetry(problem: string | null): boolean {
+    const { nowMs, lagMaxMs } = this.#parts
+    this.#incompleteSinceMs = problem === null ? undefined : (this.#incompleteSinceMs ?? nowMs())
+    return problem !== null && nowMs() - this.#incompleteSinceMs! < Math.max(2 * lagMaxMs, PATIENCE_MS_MIN)
+  }
+
+  #problemOf({ names, image, transactionSteps }: Cut, { failures }: Nodes): string | null {
+    const { draft } = this.journal
+    const describe = (name: LogName): string => {
+      const topic = image.topicById(name.topicId)!
+      const obstacle = OBSTACLES[draft.obstacles.get(logKey(name)) ?? "moved"]
+      return failures.get(topic.partitions[name.partition]!.leader) ?? `${topic.name}-${name.partition} ${obstacle}.`
+    }
+    const behind = names.find((name) => !draft.isCurrent(name))
+    if (behind !== undefined) return describe(behind)
+    if (transactionSteps !== undefined) return null
+    return [...failures.values()][0] ?? "A transaction coordinator is unavailable, or the nodes respond too slowly."
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * A node's uploader: the actor that copies ranges of its logs into packs, and stores them. It keeps nothing between two
+ * requests, so after a defect only the current request fails.
+ */
+import type { Obstacle, Upload, Uploaded } from "@chronik-effect/core/archive/Calls.ts"
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { keyOf, packName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import { Deferred, Effect, Exit, Fiber } from "effect"
+import type { Behavior } from "../actor/Actor.ts"
+import { withBackoff } from "../actor/Supervisor.ts"
+import { type ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
+import { MEMORY } from "../io/MemoryBudgets.ts"
+import type { Partitions } from "../replication/Partitions.ts"
+import { PACK_BUFFER_BYTES, Pack } from "./Pack.ts"
+import { randomId } from "./RandomId.ts"
+
+export interface UploadMessage {
+  readonly upload: Upload
+  readonly reply: Deferred.Deferred<Uploaded>
+}
+
+type Results = Array<{ readonly extents: Array<Extent>; obstacle?: Obstacle }>
+
+export class Uploader implements Behavior<UploadMessage> {
+  readonly name = "archive uploader"
+  readonly part = "archive"
+  /** Only a deposed archiver's request can be ahead of the current one. */
+  readonly capacity = 4
+  readonly roundMax = 1
+  readonly wake = "afterCallback"
+  readonly restart = withBackoff
+  readonly #store: ObjectStore
+  readonly #partitions: Partitions["Service"]
+  readonly #nowMs: () => number
+  /** Reused unless they are garbage collected first, because touching fresh memory costs more than filling it. */
+  readonly #buffers: Array<WeakRef<Uint8Array>> = []
+  #current: UploadMessage | undefined
+  /** The timeline that this node has seen in its own store. */
+  #timeline: string | undefined
+
+  constructor(store: ObjectStore, partitions: Partitions["Service"], nowMs: () => number) {
+    this.#store = store
+    this.#partitions = partitions
+    this.#nowMs = nowMs
+  }
+
+  receive(message: UploadMessage): undefined {
+    this.#current = message
+  }
+
+  afterRound(): Effect.Effect<unknown> {
+    const { upload, reply } = this.#current!
+    const ranges: Results = []
+    return Effect.scoped(Effect.gen(() => this.#upload(upload, ranges))).pipe(
+      Effect.withSpan("archive upload", { attributes: { "chronik.partitions": upload.ranges.length } }),
+      Effect.match({ onSuccess: () => null, onFailure: ({ message }) => message }),
+      Effect.map((problem) => {
+        this.#current = undefined
+        Deferred.doneUnsafe(reply, Exit.succeed({ ranges, problem }))
+      })
+    )
+  }
+
+  reject({ reply }: UploadMessage): void {
+    Deferred.doneUnsafe(reply, Exit.succeed({ ranges: [], problem: "The uploader is busy or has stopped." }))
+  }
+
+  onDefect(): void {
+    if (this.#current !== undefined) this.reject(this.#current)
+    this.#current = undefined
+  }
+
+  waitsFor(): string | undefined {
+    return this.#current && `${this.#store.location} has not stored a pack`
+  }
+
+  /** A pack's extents enter the results only after all earlier packs are stored, so a failure leaves no gap. */
+  *#upload({ timeline, sequence, budgetMs, ranges }: Upload, results: Results) {
+    if (timeline !== this.#timeline) yield* this.#findTimeline(timeline)
+    this.#timeline = timeline
+    const endMs = this.#nowMs() + budgetMs
+    const remaining = [...ranges]
+    const storing: Array<Effect.Effect<void, StoreError>> = []
+    for (let index = 0, count = 0; index < ranges.length; count++) {
+      if (storing.length === MEMORY.archivePacks) yield* storing.shift()!
+      if (count > 0 && this.#nowMs() >= endMs) break
+      const pack = new Pack(packName(sequence, yield* randomId), this.#buffer(count % MEMORY.archivePacks))
+      while (index < ranges.length && !pack.isFull) {
+        const range = remaining[index]!
+        const log = this.#partitions.findById(range.topicId, range.partition)
+        results[index] ??= { extents: [] }
+        const rest = log === undefined ? "moved" : yield* pack.add(log, range, index)
+        if (typeof rest === "string") results[index++]!.obstacle = rest
+        else if (rest.baseOffset < rest.endOffset) remaining[index] = rest
+        else index++
+      }
+      if (pack.bytes.length === 0) break
+      const put = yield* Effect.forkScoped(this.#store.put(keyOf(timeline, "packs", pack.name), [pack.bytes], pack.crc32c))
+      storing.push(
+        Effect.map(Fiber.join(put), () => {
+          for (const [at, extent] of pack.extents) results[at]!.extents.push(extent)
+        })
+      )
+    }
+    for (const stored of storing) yield* stored
+  }
+
+  /** Equal settings prove nothing: the same path may be another directory on each host. */
+  #findTimeline(timeline: string): Effect.Effect<unknown, StoreError> {
+    const message =
+      `${this.#store.location} is not the archive that the controller uses. ` +
+      "Give all nodes the same --archive. A directory must be on a file system that they share."
+    return Effect.mapError(this.#store.get(TIMELINES + timeline), (error) =>
+      error.reason === "missing" ? new StoreError({ reason: "rejected", message }) : error
+    )
+  }
+
+  #buffer(index: number): Uint8Array {
+    const buffer = this.#buffers[index]?.deref() ?? new Uint8Array(PACK_BUFFER_BYTES)
+    this.#buffers[index] = new WeakRef(buffer)
+    return buffer
+  }
+}
