@@ -34,6 +34,7 @@ export const applyChange = (log: ArchivedLog, { replaces, ...change }: LogChange
 }
 
 export class Catalog {
+  packsFrom = 0
   #state: ClusterState | undefined
   readonly #logs = new Map<string, ArchivedLog>()
 
@@ -54,7 +55,8 @@ export class Catalog {
     return this.#logs.get(logKey({ topicId, partition })) ?? { topicId, partition, startOffset: 0, extents: [] }
   }
 
-  apply({ state, logs }: Entry): void {
+  apply({ state, logs, packsFrom }: Entry): void {
+    this.packsFrom = packsFrom
     for (const change of logs) this.#logs.set(logKey(change), applyChange(this.log(change), change))
     if (state === undefined) return
     this.#state = state

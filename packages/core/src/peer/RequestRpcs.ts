@@ -1,4 +1,5 @@
 /** The calls between nodes that have a response. Only members of the cluster may make them. */
+import { CutStep, LogCut, RoundReport, Upload, Uploaded } from "../archive/Calls.ts"
 import { Rpc, RpcGroup } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ApiNameAsked } from "../admin/KafkaNames.ts"
@@ -100,6 +101,15 @@ const NewTraces = Rpc.make("NewTraces", {
   error: FilterError
 })
 
+/** The calls of the archiver's rounds. `ArchiveSync` goes to the archiver, and returns null or the reason for its failure. */
+const ARCHIVE_RPCS = [
+  Rpc.make("ArchivePoll", { payload: { round: Text }, success: Finite, error: PeerUnavailable }),
+  Rpc.make("ArchiveCut", { payload: { round: Text, step: CutStep }, success: List(LogCut), error: PeerUnavailable }),
+  Rpc.make("ArchiveUpload", { payload: Upload, success: Uploaded, error: PeerUnavailable }),
+  Rpc.make("ArchiveReport", { payload: RoundReport, error: PeerUnavailable }),
+  Rpc.make("ArchiveSync", { payload: {}, success: NullOr(Text), error: PeerUnavailable })
+] as const
+
 export const RequestRpcs = RpcGroup.make(
   Transaction,
   Share,
@@ -108,7 +118,8 @@ export const RequestRpcs = RpcGroup.make(
   Traces,
   ReplicaWrites,
   OwnInFlight,
-  NewTraces
+  NewTraces,
+  ...ARCHIVE_RPCS
 ).annotateRpcs(Rpc.TracingEnabled, "none")
 
 type ByTag = Rpc.ByTag<RpcGroup.Rpcs<typeof RequestRpcs>>

@@ -10,6 +10,8 @@ export interface ArchiveService {
    * fails. It has no timeout.
    */
   readonly sync: Effect.Effect<ArchiveStatus, string>
+  /** Tries `sync` for a few seconds, and warns if it fails. */
+  readonly beforeShutdown: Effect.Effect<unknown>
   /** This node's totals since its start. */
   readonly totals: { readonly requests: number; readonly failedRequests: number; readonly uploadedBytes: number }
 }

@@ -115,7 +115,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   const { nodeId, broker } = yield* NodeConfig
   const metadata = yield* MetadataStore
   const clock = yield* Clock.Clock
-  const { store, totals } = counted(replacement ?? (yield* openStore(location, processEnvironment())))
+  const { store, totals } = counted(replacement ?? (yield* openStore(location, processEnvironment.env)))
   const retentionMs = broker.integer("archive.retention.ms")
   const parts: ArchiverParts = {
     store,

@@ -2,6 +2,7 @@
  * The archiver: the actor that starts the rounds while its node leads the metadata log, and reports their results. All
  * its state is in the store and the metadata, so after a defect it opens the journal again.
  */
+import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { Deferred, Effect, Exit } from "effect"
 import type { Behavior } from "../actor/Actor.ts"
@@ -59,12 +60,12 @@ export class Archiver implements Behavior<ArchiverMessage> {
   afterRound(): Effect.Effect<unknown> | undefined {
     const { metadata, alarm, nowMs, lagMaxMs } = this.#parts
     const dueMs = nowMs() + lagMaxMs / 2
-    const isRestoring = metadata.image().variables.has("restore")
+    const isUnfinished = isRestoring(metadata.image())
     alarm.stop()
-    if (metadata.shared?.log.leads() === false || isRestoring) {
+    if (metadata.shared?.log.leads() === false || isUnfinished) {
       this.#rounds = undefined
       this.#waitsFor = undefined
-      this.#reply(isRestoring ? "The cluster is still being restored." : new Unconfirmed().message)
+      this.#reply(isUnfinished ? "The cluster is still being restored." : new Unconfirmed().message)
       return void alarm.set(dueMs)
     }
     return Effect.map(Effect.gen(() => this.#round()), ({ outcome }) => {
@@ -90,7 +91,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
 
   *#round(): Effect.fn.Return<RoundResult> {
     const { metadata, call, nodeId, nowMs, wallMs, store } = this.#parts
-    const nodes = new Nodes(yield* randomId, metadata, call)
+    const nodes = new Nodes(randomId(), metadata, call)
     const [startedMs, pollStartMs] = [wallMs(), nowMs()]
     this.#waitsFor = `the next restore point is not in ${store.location} yet`
     const fingerprint = yield* nodes.poll(nodeId)

@@ -1,4 +1,5 @@
 /** Opens the cluster's timeline, and appends to its journal: first to the store, then to the metadata log. */
+import { RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { Draft } from "@chronik-effect/core/archive/Draft.ts"
@@ -62,7 +63,7 @@ export class JournalWriter {
 
   hasState(state: ClusterState): boolean {
     const { catalog } = this
-    return !catalog.isEmpty && (catalog.state === state || Equal.equals(catalog.state, state))
+    return !catalog.isEmpty && Equal.equals(catalog.state, state)
   }
 
   /** Fails if another cluster has written to the journal, or if its newest entry is gone. */
@@ -79,7 +80,7 @@ export class JournalWriter {
     const { ownership, nextSequence: sequence } = this
     yield* this.check()
     const [writer, parent] = [ownership.writers.at(-1)!, this.head?.id ?? NO_PARENT]
-    const name = formatEntryName({ sequence, timeMs, kind, writer, id: yield* randomId, parent })
+    const name = formatEntryName({ sequence, timeMs, kind, writer, id: randomId(), parent })
     const entry = { name, ...(!this.hasState(state) && { state }), ...this.draft.entry(sequence) }
     yield* putDocument(store, keyOf(this.timeline.id, "journal", name), entry)
     this.ownership = yield* commitOwnership(metadata, ownership, {
@@ -109,7 +110,7 @@ const resume = Effect.fnUntraced(function* (parts: JournalParts, timeline: Timel
   if (!listed.hasHead) yield* readEntry(store, timeline.id, "journal", head!)
   const loaded = head === undefined ? blank() : yield* loadCatalog(store, timeline.id, head)
   const earlier = new Set([...listed.writers, ...(head ? [head.writer] : []), ...before.writers.slice(-RECENT_WRITERS)])
-  const writers = [...before.writers.filter((writer) => earlier.has(writer)), yield* randomId]
+  const writers = [...before.writers.filter((writer) => earlier.has(writer)), randomId()]
   const ownership = yield* commitOwnership(metadata, before, { ...before, location: store.location, writers })
   return new JournalWriter(parts, timeline, ownership, loaded)
 })
@@ -121,8 +122,8 @@ const create = Effect.fnUntraced(function* (parts: JournalParts, image: Metadata
   const { store, metadata } = parts
   const { location } = store
   const unused = ownershipsOf(image).find((one) => one.head === undefined && one.location === location)
-  const id = unused?.timeline ?? (yield* randomId)
-  const writers = [...(unused?.writers.slice(-RECENT_WRITERS) ?? []), yield* randomId]
+  const id = unused?.timeline ?? randomId()
+  const writers = [...(unused?.writers.slice(-RECENT_WRITERS) ?? []), randomId()]
   const ownership = yield* commitOwnership(metadata, unused, { timeline: id, location, writers })
   const timeline = { id, clusterId: image.clusterId, ...(parent !== undefined && { parent }) }
   yield* putDocument(store, TIMELINES + id, timeline)
@@ -138,7 +139,7 @@ export const openJournal = Effect.fnUntraced(function* (parts: JournalParts): Ef
   const ownerships = new Map(ownershipsOf(image).map((one) => [one.timeline, one]))
   const own = timelines.filter(({ id }) => ownerships.has(id))
   const newest = own.find(({ id }) => !own.some(({ parent }) => parent === id))
-  const source = timelines.find(({ id }) => id === image.variables.get("restored-from"))
+  const source = timelines.find(({ id }) => id === image.variables.get(RESTORED_FROM))
   if (newest !== undefined) {
     return yield* Effect.catchTag(resume(parts, newest, ownerships.get(newest.id)!), "ArchiveError", (error) =>
       error.reason === "damaged"

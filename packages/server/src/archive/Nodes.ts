@@ -1,4 +1,5 @@
 /** The archiver's calls to the nodes of its cluster, including its own. */
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { LogCut, RoundReport, Upload, Uploaded } from "@chronik-effect/core/archive/Calls.ts"
 import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -94,10 +95,13 @@ export class Nodes {
   }
 }
 
-/** A deposed leader may not know that it is, so `image` decides. A log that is newer than `before` counts as empty. */
+/** A deposed leader may not know that it is, so `image` decides. A log that is newer than `before` is left out. */
 const cutOf = (before: MetadataImage, reported: ReadonlyArray<LogCut>, image: MetadataImage): Cut => {
-  const fromLeaders = reported.filter(({ topicId, partition, leader, leaderEpoch }) => {
-    const current = image.topicById(topicId)?.partitions[partition]
+  const fromLeaders = reported.filter(({ topicId, partition, leader, leaderEpoch, isImporting }) => {
+    const topic = image.topicById(topicId)
+    const current = topic?.partitions[partition]
+    // The point would have half of a restored topic, without the mark that says so.
+    if (isImporting && !topic?.configs.get(IMPORT_SOURCE)) return false
     return current?.leader === leader && current.leaderEpoch === leaderEpoch && current.logId < before.nextLogId
   })
   const names = [...image.topics()].flatMap(({ topicId, partitions }) =>

@@ -74,9 +74,9 @@ export class Participant {
     if (step === "hold" && round === this.#poll?.round) this.#hold(round)
     const cut = this.#cut
     if (cut?.round !== round) return []
-    for (const [partition, { leaderEpoch, startOffset }] of cut.logs) {
+    for (const [partition, { leaderEpoch, startOffset, isImporting }] of cut.logs) {
       if ((STEP_OF_TOPIC.get(partition.topic) ?? "records") !== step) continue
-      if (isServing(partition, leaderEpoch)) cut.logs.set(partition, { ...this.#cutOf(partition), startOffset })
+      if (isServing(partition, leaderEpoch)) cut.logs.set(partition, { ...this.#cutOf(partition), startOffset, isImporting })
       else cut.logs.delete(partition)
     }
     if (step !== "release") return []
@@ -133,6 +133,7 @@ export class Participant {
       leaderEpoch,
       startOffset,
       endOffset,
+      isImporting: log.settings.importSource !== "",
       epoch: store.epochs.epochAt(endOffset - 1),
       ...(isCompacted(log) && { compacted: { source: sourceOf(log), bytes: store.sizeBytes } })
     }

@@ -1,8 +1,5 @@
 /** The random parts of the archive's names. */
-import { Effect, Random } from "effect"
+import { randomBytes } from "@chronik-effect/client/io/Runtime.ts"
 
-/** 64 random bits in hexadecimal. */
-export const randomId: Effect.Effect<string> = Effect.map(
-  Effect.replicateEffect(Random.nextIntBetween(0, 2 ** 32 - 1), 2),
-  (halves) => halves.map((half) => half.toString(16).padStart(8, "0")).join("")
-)
+/** Returns 64 random bits in hexadecimal. */
+export const randomId = (): string => Array.from(randomBytes(8), (byte) => byte.toString(16).padStart(2, "0")).join("")

@@ -48,6 +48,11 @@ export type RoundResult = Pick<RoundReport, "outcome" | "problem">
 
 const COMPLETE: RoundResult = { outcome: "complete", problem: null }
 
+const withTopics = (state: ClusterState, topicIds: ReadonlySet<string>): ClusterState => ({
+  ...state,
+  topics: state.topics.filter(({ topicId }) => topicIds.has(topicId))
+})
+
 export class Rounds {
   readonly journal: JournalWriter
   readonly #parts: ArchiverParts
@@ -72,9 +77,11 @@ export class Rounds {
     if (lost.entries) yield* journal.writeCheckpoint()
     if (this.#isIdle(round, image)) return COMPLETE
     const cut = yield* round.nodes.cut()
-    const progress: NewEntry = { kind: "progress", timeMs: this.#parts.wallMs(), state: this.#stateOf(cut.image) }
+    const topicIds = new Set(cut.names.map(({ topicId }) => topicId))
+    const state = withTopics(this.#stateOf(cut.image), topicIds)
+    const progress: NewEntry = { kind: "progress", timeMs: this.#parts.wallMs(), state }
     const lostPacks = new Set(lost.packs)
-    draft.begin(cut.logs, new Set(progress.state.topics.map(({ topicId }) => topicId)), lostPacks)
+    draft.begin(cut.logs, topicIds, lostPacks)
     yield* this.#uploadRequired(round, progress)
     const problem = this.#problemOf(cut, round.nodes)
     if (this.#shouldRetry(problem)) return { outcome: "failed", problem }
@@ -83,7 +90,7 @@ export class Rounds {
     const { transactionSteps } = cut
     const isConsistent = problem === null || transactionSteps === (this.#complete?.transactionSteps ?? 0)
     const kind = isConsistent ? "point" : "partial"
-    if (draft.hasChanges || journal.head?.kind !== kind || !journal.hasState(progress.state))
+    if (draft.hasChanges || journal.head?.kind !== kind || !journal.hasState(state))
       yield* journal.append({ ...progress, kind, completeMs: problem === null ? round.startedMs : undefined })
     if (problem !== null) return { outcome: "point", problem }
     for (const pack of lostPacks) lost.packs.delete(pack)

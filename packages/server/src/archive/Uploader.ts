@@ -84,7 +84,7 @@ export class Uploader implements Behavior<UploadMessage> {
     for (let index = 0, count = 0; index < ranges.length; count++) {
       if (storing.length === MEMORY.archivePacks) yield* storing.shift()!
       if (count > 0 && this.#nowMs() >= endMs) break
-      const pack = new Pack(packName(sequence, yield* randomId), this.#buffer(count % MEMORY.archivePacks))
+      const pack = new Pack(packName(sequence, randomId()), this.#buffer(count % MEMORY.archivePacks))
       while (index < ranges.length && !pack.isFull) {
         const range = remaining[index]!
         const log = this.#partitions.findById(range.topicId, range.partition)

@@ -27,10 +27,6 @@ export class MarkerHold {
     this.committing = committing
   }
 
-  get isHeld(): boolean {
-    return this.#released !== undefined
-  }
-
   hold(): void {
     this.#released ??= Deferred.makeUnsafe()
   }

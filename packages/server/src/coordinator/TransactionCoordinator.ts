@@ -6,6 +6,7 @@
  * transactions through `TransactionEndings`. Partition leaders on any node also call it: a transaction's first batch is
  * accepted only if the coordinator confirms that the partition is part of the transaction.
  */
+import { type CommittingTransaction, MarkerHold } from "./MarkerHold.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   rejectedResult,
@@ -14,7 +15,7 @@ import {
 } from "@chronik-effect/core/transaction/Commands.ts"
 import { hasPartition } from "@chronik-effect/core/transaction/PartitionSet.ts"
 import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transaction.ts"
-import { validateProducer } from "@chronik-effect/core/transaction/Transaction.ts"
+import { TransactionState, validateProducer } from "@chronik-effect/core/transaction/Transaction.ts"
 import { TransactionMachine } from "@chronik-effect/core/transaction/TransactionMachine.ts"
 import {
   decodeTransactionRecord,
@@ -75,6 +76,7 @@ export class TransactionCoordinator extends Context.Service<
     readonly list: (filter: TransactionFilter) => Effect.Effect<ReadResult<ReadonlyArray<TransactionDescription>>>
     /** Returns this node's shards, for work that concerns all transactional ids. */
     readonly shards: Runtime["shards"]
+    readonly markerHold: MarkerHold
   }
 >()("chronik/TransactionCoordinator") {
   static readonly layer: Layer.Layer<
@@ -92,6 +94,9 @@ const CATCH_UP_MS = 1_000
 /** The fiber that writes a transaction's markers. */
 interface Completion extends Holder {
   readonly done: Deferred.Deferred<void>
+  readonly progress: EndingProgress
+  /** Undefined for an abort. */
+  readonly commit: CommittingTransaction | undefined
 }
 
 const awaitCompletion = (completion: Completion): Effect.Effect<void> =>
@@ -111,7 +116,7 @@ type Ask = TransactionCoordinator["Service"]["ask"]
  * Returns a callback that starts one fiber for each transaction that is committing or aborting. The fiber writes the
  * transaction's markers on the nodes that lead its partitions.
  */
-const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Completion>) {
+const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Completion>, hold: MarkerHold) {
   const metadata = yield* MetadataStore
   const markers = yield* TransactionMarkers
   const peers = yield* TransactionPeers
@@ -126,25 +131,30 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
       leader === nodeId
         ? markers.writeAll(partitions, end)
         : peers.ask(leader, { _tag: "End", ...end, topics: byTopic(partitions) }),
-    ask
+    ask,
+    hold
   }
   return (machine: TransactionMachine, log: CoordinatorLog): void => {
+    const [partition, leaderEpoch] = [log.partition, log.leaderEpoch()]
+    hold.loadedEpochs.set(partition, leaderEpoch)
     for (const taken of machine.takeEndings()) {
       const { transactionalId } = taken
+      const { state, producerId } = taken.transaction
+      const commit = state === TransactionState.PrepareCommit ? { partition, leaderEpoch, producerId } : undefined
       const name = `end of transaction ${transactionalId}`
       const done = Deferred.makeUnsafe<void>()
       const progress = new EndingProgress()
       const waitsFor = () => progress.waitsFor()
       const startedMicros = monotonicMicros()
       const waitingMicros = () => monotonicMicros() - startedMicros
-      ending.set(transactionalId, { name, done, waitsFor })
+      ending.set(transactionalId, { name, done, waitsFor, progress, commit })
       const isCurrent = () => ending.get(transactionalId)?.done === done
       const cleanUp = Effect.sync(() => {
         if (isCurrent()) ending.delete(transactionalId)
         Deferred.doneUnsafe(done, Effect.void)
       })
       const markersWritten = Effect.onExit(
-        completeTransaction({ ...parts, isCurrent, progress }, taken, log.leaderEpoch()),
+        completeTransaction({ ...parts, isCurrent, progress }, taken, leaderEpoch),
         // Do not clean up after a defect: the fiber restarts and is still responsible for this transactional id.
         (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? cleanUp : Effect.void)
       )
@@ -158,7 +168,7 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
   }
 })
 
-const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Completion>) {
+const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Completion>, hold: MarkerHold) {
   const metadata = yield* MetadataStore
   const deadlines = yield* Deadlines
   const producerIds = yield* ProducerIds
@@ -175,7 +185,7 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, C
     encode: encodeTransactionRecord,
     decode: decodeTransactionRecord,
     rejection: rejectedResult,
-    onStateChanged: yield* makeMarkerWriter(ask, ending)
+    onStateChanged: yield* makeMarkerWriter(ask, ending, hold)
   })
   yield* periodically(
     deadlines,
@@ -196,7 +206,10 @@ const make = Effect.gen(function* () {
       return typeof shard === "number" ? Effect.succeed(rejectedResult(command, shard)) : shard.ask(command)
     })
   const endings = new Map<string, Completion>()
-  const runtime = yield* makeRuntime(ask, endings)
+  const markerHold = new MarkerHold(() =>
+    [...endings.values()].flatMap(({ commit, progress }) => (commit && progress.step !== "record" ? [commit] : []))
+  )
+  const runtime = yield* makeRuntime(ask, endings, markerHold)
   const read = <A>(
     transactionalId: string,
     view: (machine: TransactionMachine) => ReadResult<A>
@@ -230,7 +243,8 @@ const make = Effect.gen(function* () {
         return value === undefined ? { errorCode: ErrorCode.NONE } : { errorCode: ErrorCode.NONE, value }
       }),
     list: (filter) => listAll(runtime, filter, () => clock.currentTimeMillisUnsafe()),
-    shards: runtime.shards
+    shards: runtime.shards,
+    markerHold
   })
 })
 

@@ -10,6 +10,7 @@
  * then writes the markers. Otherwise, a late marker could end the producer's next transaction: before transactions v2,
  * that transaction has the same producer id and epoch.
  */
+import type { MarkerHold } from "./MarkerHold.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { MarkersWrittenCommand, TransactionResult } from "@chronik-effect/core/transaction/Commands.ts"
@@ -41,16 +42,18 @@ export interface EndingParts {
   /** Whether no newer fiber on this node has started writing markers for the same transactional id. */
   readonly isCurrent: () => boolean
   readonly progress: EndingProgress
+  readonly hold: MarkerHold
 }
 
 /** What the completion of one transaction is waiting for. */
 export class EndingProgress {
   /** The groups of partitions whose markers are being written or retried. */
   readonly writing = new Set<Group>()
-  step: "metadata" | "markers" | "record" = "metadata"
+  step: "metadata" | "hold" | "markers" | "record" = "metadata"
 
   waitsFor(): string {
     if (this.step === "metadata") return "this node's metadata has not caught up with the controller"
+    if (this.step === "hold") return "the archive is reading the ends of the logs"
     if (this.step === "record") return "the transaction's completion is not committed"
     const [group] = this.writing
     if (group === undefined) return "the transaction markers are not written"
@@ -86,6 +89,12 @@ const untilDone = <E>(
     { schedule, until: (isDone) => isDone }
   )
 
+function* passHold({ progress, hold }: EndingParts, next: EndingProgress["step"]): Effect.fn.Return<void> {
+  progress.step = "hold"
+  yield* hold.pass()
+  progress.step = next
+}
+
 export const completeTransaction = Effect.fnUntraced(
   function* (parts: EndingParts, { transactionalId, transaction }: Ending, coordinatorEpoch: number) {
     const { producerId, producerEpoch, state, clientVersion, partitions } = transaction
@@ -105,14 +114,14 @@ export const completeTransaction = Effect.fnUntraced(
     const knowsAll = Effect.suspend(() => (all.some(isUnknown) ? parts.caughtUp : Effect.succeed(true)))
     parts.progress.step = "metadata"
     yield* untilDone(parts, knowsAll, Schedule.spaced("10 millis"))
-    parts.progress.step = "markers"
+    yield* passHold(parts, "markers")
     const isReplaced = yield* Effect.match(writeMarkersTo(parts, all, end), {
       onFailure: () => true,
       onSuccess: () => false
     })
     if (isReplaced)
       return yield* Effect.logInfo(`Transaction ${transactionalId} has a new coordinator, which will complete it.`)
-    parts.progress.step = "record"
+    yield* passHold(parts, "record")
     const recorded = Effect.map(
       parts.ask({ _tag: "Marked", transactionalId, producerId, producerEpoch }),
       ({ errorCode }) => errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_COORDINATOR

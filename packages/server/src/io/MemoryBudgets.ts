@@ -59,6 +59,8 @@ export const divideMemory = (totalBytes: number) => {
     producerBytes: share(8),
     /** Records that are unsent to one peer, and the same again for received records that wait for the WAL. */
     replicationBytes: Math.max(17 * MIB, scaled(64 * MIB)),
+    /** The packs of 9 MiB that the archive uploads at once. */
+    archivePacks: share(256 * MIB, 4),
     /** The newest data that is assumed to be in the page cache. */
     pageCacheBytes: share(4),
 

@@ -8,6 +8,7 @@ import type { CallHandler, CallResult, PeerRpc } from "../PeerRpc.ts"
 export const INCOMING_REQUESTS_MAX = 2_048
 
 const COMMIT = { fibers: "records to be committed", deferred: "records to be committed" }
+const ARCHIVE = { name: "archive request", part: "archive", waits: { deferred: "an upload" } }
 const TRACES = { name: "trace request", part: "admin", waits: {} }
 /** The names of each call's fibers and spans. */
 const FIBERS = {
@@ -18,7 +19,12 @@ const FIBERS = {
   Traces: TRACES,
   ReplicaWrites: TRACES,
   OwnInFlight: TRACES,
-  NewTraces: TRACES
+  NewTraces: TRACES,
+  ArchivePoll: ARCHIVE,
+  ArchiveCut: ARCHIVE,
+  ArchiveUpload: ARCHIVE,
+  ArchiveReport: ARCHIVE,
+  ArchiveSync: ARCHIVE,
 } satisfies Record<CallTag, unknown>
 
 interface Served<Tag extends CallTag> {

@@ -43,6 +43,7 @@ const parse = <A>(schema: Schema.Codec<A, unknown>, json: string) =>
   Schema.decodeEffect(Schema.fromJsonString(schema))(json)
 const unsupported = (node: number): PeerUnavailable =>
   new PeerUnavailable({ reason: "unsupported", message: `node ${node} runs an older release` })
+const notInRevision0 = (node: number) => Effect.fail(unsupported(node))
 
 /** Serves the nodes of revision 0, and returns the function that calls them. */
 export const bridgeRevision0 = Effect.fnUntraced(function* (handlers: Handlers, fork: Fork) {
@@ -74,7 +75,13 @@ export const bridgeRevision0 = Effect.fnUntraced(function* (handlers: Handlers, 
     Traces: traces(Traces),
     ReplicaWrites: traces(ReplicaWrites),
     OwnInFlight: traces(OwnInFlight),
-    NewTraces: (node) => Effect.fail(unsupported(node))
+    NewTraces: notInRevision0,
+  ArchivePoll: notInRevision0,
+  ArchiveCut: notInRevision0,
+  ArchiveUpload: notInRevision0,
+  ArchiveReport: notInRevision0,
+  ArchiveSync: notInRevision0,
+
   }
   const call: Call = (node, tag, payload) => calls[tag](node, payload)
   return call

@@ -67,6 +67,8 @@ export class LogCleaner extends Context.Service<
     /** Runs one round now, over all partitions that need it. Returns the number of passes that made progress. */
     readonly round: Effect.Effect<number>
     readonly stats: Readonly<CleanerStats>
+    /** Sets a function that returns the offset beyond which no further pass may change a log. */
+    readonly limitTo: (limit: Cleaner["limit"]) => void
   }
 >()("chronik/LogCleaner") {}
 
@@ -81,6 +83,7 @@ interface Cleaner {
   readonly uncleanable: WeakSet<PartitionStore>
   readonly horizons: WeakMap<SegmentFile, number>
   readonly jumps: () => ClockJumps
+  limit: (store: PartitionStore) => number
   seed: number
 }
 
@@ -106,6 +109,7 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
     uncleanable: new WeakSet(),
     horizons: new WeakMap(),
     jumps: yield* watchClockJumps("always"),
+    limit: ({ logEndOffset }) => logEndOffset,
     seed: 0
   }
   const rounds = yield* Semaphore.make(1)
@@ -145,7 +149,7 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
       }
     })
   )
-  return LogCleaner.of({ round, stats })
+  return LogCleaner.of({ round, stats, limitTo: (limit) => (cleaner.limit = limit) })
 })
 
 /**
@@ -195,11 +199,12 @@ const planOf = (
 ) => {
   const { listener, rolls, manifest } = store
   const jumps = cleaner.jumps()
+  const limit = Math.min(endOffset, cleaner.limit(store))
   const state = {
     logStartOffset: store.logStartOffset,
     cleanedOffset: manifest.state.cleanedOffset,
     deleteHorizonMillis: tombstonesDueMillis(cleaner, store) + jumps.jumpedMs,
-    endOffset: Math.min(listener.highWatermark(), listener.lastStableOffset(), rolls.activeBaseOffset(), endOffset)
+    endOffset: Math.min(listener.highWatermark(), listener.lastStableOffset(), rolls.activeBaseOffset(), limit)
   }
   const aged = segments.map((segment) => withoutJumps(segmentOnAgeClock(store, segment), jumps))
   return planCleaning(aged, state, store.identity.settings(), ageClockMillis(store.context))
