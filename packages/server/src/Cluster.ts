@@ -11,6 +11,7 @@ import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { supervise } from "./actor/Supervisor.ts"
 import { serveTraces } from "./admin/traces/TraceCalls.ts"
+import { Archive } from "./archive/Archive.ts"
 import { BrokerLifecycle } from "./cluster/BrokerLifecycle.ts"
 import { watchCatchUp } from "./cluster/CatchUpWatch.ts"
 import { ClusterBootstrap, SelfIdentity } from "./cluster/ClusterBootstrap.ts"
@@ -266,6 +267,17 @@ const PeerServices = Layer.effectDiscard(
   })
 )
 
+/** Archives the newest records before a shutdown, while the node still leads its partitions. */
+const layerLastPoint = (lifecycle: Lifecycle) =>
+  Layer.effectDiscard(
+    Effect.zipWith(Archive, Effect.context<never>(), (archive, context) => {
+      const { leave } = lifecycle
+      if (archive !== undefined)
+        lifecycle.leave = (timeoutMs) =>
+          Effect.andThen(Effect.provide(archive.beforeShutdown, context), () => leave(timeoutMs))
+    })
+  )
+
 /**
  * Builds a layer in a scope of its own. If the build fails, everything that it has acquired is closed, so the build can
  * be retried.
@@ -292,7 +304,9 @@ export const layerClusterNode = (
     const Registration = layerRegistration(config, lifecycle, startsMin !== undefined)
     const rejected = Deferred.await(lifecycle.rejected)
     const parts = { Metadata: layerMetadata(config, peers), Replicas, Registration, PeerServices, rejected }
-    return buildRetryable(layerNode(config, parts, { ...platform, startsMin }))
+    return buildRetryable(
+      Layer.provideMerge(layerLastPoint(lifecycle), layerNode(config, parts, { ...platform, startsMin }))
+    )
   }
   // A registration of the previous directory can commit late, and raise the start count a second time.
   const startFrom = (startsMin: number | undefined): ReturnType<typeof startAfter> =>

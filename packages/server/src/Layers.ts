@@ -8,6 +8,7 @@ import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
 import { layerWallClock } from "./actor/WallClock.ts"
 import type { NodeRef, NodeServices } from "./admin/AdminServer.ts"
+import type * as ArchiveCode from "./archive/ArchiveLayer.ts"
 import { type RestoreCode, restoreLayers } from "./ClusterRestore.ts"
 import type { ObjectStore } from "./client/objects/ObjectStore.ts"
 import { superviseConnection } from "./client/SupervisedConnection.ts"
@@ -271,6 +272,13 @@ const layerSaslIfUsed = (config: NodeConfigShape) =>
       )
     : Layer.empty
 
+/** The archive, loaded only if the node has one. It stops after the listener, so that its last point misses nothing. */
+const layerArchiveIfUsed = ({ archive }: NodeConfigShape, { objectStore, archiveCode }: Platform) => {
+  if (archive === undefined) return Layer.empty
+  const code = archiveCode ? Effect.succeed(archiveCode) : Effect.promise(() => import("./archive/ArchiveLayer.ts"))
+  return Layer.unwrap(Effect.map(code, ({ layerArchive }) => layerArchive(archive, objectStore?.(archive))))
+}
+
 /** Returns the directory of the node's files. */
 export const directoryOf = (config: NodeConfigShape): string =>
   config.durability === "ephemeral" ? MEMORY_DIRECTORY : config.dataDir
@@ -321,6 +329,7 @@ export interface Platform {
   readonly objectStore?: (location: string) => ObjectStore
   /** Replaces a dynamic import, which a simulation cannot wait for. */
   readonly restoreCode?: RestoreCode
+  readonly archiveCode?: typeof ArchiveCode
   /** Replaces the node's own admin port. The test kit's port stays bound while the node restarts. */
   readonly adminPort?: (nodeRef: NodeRef) => ReturnType<typeof AdminPort.layer>
   /** Wraps the layer of the schema registry's port, for the same purpose. */
@@ -512,6 +521,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
   const Storage = layerWal(config, platform).pipe(Layer.provideMerge(layerIdentity(config, platform)))
   const Serving = layerHandlers.pipe(
     Layer.provideMerge(ShareGroups.layer),
+    Layer.provideMerge(layerArchiveIfUsed(config, platform)),
     Layer.provideMerge(Coordinators),
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)

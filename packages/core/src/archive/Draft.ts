@@ -4,7 +4,16 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { LogCut, Obstacle, UploadedRange, UploadRange } from "./Calls.ts"
-import { type ArchivedLog, applyChange, bytesOf, type Catalog, endOffsetOf, isContiguous, type LogName, logKey } from "./Catalog.ts"
+import {
+  type ArchivedLog,
+  applyChange,
+  bytesOf,
+  type Catalog,
+  endOffsetOf,
+  isContiguous,
+  type LogName,
+  logKey
+} from "./Catalog.ts"
 import type { Entry, Extent, LogChange } from "./Format.ts"
 import { planMerges, sparsePacks } from "./MergePlan.ts"
 import { sequenceOfPack } from "./Names.ts"
@@ -110,7 +119,10 @@ export class Draft {
 
   planRewrites(sequence: number): void {
     const cuts = [...this.#cuts.values()]
-    const sparse = sparsePacks(cuts.map((cut) => this.#log(cut)), sequence)
+    const sparse = sparsePacks(
+      cuts.map((cut) => this.#log(cut)),
+      sequence
+    )
     for (const cut of cuts) {
       if (this.#rewrites.has(logKey(cut)) || !this.isCurrent(cut)) continue
       const log = this.#log(cut)
@@ -190,7 +202,9 @@ export class Draft {
     const copy = rewrite?.copy ?? this.#log(cut)
     const baseOffset = endOffsetOf(copy)
     const isPart = rewrite?.endOffset !== undefined
-    const last = copy.extents.at(-1) ?? (isPart ? this.#log(cut).extents.findLast(({ endOffset }) => endOffset === baseOffset) : undefined)
+    const last =
+      copy.extents.at(-1) ??
+      (isPart ? this.#log(cut).extents.findLast(({ endOffset }) => endOffset === baseOffset) : undefined)
     // Batches from before a compaction and from after it do not add up: a key could lose its tombstone.
     const hasOneSource = (!isPart && last === undefined) || copy.source === compacted?.source
     const range = {

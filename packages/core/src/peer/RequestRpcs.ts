@@ -1,9 +1,10 @@
 /** The calls between nodes that have a response. Only members of the cluster may make them. */
-import { CutStep, LogCut, RoundReport, Upload, Uploaded } from "../archive/Calls.ts"
+
 import { Rpc, RpcGroup } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ApiNameAsked } from "../admin/KafkaNames.ts"
 import * as Admin from "../admin/TraceRpcs.ts"
+import { CutStep, LogCut, RoundReport, Upload, Uploaded } from "../archive/Calls.ts"
 import { Address, KafkaError, ShareCallSchema, ShareReplySchema, TransactionRequestSchema } from "./PeerSchemas.ts"
 
 const { Array: List, Boolean: Flag, Finite, Int, NullOr, String: Text, Struct, Union } = Schema

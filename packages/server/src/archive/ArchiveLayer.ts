@@ -1,5 +1,7 @@
 /** Starts a node's uploader, archiver and sweeper, and connects them to the other nodes. */
+
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Clock, Effect, Exit, Layer, Option } from "effect"
 import { Actor } from "../actor/Actor.ts"
@@ -52,18 +54,24 @@ const counted = (inner: ObjectStore): { readonly store: ObjectStore; readonly to
   return { store, totals }
 }
 
-const startSweeper = Effect.fnUntraced(function* ({ store, retentionMs, lagMaxMs, wallMs, nowMs }: ArchiverParts, archiver: Archiver) {
+const startSweeper = Effect.fnUntraced(function* (
+  { store, retentionMs, lagMaxMs, wallMs, nowMs }: ArchiverParts,
+  archiver: Archiver
+) {
   const jumps = yield* watchClockJumps("always")
   const intervalMs = Math.min(retentionMs / 8, SWEEP_INTERVAL_MS_MAX)
   const isExpired = (timeMs: number) => wallMs() - timeMs - jumps().excludedMs(timeMs) >= retentionMs
   const sweeping = Effect.gen(function* () {
-    let dueMs = 0
+    // What a sweep has found missing is forgotten with its journal writer.
+    const dueMs = new WeakMap<object, number>()
     while (true) {
       yield* asIdle(Effect.sleep(lagMaxMs / 2))
       const { journal } = archiver
-      if (journal === undefined || nowMs() < dueMs) continue
-      dueMs = nowMs() + intervalMs
-      yield* Effect.catch(sweep(store, journal, isExpired), ({ message }) => Effect.logWarning(`Expired restore points stay in the archive for now. ${message}`))
+      if (journal === undefined || nowMs() < (dueMs.get(journal) ?? 0)) continue
+      dueMs.set(journal, nowMs() + intervalMs)
+      yield* Effect.catch(sweep(store, journal, isExpired), ({ message }) =>
+        Effect.logWarning(`Expired restore points stay in the archive for now. ${message}`)
+      )
     }
   })
   const waits = { time: "its next round" }
@@ -72,7 +80,10 @@ const startSweeper = Effect.fnUntraced(function* ({ store, retentionMs, lagMaxMs
 
 /** Returns the function that calls any node. */
 const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participant: Participant) {
-  const { nodeId } = yield* NodeConfig
+  const { nodeId, restore } = yield* NodeConfig
+  const has = (variable: string) => parts.metadata.image().variables.has(variable)
+  // This node's restore begins later in its startup.
+  const isRestoring = () => (restore !== undefined || has(RESTORE_PLAN)) && !has(RESTORED_FROM)
   const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
   const uploader = yield* Actor.make(new Uploader(parts.store, yield* Partitions, parts.nowMs))
   const handlers: Handlers = {
@@ -86,7 +97,7 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
     node === nodeId || peers === undefined ? handlers[tag](payload) : peers.call(node, tag, payload)
   const alarm = new Alarm(yield* Deadlines, parts.nowMs, () => actor.tell({}))
   yield* Effect.addFinalizer(() => Effect.sync(() => alarm.stop()))
-  const archiver = new Archiver({ ...parts, nodeId, call, alarm })
+  const archiver = new Archiver({ ...parts, nodeId, call, alarm, isRestoring })
   const actor: Actor<ArchiverMessage> = yield* Actor.make(archiver)
   for (const tag of Object.keys(handlers) as Array<ArchiveTag>)
     yield* peers?.serve(tag, handlers[tag] as CallHandler<ArchiveTag>) ?? Effect.void
@@ -97,7 +108,10 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
 })
 
 /** Until an archiver reports, the status comes from the metadata. */
-const statusOf = ({ store: { location }, metadata, lagMaxMs, nowMs, wallMs }: ArchiverParts, participant: Participant) => {
+const statusOf = (
+  { store: { location }, metadata, lagMaxMs, nowMs, wallMs }: ArchiverParts,
+  participant: Participant
+) => {
   const stored = ownershipsOf(metadata.image())
     .filter((one) => one.location === location)
     .sort((a, b) => (b.completeMs ?? 0) - (a.completeMs ?? 0))[0]
@@ -126,7 +140,13 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
     wallMs: () => Math.floor(clock.currentTimeMillisUnsafe())
   }
   const { markerHold: markers } = yield* TransactionCoordinator
-  const participant = new Participant({ nodeId, markers, partitions: yield* Partitions, deadlines: yield* Deadlines, nowMs: parts.nowMs })
+  const participant = new Participant({
+    nodeId,
+    markers,
+    partitions: yield* Partitions,
+    deadlines: yield* Deadlines,
+    nowMs: parts.nowMs
+  })
   yield* Effect.addFinalizer(() => Effect.sync(() => participant.release()))
   const cleaner = yield* LogCleaner
   cleaner.limitTo(participant.compactionLimit)
@@ -141,7 +161,8 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
     Effect.catch((problem) => Effect.logWarning(`The archive may lack the newest records. ${problem}`))
   )
   // A cluster node does this earlier, while it still leads its partitions.
-  if (metadata.shared === undefined) yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? beforeShutdown : Effect.void))
+  if (metadata.shared === undefined)
+    yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? beforeShutdown : Effect.void))
   return { status, sync, totals, beforeShutdown } satisfies ArchiveService
 })
 

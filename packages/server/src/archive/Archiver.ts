@@ -2,7 +2,6 @@
  * The archiver: the actor that starts the rounds while its node leads the metadata log, and reports their results. All
  * its state is in the store and the metadata, so after a defect it opens the journal again.
  */
-import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { Deferred, Effect, Exit } from "effect"
 import type { Behavior } from "../actor/Actor.ts"
@@ -26,6 +25,7 @@ const SILENT_FAILURES = 4
 
 interface Parts extends ArchiverParts {
   readonly nodeId: number
+  readonly isRestoring: () => boolean
   readonly call: ArchiveCall
   /** Sends this actor a message. */
   readonly alarm: Alarm
@@ -60,7 +60,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
   afterRound(): Effect.Effect<unknown> | undefined {
     const { metadata, alarm, nowMs, lagMaxMs } = this.#parts
     const dueMs = nowMs() + lagMaxMs / 2
-    const isUnfinished = isRestoring(metadata.image())
+    const isUnfinished = this.#parts.isRestoring()
     alarm.stop()
     if (metadata.shared?.log.leads() === false || isUnfinished) {
       this.#rounds = undefined
@@ -68,10 +68,13 @@ export class Archiver implements Behavior<ArchiverMessage> {
       this.#reply(isUnfinished ? "The cluster is still being restored." : new Unconfirmed().message)
       return void alarm.set(dueMs)
     }
-    return Effect.map(Effect.gen(() => this.#round()), ({ outcome }) => {
-      const backoffMs = Math.min(RETRY_MS_MIN * 2 ** (this.#failures - 1), lagMaxMs / 4)
-      alarm.set(outcome === "failed" ? nowMs() + Math.max(RETRY_MS_MIN, backoffMs) : dueMs)
-    })
+    return Effect.map(
+      Effect.gen(() => this.#round()),
+      ({ outcome }) => {
+        const backoffMs = Math.min(RETRY_MS_MIN * 2 ** (this.#failures - 1), lagMaxMs / 4)
+        alarm.set(outcome === "failed" ? nowMs() + Math.max(RETRY_MS_MIN, backoffMs) : dueMs)
+      }
+    )
   }
 
   reject({ reply }: ArchiverMessage): void {
@@ -96,7 +99,8 @@ export class Archiver implements Behavior<ArchiverMessage> {
     this.#waitsFor = `the next restore point is not in ${store.location} yet`
     const fingerprint = yield* nodes.poll(nodeId)
     const pollMs = nowMs() - pollStartMs
-    const report = (result: RoundResult) => Effect.suspend(() => nodes.report({ ...this.#summary(), ...result, pollMs }))
+    const report = (result: RoundResult) =>
+      Effect.suspend(() => nodes.report({ ...this.#summary(), ...result, pollMs }))
     const onProgress = report({ outcome: "progress", problem: null })
     const round = { nodes, fingerprint, startedMs, onProgress, isAwaited: this.#replies.length > 0 }
     const result = yield* Effect.gen(() => this.#run(round)).pipe(
@@ -109,7 +113,10 @@ export class Archiver implements Behavior<ArchiverMessage> {
     if (isFinal) yield* this.#log(result.problem)
     if (result.outcome !== "failed" && this.#rounds?.isCheckpointDue) {
       const { journal } = this.#rounds
-      yield* Effect.catch(Effect.gen(() => journal.writeCheckpoint()), ({ message }) => Effect.logWarning(`The archive's checkpoint will be retried. ${message}`))
+      yield* Effect.catch(
+        Effect.gen(() => journal.writeCheckpoint()),
+        ({ message }) => Effect.logWarning(`The archive's checkpoint will be retried. ${message}`)
+      )
     }
     if (result.problem === null) this.#waitsFor = undefined
     if (isFinal) this.#reply(result.problem)

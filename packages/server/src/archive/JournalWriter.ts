@@ -1,17 +1,33 @@
 /** Opens the cluster's timeline, and appends to its journal: first to the store, then to the metadata log. */
-import { RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+
 import { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { Draft } from "@chronik-effect/core/archive/Draft.ts"
 import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
-import { type EntryKind, type EntryName, formatEntryName, keyOf, NO_PARENT, parseEntryName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import {
+  type EntryKind,
+  type EntryName,
+  formatEntryName,
+  keyOf,
+  NO_PARENT,
+  parseEntryName,
+  TIMELINES
+} from "@chronik-effect/core/archive/Names.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Effect, Equal } from "effect"
 import { ArchiveError, putDocument } from "../client/archive/Documents.ts"
 import { type LoadedCatalog, loadCatalog, readEntry, readTimelines } from "../client/archive/Journal.ts"
 import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
-import { commitOwnership, currentImage, inspectJournal, type Ownership, ownershipsOf, type Unconfirmed } from "./Ownership.ts"
+import {
+  commitOwnership,
+  currentImage,
+  inspectJournal,
+  type Ownership,
+  ownershipsOf,
+  type Unconfirmed
+} from "./Ownership.ts"
 import { randomId } from "./RandomId.ts"
 
 export type JournalError = ArchiveError | StoreError | Unconfirmed
@@ -97,7 +113,12 @@ export class JournalWriter {
     const { head } = this
     const { state, logs, packsFrom } = this.catalog
     const name = formatEntryName(head!)
-    yield* putDocument(this.#parts.store, keyOf(this.timeline.id, "checkpoints", name), { name, state, packsFrom, logs })
+    yield* putDocument(this.#parts.store, keyOf(this.timeline.id, "checkpoints", name), {
+      name,
+      state,
+      packsFrom,
+      logs
+    })
     this.checkpoint = head
     this.lost.entries = false
   }
@@ -132,7 +153,9 @@ const create = Effect.fnUntraced(function* (parts: JournalParts, image: Metadata
 })
 
 /** Makes this node the cluster's archiver. No earlier archiver can commit an entry afterward. */
-export const openJournal = Effect.fnUntraced(function* (parts: JournalParts): Effect.fn.Return<JournalWriter, JournalError> {
+export const openJournal = Effect.fnUntraced(function* (
+  parts: JournalParts
+): Effect.fn.Return<JournalWriter, JournalError> {
   const { store, metadata } = parts
   const image = yield* currentImage(metadata)
   const timelines = yield* readTimelines(store)
@@ -143,7 +166,10 @@ export const openJournal = Effect.fnUntraced(function* (parts: JournalParts): Ef
   if (newest !== undefined) {
     return yield* Effect.catchTag(resume(parts, newest, ownerships.get(newest.id)!), "ArchiveError", (error) =>
       error.reason === "damaged"
-        ? Effect.andThen(Effect.logError(`${error.message} Everything is uploaded again.`), create(parts, image, newest.id))
+        ? Effect.andThen(
+            Effect.logError(`${error.message} Everything is uploaded again.`),
+            create(parts, image, newest.id)
+          )
         : Effect.fail(error)
     )
   }

@@ -10,7 +10,10 @@ import { attempt } from "../storage/segment/StorageError.ts"
 
 /** Returns whether this node leads the log in that epoch, and knows what earlier leaders have committed. */
 export const isServing = (log: Partition, leaderEpoch: number): boolean =>
-  log.leads && log.leaderEpoch === leaderEpoch && (log.isEpochCommitted || leaderEpoch === 0) && log.closedWith === ErrorCode.NONE
+  log.leads &&
+  log.leaderEpoch === leaderEpoch &&
+  (log.isEpochCommitted || leaderEpoch === 0) &&
+  log.closedWith === ErrorCode.NONE
 
 /** A log keeps its gaps after its cleanup policy has changed. */
 export const isCompacted = ({ settings, store }: Partition): boolean =>
@@ -22,7 +25,8 @@ export const sourceOf = ({ leaderEpoch, store }: Partition): string =>
 
 /** Returns whether this node has appended everything from `offset` on as the leader, and has rewritten none of it. */
 const isUncompacted = ({ store }: Partition, offset: number): boolean =>
-  offset >= store.epochs.latestStart && store.manifest.state.files.every(({ id, endOffset }) => id === 0 || endOffset <= offset)
+  offset >= store.epochs.latestStart &&
+  store.manifest.state.files.every(({ id, endOffset }) => id === 0 || endOffset <= offset)
 
 const obstacleAt = (log: Partition, { leaderEpoch, baseOffset, previous }: UploadRange): Obstacle | undefined => {
   if (!isServing(log, leaderEpoch)) return "moved"
@@ -39,7 +43,8 @@ export const readRange = Effect.fnUntraced(
     if (before !== undefined) return before
     const warm = yield* attempt(() => log.store.read(baseOffset, endOffset, BUFFER_BYTES, true))
     const read = warm.cold === undefined ? warm : yield* log.store.readCold(warm.cold)
-    const isUsable = source === undefined || source === sourceOf(log) || isUncompacted(log, baseOffset) || read.slices.every(isDense)
+    const isUsable =
+      source === undefined || source === sourceOf(log) || isUncompacted(log, baseOffset) || read.slices.every(isDense)
     // An empty read means that a gap now spans the range's end.
     const obstacle = obstacleAt(log, range) ?? (isUsable && read.bytes > 0 ? undefined : "compacted")
     if (obstacle === undefined) use(read)

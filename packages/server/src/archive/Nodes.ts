@@ -1,7 +1,8 @@
 /** The archiver's calls to the nodes of its cluster, including its own. */
-import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+
 import type { LogCut, RoundReport, Upload, Uploaded } from "@chronik-effect/core/archive/Calls.ts"
 import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { CallTag, PayloadOf, PeerUnavailable, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Effect } from "effect"
@@ -66,7 +67,11 @@ export class Nodes {
     yield* step("groups")
     const rest = Effect.flatMap(step("records"), () => step("release"))
     const [before, responses] = yield* Effect.all([currentImage(this.#metadata), rest], { concurrency: 2 })
-    return cutOf(before, responses.flatMap((logs) => logs ?? []), yield* currentImage(this.#metadata))
+    return cutOf(
+      before,
+      responses.flatMap((logs) => logs ?? []),
+      yield* currentImage(this.#metadata)
+    )
   }
 
   upload(node: number, upload: Upload): Effect.Effect<Uploaded["ranges"]> {
@@ -84,7 +89,12 @@ export class Nodes {
     return Effect.forEach(nodes, (node) => this.#ask(node, tag, payload, STEP_TIMEOUT_MS), { concurrency: "unbounded" })
   }
 
-  #ask<Tag extends ArchiveTag>(node: number, tag: Tag, payload: PayloadOf<Tag>, timeoutMs: number): Effect.Effect<SuccessOf<Tag> | undefined> {
+  #ask<Tag extends ArchiveTag>(
+    node: number,
+    tag: Tag,
+    payload: PayloadOf<Tag>,
+    timeoutMs: number
+  ): Effect.Effect<SuccessOf<Tag> | undefined> {
     const fail = (problem: string) => Effect.sync(() => void this.failures.set(node, `Node ${node} ${problem}.`))
     return this.#call(node, tag, payload).pipe(
       Effect.catch(({ reason, message }) =>

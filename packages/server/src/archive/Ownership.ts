@@ -57,7 +57,12 @@ export const commitOwnership = Effect.fnUntraced(function* (
     return yield* new ArchiveError({ reason: "rejected", message })
   }
   const expected = before === undefined ? null : JSON.stringify(before)
-  const command = { _tag: "CompareAndSet", name: PREFIX + next.timeline, expected, value: JSON.stringify(next) } as const
+  const command = {
+    _tag: "CompareAndSet",
+    name: PREFIX + next.timeline,
+    expected,
+    value: JSON.stringify(next)
+  } as const
   const result = yield* Effect.mapError(metadata.propose(command, METADATA_TIMEOUT_MS), () => new Unconfirmed())
   return result._tag === "Applied" ? next : yield* new Unconfirmed()
 })

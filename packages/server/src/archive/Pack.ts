@@ -35,7 +35,10 @@ export class Pack {
     return this.#buffer.subarray(0, this.#length)
   }
   get extents(): ReadonlyArray<readonly [index: number, Extent]> {
-    return Array.from(this.#extents, ([index, extent]) => [index, { ...extent, pack: this.name, packBytes: this.#length }])
+    return Array.from(this.#extents, ([index, extent]) => [
+      index,
+      { ...extent, pack: this.name, packBytes: this.#length }
+    ])
   }
 
   /** Adds as much of a range as fits. Returns the rest of it, or the obstacle. */

@@ -76,7 +76,8 @@ export class Participant {
     if (cut?.round !== round) return []
     for (const [partition, { leaderEpoch, startOffset, isImporting }] of cut.logs) {
       if ((STEP_OF_TOPIC.get(partition.topic) ?? "records") !== step) continue
-      if (isServing(partition, leaderEpoch)) cut.logs.set(partition, { ...this.#cutOf(partition), startOffset, isImporting })
+      if (isServing(partition, leaderEpoch))
+        cut.logs.set(partition, { ...this.#cutOf(partition), startOffset, isImporting })
       else cut.logs.delete(partition)
     }
     if (step !== "release") return []
@@ -118,7 +119,9 @@ export class Participant {
     markers.hold()
     this.#holdEnd.set(nowMs() + HOLD_MS)
     const knowsCommits = ({ topic, partition, leaderEpoch, logEndOffset, logStartOffset }: Partition) =>
-      topic !== TRANSACTIONS_TOPIC || logEndOffset === logStartOffset || markers.loadedEpochs.get(partition) === leaderEpoch
+      topic !== TRANSACTIONS_TOPIC ||
+      logEndOffset === logStartOffset ||
+      markers.loadedEpochs.get(partition) === leaderEpoch
     const led = [...partitions.all()].filter((one) => isServing(one, one.leaderEpoch) && knowsCommits(one))
     const logs = new Map(led.map((one) => [one, this.#cutOf(one)]))
     this.#cut = { round, passes: markers.passes, committing: markers.committing(), logs }

@@ -1,6 +1,13 @@
 /** Deletes what only expired points need, and finds the objects that something else has deleted. */
 import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
-import { type EntryName, type Folder, keyOf, parseEntryName, sequenceOfPack, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import {
+  type EntryName,
+  type Folder,
+  keyOf,
+  parseEntryName,
+  sequenceOfPack,
+  TIMELINES
+} from "@chronik-effect/core/archive/Names.ts"
 import { Effect } from "effect"
 import { putDocument } from "../client/archive/Documents.ts"
 import { forEachObject, listEntries, readEntry, readTimelines } from "../client/archive/Journal.ts"
@@ -12,7 +19,13 @@ const packsOf = (logs: ReadonlyArray<ArchivedLog>): Map<string, number> =>
   new Map(logs.flatMap(({ extents }) => extents.map(({ pack, packBytes }) => [pack, packBytes] as const)))
 
 /** Deletes a folder's objects with a sequence number below `end`. Names that the archive never writes are left alone. */
-const removeBelow = Effect.fnUntraced(function* (store: ObjectStore, timeline: string, folder: Folder, end: number, kept?: ReadonlyMap<string, unknown>) {
+const removeBelow = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  folder: Folder,
+  end: number,
+  kept?: ReadonlyMap<string, unknown>
+) {
   const prefix = keyOf(timeline, folder)
   const sequenceOf = folder === "packs" ? sequenceOfPack : (name: string) => parseEntryName(name)?.sequence
   for (let after: string | undefined; ; ) {
@@ -34,7 +47,11 @@ const expireBefore = Effect.fnUntraced(function* (store: ObjectStore, timeline: 
 })
 
 /** `isExpired` gets the time of a point. */
-export const sweep = Effect.fnUntraced(function* (store: ObjectStore, journal: JournalWriter, isExpired: (timeMs: number) => boolean) {
+export const sweep = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  journal: JournalWriter,
+  isExpired: (timeMs: number) => boolean
+) {
   const { head, timeline, lost } = journal
   if (head === undefined) return
   const missing = packsOf(journal.catalog.logs)
@@ -42,7 +59,12 @@ export const sweep = Effect.fnUntraced(function* (store: ObjectStore, journal: J
   const first = Math.min(head.sequence, (checkpoints.at(-1)?.sequence ?? 0) + 1)
   const entries = yield* listEntries(store, timeline.id, "journal", first, head.sequence)
   if (new Set(entries.map(({ sequence }) => sequence)).size <= head.sequence - first) lost.entries = true
-  yield* forEachObject(store, keyOf(timeline.id, "packs"), undefined, (name, { bytes }) => missing.get(name) === bytes && missing.delete(name))
+  yield* forEachObject(
+    store,
+    keyOf(timeline.id, "packs"),
+    undefined,
+    (name, { bytes }) => missing.get(name) === bytes && missing.delete(name)
+  )
   for (const pack of missing.keys()) lost.packs.add(pack)
   if (journal.hasLosses) {
     return yield* Effect.logError(
@@ -50,7 +72,8 @@ export const sweep = Effect.fnUntraced(function* (store: ObjectStore, journal: J
         "points may be lost. Check that no lifecycle rule or other program deletes objects there."
     )
   }
-  if (!(yield* readTimelines(store)).some(({ id }) => id === timeline.id)) yield* putDocument(store, TIMELINES + timeline.id, timeline)
+  if (!(yield* readTimelines(store)).some(({ id }) => id === timeline.id))
+    yield* putDocument(store, TIMELINES + timeline.id, timeline)
   // A clock that was set back once must not expire the points before that moment.
   const firstKept = checkpoints.findIndex(({ timeMs }) => !isExpired(timeMs))
   const oldest = checkpoints.slice(0, firstKept < 0 ? undefined : firstKept).findLast(({ kind }) => kind === "point")

@@ -56,7 +56,7 @@ export class Uploader implements Behavior<UploadMessage> {
       Effect.match({ onSuccess: () => null, onFailure: ({ message }) => message }),
       Effect.map((problem) => {
         this.#current = undefined
-        Deferred.doneUnsafe(reply, Exit.succeed({ ranges, problem }))
+        return Deferred.doneUnsafe(reply, Exit.succeed({ ranges, problem }))
       })
     )
   }
@@ -95,7 +95,9 @@ export class Uploader implements Behavior<UploadMessage> {
         else index++
       }
       if (pack.bytes.length === 0) break
-      const put = yield* Effect.forkScoped(this.#store.put(keyOf(timeline, "packs", pack.name), [pack.bytes], pack.crc32c))
+      const put = yield* Effect.forkScoped(
+        this.#store.put(keyOf(timeline, "packs", pack.name), [pack.bytes], pack.crc32c)
+      )
       storing.push(
         Effect.map(Fiber.join(put), () => {
           for (const [at, extent] of pack.extents) results[at]!.extents.push(extent)

@@ -6,7 +6,7 @@
  * transactions through `TransactionEndings`. Partition leaders on any node also call it: a transaction's first batch is
  * accepted only if the coordinator confirms that the partition is part of the transaction.
  */
-import { type CommittingTransaction, MarkerHold } from "./MarkerHold.ts"
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   rejectedResult,
@@ -41,6 +41,7 @@ import type { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
 import { type CoordinatorRuntime, makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
 import { type CoordinatorLocation, locate, periodically } from "./GroupCoordinator.ts"
+import { type CommittingTransaction, MarkerHold } from "./MarkerHold.ts"
 import { ProducerIds } from "./ProducerIds.ts"
 import { byTopic, completeTransaction, type EndingParts, EndingProgress } from "./TransactionEndings.ts"
 import { TransactionMarkers } from "./TransactionMarkers.ts"

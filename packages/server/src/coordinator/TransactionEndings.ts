@@ -10,13 +10,14 @@
  * then writes the markers. Otherwise, a late marker could end the producer's next transaction: before transactions v2,
  * that transaction has the same producer id and epoch.
  */
-import type { MarkerHold } from "./MarkerHold.ts"
+
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { MarkersWrittenCommand, TransactionResult } from "@chronik-effect/core/transaction/Commands.ts"
 import { TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
 import type { Ending } from "@chronik-effect/core/transaction/TransactionMachine.ts"
 import { Effect, Schedule } from "effect"
+import type { MarkerHold } from "./MarkerHold.ts"
 import type { EndOfTransaction } from "./TransactionMarkers.ts"
 
 export interface TopicPartition {

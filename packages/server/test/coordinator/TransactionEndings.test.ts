@@ -2,6 +2,7 @@
  * Markers are written to each partition independently, so a partition that cannot commit its marker does not delay the
  * others.
  */
+
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
@@ -9,6 +10,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Transaction, TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Deferred, Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
+import { MarkerHold } from "../../src/coordinator/MarkerHold.ts"
 import {
   completeTransaction,
   type EndingParts,
@@ -62,7 +64,8 @@ const partsOf = (
       ),
     ask: () => Effect.succeed({ errorCode: ErrorCode.NONE, producerId: -1, producerEpoch: -1 }),
     isCurrent: () => true,
-    progress: new EndingProgress()
+    progress: new EndingProgress(),
+    hold: new MarkerHold(() => [])
   }
   return { marked, parts }
 }

@@ -153,7 +153,12 @@ export const acceptConnection = (
     Traces: to("Traces"),
     ReplicaWrites: to("ReplicaWrites"),
     OwnInFlight: to("OwnInFlight"),
-    NewTraces: to("NewTraces")
+    NewTraces: to("NewTraces"),
+    ArchivePoll: to("ArchivePoll"),
+    ArchiveCut: to("ArchiveCut"),
+    ArchiveUpload: to("ArchiveUpload"),
+    ArchiveReport: to("ArchiveReport"),
+    ArchiveSync: to("ArchiveSync")
   })
   const { protocol, take } = Effect.runSync(serverProtocol(FromServer.sender(data)))
   const server = RpcServer.make(RequestRpcs, { disableFatalDefects: true }).pipe(

@@ -24,7 +24,7 @@ const FIBERS = {
   ArchiveCut: ARCHIVE,
   ArchiveUpload: ARCHIVE,
   ArchiveReport: ARCHIVE,
-  ArchiveSync: ARCHIVE,
+  ArchiveSync: ARCHIVE
 } satisfies Record<CallTag, unknown>
 
 interface Served<Tag extends CallTag> {

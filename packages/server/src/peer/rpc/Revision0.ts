@@ -76,12 +76,11 @@ export const bridgeRevision0 = Effect.fnUntraced(function* (handlers: Handlers, 
     ReplicaWrites: traces(ReplicaWrites),
     OwnInFlight: traces(OwnInFlight),
     NewTraces: notInRevision0,
-  ArchivePoll: notInRevision0,
-  ArchiveCut: notInRevision0,
-  ArchiveUpload: notInRevision0,
-  ArchiveReport: notInRevision0,
-  ArchiveSync: notInRevision0,
-
+    ArchivePoll: notInRevision0,
+    ArchiveCut: notInRevision0,
+    ArchiveUpload: notInRevision0,
+    ArchiveReport: notInRevision0,
+    ArchiveSync: notInRevision0
   }
   const call: Call = (node, tag, payload) => calls[tag](node, payload)
   return call

@@ -1,0 +1,322 @@
+/** The archiver on one node. The names cite the reports of other brokers' faults that a test guards against. */
+import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { MERGE_INTERVAL } from "@chronik-effect/core/archive/MergePlan.ts"
+import { sweep } from "@chronik-effect/server/archive/Sweeper.ts"
+import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
+import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
+import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
+import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
+import { Context, Effect, Latch } from "effect"
+import { describe, expect, test } from "vitest"
+import { createTopic, deleteTopic, NOW } from "../badinput/Requests.ts"
+import { committedValues, TransactionClient } from "../badinput/TransactionClient.ts"
+import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
+import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+
+const run = Effect.runPromise
+const large = (value: string) => value.padEnd(900_000)
+
+const setUp = async (topicConfigs = {}, partitions = 1, configs = {}) => {
+  const [store, disk] = [new MemoryStore(), newDisk()]
+  const node = await startNode(store, configs, disk)
+  const topic = await createTopic(node.peer, "orders", topicConfigs, partitions)
+  await node.sync()
+  const failPuts = (folder: string, isStored = false) => {
+    store.fault = ({ operation, key }, perform) =>
+      operation === "put" && key.includes(folder)
+        ? Effect.andThen(isStored ? perform : Effect.void, storeFailure("unavailable"))
+        : perform
+  }
+  const heal = () => {
+    store.fault = undefined
+    return node.sync()
+  }
+  const log = async () => (await pointOf(store)).catalog.log({ ...topic, partition: 0 })
+  /** Expires everything before the newest point. */
+  const expire = async () => {
+    const journal = await node.takeOver()
+    await run(Effect.gen(() => journal.writeCheckpoint()))
+    await run(sweep(store, journal, () => true))
+  }
+  return { ...node, store, disk, topic, failPuts, heal, log, expire, read: () => archived(store, topic) }
+}
+
+describe("a round", () => {
+  test("makes the same requests for 1 and 200 partitions", async () => {
+    await using node = await setUp({}, 200)
+    for (const count of [1, 200]) {
+      for (let partition = 0; partition < count; partition++) await node.write(node.topic, "a", { partition })
+      node.store.requests.length = 0
+      await node.sync()
+      expect(
+        node.store.requests.filter(({ operation }) => operation === "put").map(({ key }) => key.split("/")[1])
+      ).toEqual(["packs", "journal"])
+      expect(node.store.requests.length).toBeLessThanOrEqual(5)
+    }
+    expect(await archived(node.store, node.topic, 199)).toEqual(["0 a"])
+  })
+
+  test("runs before a shutdown, and uploads nothing after a restart (KAFKA-15351)", async () => {
+    await using node = await setUp()
+    await node.write(node.topic, "a")
+    await node.stop()
+    expect(await node.read()).toEqual(["0 a"])
+    node.store.requests.length = 0
+    await using again = await startNode(node.store, {}, node.disk)
+    await again.sync()
+    await again.sync()
+    expect(node.store.requests.filter(({ operation }) => operation === "put")).toEqual([])
+    await again.write(node.topic, "b")
+    await again.sync()
+    expect(await node.read()).toEqual(["0 a", "1 b"])
+  })
+
+  test("leaves no gap if a later pack is stored and an earlier one is not", async () => {
+    await using node = await setUp()
+    for (let i = 0; i < 25; i++) await node.write(node.topic, large(`v${i}`))
+    let packs = 0
+    node.store.fault = ({ key }, perform) =>
+      key.includes("packs") && ++packs === 2 ? Effect.andThen(Effect.yieldNow, storeFailure("unavailable")) : perform
+    await node.sync()
+    expect(await node.read()).toEqual(Array.from({ length: 25 }, (_, i) => `${i} v${i}`))
+  })
+
+  test("keeps DeleteRecords in effect, and the earlier point whole (Redpanda 27952)", async () => {
+    await using node = await setUp()
+    for (const value of "abc") await node.write(node.topic, value)
+    await node.sync()
+    const before = await pointOf(node.store)
+    await node.deleteBelow(node.topic, 2)
+    await node.sync()
+    expect(await node.read()).toEqual(["2 c"])
+    expect(await archived(node.store, node.topic, 0, Promise.resolve(before))).toHaveLength(3)
+    for (const value of "de") await node.write(node.topic, value)
+    await node.deleteBelow(node.topic, 4)
+    await node.sync()
+    await node.expire()
+    expect(await node.read()).toEqual(["4 e"])
+  })
+
+  test("takes a new cut if records are deleted before their upload", async () => {
+    await using node = await setUp()
+    for (const value of "ab") await node.write(node.topic, value)
+    const deletion = Effect.promise(() => node.deleteBelow(node.topic, 1))
+    node.store.fault = ({ operation }, perform) => (operation === "get" ? Effect.andThen(deletion, perform) : perform)
+    await node.sync()
+    await node.heal()
+    expect([await node.read(), (await pointOf(node.store)).warnings]).toEqual([["1 b"], []])
+  })
+
+  test("follows the log's own retention, and never adds to its size (KAFKA-20091, KAFKA-20732)", async () => {
+    await using node = await setUp({ "retention.bytes": "2000000", "segment.bytes": "1048576" })
+    await node.write(node.topic, large("expired"), { timestamp: 1 })
+    await node.write(node.topic, large("a"), { timestamp: NOW })
+    await node.write(node.topic, large("b"), { timestamp: NOW })
+    await node.sync()
+    await run(Context.get(node.services, Retention).round)
+    await node.sync()
+    expect(await node.read()).toEqual(["1 a", "2 b"])
+  })
+
+  test("merges small extents, and keeps their aborted transactions", async () => {
+    await using node = await setUp()
+    const client = new TransactionClient(node.peer, "teller", 2)
+    await client.initialize()
+    for (let i = 0; i < 2 * MERGE_INTERVAL + 5; i++) {
+      await client.send(node.topic, `v${i}`.padEnd(i < 20 ? 20_000 : 0))
+      if (i % 23 === 22) await client.end(i !== 45)
+      await node.sync()
+    }
+    const expected = Array.from({ length: 69 }, (_, i) => `${i + Math.floor(i / 23)} v${i}`).toSpliced(23, 23)
+    expect(await node.read()).toEqual(expected)
+    expect((await node.log()).extents.length).toBeLessThan(16)
+  })
+})
+
+describe("transactions", () => {
+  test.each([1, 2] as const)("of version %i count only once they are decided (KAFKA-17801)", async (version) => {
+    await using node = await setUp({}, 2)
+    const { markerHold } = Context.get(node.services, TransactionCoordinator)
+    const client = new TransactionClient(node.peer, "teller", version)
+    await client.initialize()
+    const both = async () => {
+      await node.sync()
+      return [await node.read(), await archived(node.store, node.topic, 1)]
+    }
+    const send = async (value: string) => {
+      for (const partition of [0, 1]) {
+        await client.add(node.topic, partition)
+        expect(await client.send(node.topic, value, partition)).toBe(0)
+      }
+    }
+    await send("aborted")
+    await node.write(node.topic, "plain")
+    expect(await both()).toEqual([["1 plain"], []])
+    await client.end(false)
+    await send("committed")
+    // No marker can be written, so only the coordinator knows of the commit.
+    markerHold.hold()
+    const release = markerHold.release
+    markerHold.release = () => {}
+    await client.end(true)
+    const expected = [["1 plain", "3 committed"], ["2 committed"]]
+    expect(await both()).toEqual(expected)
+    expect((await node.log()).committing).toEqual([client.producerId])
+    markerHold.release = release
+    markerHold.release()
+    await send("open")
+    expect(await both()).toEqual(expected)
+  })
+})
+
+describe("a compacted log", () => {
+  const COMPACTED = {
+    "cleanup.policy": "compact",
+    "segment.bytes": "1048576",
+    "min.cleanable.dirty.ratio": "0",
+    "delete.retention.ms": "0"
+  }
+
+  test("is compacted only after its upload, and its copy then shrinks too", async () => {
+    await using node = await setUp(COMPACTED)
+    const { round } = Context.get(node.services, LogCleaner)
+    for (const value of "abcdef") await node.write(node.topic, large(value))
+    expect(await run(round)).toBe(0)
+    await node.sync()
+    expect(await run(round)).toBe(1)
+    const other = await createTopic(node.peer, "other")
+    for (let i = 0; i < MERGE_INTERVAL; i++) await node.write(other, "x").then(node.sync)
+    expect(await node.read()).toEqual(["4 e", "5 f"])
+    expect(bytesOf((await node.log()).extents)).toBeLessThan(2_000_000)
+  })
+
+  test("is copied again if a tombstone has come and gone", async () => {
+    await using node = await setUp(COMPACTED)
+    const { round, limitTo } = Context.get(node.services, LogCleaner)
+    await node.write(node.topic, "deleted", { key: "gone" })
+    await node.sync()
+    await node.write(node.topic, null, { key: "gone" })
+    for (const key of "ab") await node.write(node.topic, large(key), { key })
+    limitTo(() => Number.POSITIVE_INFINITY)
+    await expect.poll(() => run(round).then(() => committedValues(node.peer, node.topic))).not.toContain("")
+    await node.sync()
+    expect(await node.read()).toEqual(["2 a", "3 b"])
+  })
+})
+
+describe("a failing store", () => {
+  test("that hangs delays no producer, transaction or consumer", async () => {
+    await using node = await setUp()
+    const [reached, open] = [Latch.makeUnsafe(), Latch.makeUnsafe()]
+    node.store.fault = ({ operation }, perform) =>
+      operation === "put" ? Effect.andThen(reached.open, open.whenOpen(perform)) : perform
+    await node.write(node.topic, "a")
+    const syncing = node.sync()
+    await run(reached.await)
+    const client = new TransactionClient(node.peer, "teller", 2)
+    await client.initialize()
+    await client.send(node.topic, "b")
+    await client.end(true)
+    await expect.poll(() => committedValues(node.peer, node.topic)).toEqual(["a", "b"])
+    open.openUnsafe()
+    await syncing
+    expect(await node.read()).toEqual(["0 a"])
+  })
+
+  test("makes the lag grow, and costs no second upload (KAFKA-19530)", async () => {
+    await using node = await setUp({}, 1, { "archive.lag.max.ms": "100" })
+    node.failPuts("journal")
+    await node.write(node.topic, "a")
+    expect(await node.failedSync()).toContain("made this request fail")
+    await expect.poll(() => node.archive.status().lagMs).toBeGreaterThan(300)
+    expect(node.archive.status().problem).toContain("made this request fail")
+    expect((await node.heal()).problem).toBeNull()
+    expect([await node.read(), keysIn(node.store, "packs").length]).toEqual([["0 a"], 1])
+  })
+
+  test("that has lost a pack gets its records again", async () => {
+    await using node = await setUp({}, 1, { "archive.lag.max.ms": "100", "archive.retention.ms": "1000" })
+    await node.write(node.topic, "a")
+    await node.sync()
+    node.store.objects.delete(keysIn(node.store, "packs")[0]!)
+    await expect.poll(node.read).toEqual(["0 a"])
+  })
+
+  test("that was emptied gets everything again before a sync succeeds", async () => {
+    await using node = await setUp()
+    await node.write(node.topic, "a")
+    await node.sync()
+    node.store.objects.clear()
+    await node.sync()
+    expect(await node.read()).toEqual(["0 a"])
+  })
+})
+
+describe("the sweeper", () => {
+  test("deletes unfinished uploads and deleted topics, and nothing else (KAFKA-17062, Redpanda 9072)", async () => {
+    await using node = await setUp({}, 1, { "archive.lag.max.ms": "100" })
+    const gone = await createTopic(node.peer, "gone")
+    await node.write(gone, "x").then(node.sync)
+    await deleteTopic(node.peer, gone)
+    node.failPuts("packs", true)
+    await node.write(node.topic, "a")
+    expect(await node.failedSync()).toContain("cannot upload")
+    const { timeline } = await node.heal()
+    node.store.objects.set(`${timeline}/packs/0-notes.txt`, new Uint8Array(1))
+    node.store.pageObjects = 2
+    await node.expire()
+    expect(["packs", "journal", "checkpoints"].map((folder) => keysIn(node.store, folder).length)).toEqual([2, 1, 1])
+    expect(await node.read()).toEqual(["0 a"])
+  })
+
+  test.each(["-1", "9223372036854775807"])("deletes nothing with a retention of %s (KAFKA-17995)", async (ms) => {
+    await using node = await setUp()
+    await node.write(node.topic, "a").then(node.sync)
+    const journal = await node.takeOver()
+    await run(Effect.gen(() => journal.writeCheckpoint()))
+    await node.stop()
+    const keys = [...node.store.objects.keys()]
+    await using again = await startNode(
+      node.store,
+      { "archive.lag.max.ms": "100", "archive.retention.ms": ms },
+      node.disk
+    )
+    await expect.poll(() => node.store.requests.some(({ key }) => key.endsWith("/packs/"))).toBe(true)
+    await again.sync()
+    expect([...node.store.objects.keys()]).toEqual(keys)
+  })
+})
+
+describe("other writers", () => {
+  test("a deposed archiver commits nothing, and its entry is passed over (KAFKA-15168)", async () => {
+    await using node = await setUp()
+    const deposed = await node.takeOver()
+    await node.sync()
+    const state = { ...deposed.catalog.state, topics: [] }
+    const append = Effect.gen(() => deposed.append({ kind: "point", timeMs: 1, state }))
+    expect((await run(Effect.flip(append)))._tag).toBe("Unconfirmed")
+    for (const value of "ab") await node.write(node.topic, value).then(node.sync)
+    expect(await node.read()).toEqual(["0 a", "1 b"])
+  })
+
+  test("another cluster writes nothing", async () => {
+    await using node = await setUp()
+    const keys = [...node.store.objects.keys()]
+    await using other = await startNode(node.store)
+    expect(await other.failedSync()).toContain("is the archive of another cluster")
+    expect([other.archive.status().lagMs, [...node.store.objects.keys()]]).toEqual([null, keys])
+  })
+
+  test("a copy of the data directory writes nothing", async () => {
+    await using node = await setUp()
+    await node.stop()
+    const disk = copyImage(node.disk)
+    await using original = await startNode(node.store, {}, node.disk)
+    await original.write(node.topic, "a").then(original.sync)
+    await using copy = await startNode(node.store, {}, disk)
+    await copy.write(node.topic, "wrong")
+    expect(await copy.failedSync()).toContain("has entries that this cluster did not write")
+    await original.write(node.topic, "b").then(original.sync)
+    expect(await node.read()).toEqual(["0 a", "1 b"])
+  })
+})
