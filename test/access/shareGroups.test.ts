@@ -180,6 +180,12 @@ it("turns share groups and their configs off while an older node is registered",
   expect(await finalized()).toBeUndefined()
   for (const { errorMessage } of await attempts())
     expect(errorMessage).toContain("Node 7 runs a release without share groups")
+  const importing = { configs: [{ name: "import.source", value: "test" }] }
+  for (const { errorMessage } of [
+    ...(await peer.call(IncrementalAlterConfigsApi, 1, { resources: [{ ...resources[0], ...importing }] })).responses,
+    ...(await peer.call(CreateTopicsApi, 7, { topics: [{ ...topics[0], ...importing }], timeoutMs })).topics
+  ])
+    expect(errorMessage).toContain("Node 7 runs a release that cannot restore")
   await register(KNOWN_COMMANDS.port)
   expect(await finalized()).toBe(2)
   expect(await attempts()).toMatchObject(Array(6).fill(OK))

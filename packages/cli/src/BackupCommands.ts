@@ -5,7 +5,7 @@
 import type { Command, Flag } from "./args/Command.ts"
 import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 
-const DIRECTORY = [{ name: "directory", doc: "Backup directory" }] as const
+const LOCATION = [{ name: "location", doc: "A directory, or s3://BUCKET/PREFIX" }] as const
 
 const COMMON: ReadonlyArray<Flag> = [
   { name: "skip-groups", doc: "Skip the offsets of all groups, and the configs of share groups" },
@@ -17,9 +17,9 @@ const RESUME = "After an interruption, run the same command again to resume."
 
 export const backup: Command = {
   name: "backup",
-  doc: "Back up topics, their configs and group offsets to a directory",
+  doc: "Back up topics, their configs and group offsets to a directory or bucket",
   notes: [`The backup is taken from a running cluster. ${RESUME}`],
-  arguments: DIRECTORY,
+  arguments: LOCATION,
   flags: [
     { name: "topic", value: "TOPIC", doc: "Back up this topic", fallback: "all topics", repeated: true },
     ...COMMON
@@ -30,9 +30,9 @@ export const backup: Command = {
 
 export const restore: Command = {
   name: "restore",
-  doc: "Verify a backup and restore it to a running cluster",
-  notes: [`Each target topic must be empty or not exist yet. ${RESUME}`],
-  arguments: DIRECTORY,
+  doc: "Restore topics from a backup or an archive to a running cluster",
+  notes: [`Each target topic must be empty or not exist yet. Records from an archive keep their offsets. ${RESUME}`],
+  arguments: LOCATION,
   flags: [
     {
       name: "topic",
@@ -41,7 +41,9 @@ export const restore: Command = {
       fallback: "all topics",
       repeated: true
     },
-    { name: "verify-only", doc: "Only verify the backup; needs no cluster" },
+    { name: "at", value: "TIME", doc: "Restore from an archive as of this time", fallback: "the newest point" },
+    { name: "timeline", value: "ID", doc: "Timeline to restore from, if the archive has several" },
+    { name: "verify-only", doc: "Only verify the backup or archive; needs no cluster" },
     {
       name: "replication-factor",
       alias: "r",
@@ -61,7 +63,11 @@ export const restore: Command = {
     ...COMMON
   ],
   examples: [
-    ["Restore one topic under a new name", "chronik-effect restore backups/monday --topic orders=orders-restored"]
+    ["Restore one topic under a new name", "chronik-effect restore backups/monday --topic orders=orders-restored"],
+    [
+      "Restore a deleted topic from an archive",
+      "chronik-effect restore s3://backups/prod --topic orders --at 2026-01-31T14:05:00Z"
+    ]
   ],
   run: async (parsed) => (await import("./commands/Backup.ts")).restore(parsed)
 }

@@ -5,6 +5,7 @@ import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import { retryTopicOf, WAIT_PREFIX, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { importSources } from "@chronik-effect/server/client/restore/ImportState.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 import type { Manifest, SavedPartition, SavedTopic } from "./Manifest.ts"
@@ -26,9 +27,16 @@ export const planBackup = Effect.fnUntraced(function* (
   const startedAt = new Date().toISOString()
   const { clusterId } = yield* client.atAny(() => client.metadata([]))
   const all = yield* Admin.listTopics(client)
-  const chosen = all.filter(
+  const selected = all.filter(
     ({ name, isInternal }) => !isInternal && (selection.length === 0 || selection.includes(name!))
   )
+  const unfinished = yield* importSources(client, selected)
+  for (const name of unfinished.keys()) {
+    const problem = `Topic ${name} cannot be backed up, because its restore is unfinished.`
+    if (selection.length > 0) return yield* Effect.fail(new CliFailure(problem))
+    progress.warn(problem)
+  }
+  const chosen = selected.filter(({ name }) => !unfinished.has(name!))
   // Wait topics are copied first, because the queue deletes a job there soon after moving it.
   chosen.sort((a, b) => Number(b.name!.startsWith(WAIT_PREFIX)) - Number(a.name!.startsWith(WAIT_PREFIX)))
   const names = new Set(chosen.map(({ name }) => name!))
@@ -44,9 +52,7 @@ export const planBackup = Effect.fnUntraced(function* (
     yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
   // Group offsets are read first, so after a restore a consumer may repeat records but never skips one.
   const groups = withGroups ? yield* planGroups(client, names, selection.length === 0, progress) : { offsets: [] }
-  const retryTopics = groups.offsets.map(({ group, topic }) => retryTopicOf(group, topic))
-  const withJobs = new Set([...names, ...retryTopics].flatMap((name) => [name, waitTopicOf(name)]))
-  const omitted = all.flatMap(({ name }) => (withJobs.has(name!) && !names.has(name!) ? [`--topic ${name}`] : []))
+  const omitted = omittedJobTopics(all, names, groups.offsets)
   if (omitted.length > 0)
     progress.warn(
       `The backup lacks the job queue's delayed jobs and retries. To include them, add ${omitted.join(" ")}.`
@@ -54,6 +60,17 @@ export const planBackup = Effect.fnUntraced(function* (
   const topics = yield* Effect.forEach(chosen, (topic) => planTopic(client, topic, progress))
   return { complete: false, startedAt, clusterId, selection, withGroups, topics, ...groups }
 })
+
+/** Returns a flag for each topic of the job queue that belongs to the named topics, but is not among them. */
+export const omittedJobTopics = (
+  all: ReadonlyArray<Pick<TopicMetadata, "name">>,
+  names: ReadonlySet<string>,
+  offsets: Manifest["offsets"]
+): ReadonlyArray<string> => {
+  const retryTopics = offsets.map(({ group, topic }) => retryTopicOf(group, topic))
+  const withJobs = new Set([...names, ...retryTopics].flatMap((name) => [name, waitTopicOf(name)]))
+  return all.flatMap(({ name }) => (withJobs.has(name!) && !names.has(name!) ? [`--topic ${name}`] : []))
+}
 
 const planGroups = Effect.fnUntraced(function* (
   client: KafkaClient,

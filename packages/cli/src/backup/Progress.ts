@@ -8,6 +8,12 @@ const LOG_INTERVAL_MS = 5_000
 
 type Target = Pick<Output, "isTerminal" | "print">
 
+/** What a command prints at its end, as text or as JSON. */
+export interface Summary {
+  readonly sentence: string
+  readonly fields: object
+}
+
 export class Progress {
   readonly warnings: Array<string> = []
   /** Whether writing has started. A failure then leaves work that can be resumed. */

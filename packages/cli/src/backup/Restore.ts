@@ -50,24 +50,45 @@ export const restoreTopics = Effect.fnUntraced(function* (
       )
     : []
   const finished = new Set(plans.filter(({ state }) => state === "restored").map(({ name }) => name))
+  const restoreGroups = yield* planGroups(client, { offsets, shareGroups }, finished, options, progress)
+  const unfinished = plans.filter(({ state }) => state !== "restored")
+  progress.start("Restoring", countRecords(unfinished))
+  progress.isResumable = true
+  for (const plan of unfinished) yield* writeTopic(client, plan, progress)
+  const groups = yield* restoreGroups
+  const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
+  return { alreadyRestored, groups }
+})
+
+export interface SavedGroups {
+  /** These have the topics' new names. */
+  readonly offsets: ReadonlyArray<SavedOffset>
+  readonly shareGroups: ReadonlyArray<SavedShareGroup>
+}
+
+/** Checks the groups. The returned effect restores them, and counts those for which it has committed offsets. */
+export const planGroups = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { offsets, shareGroups }: SavedGroups,
+  finished: ReadonlySet<string>,
+  options: RestoreOptions,
+  progress: Progress
+): Effect.fn.Return<Effect.Effect<number, ClientError | CliFailure>, ClientError | CliFailure> {
   const byGroup = Map.groupBy(offsets, ({ group }) => group)
   const shareIds = new Set(shareGroups.map(({ group }) => group))
   const refOf = (groupId: string): GroupRef => ({ groupId, isShare: shareIds.has(groupId) })
   const commits = yield* Effect.forEach(byGroup, ([group, saved]) =>
     planGroup(client, refOf(group), saved, finished, progress)
   )
-  const unfinished = plans.filter(({ state }) => state !== "restored")
-  progress.start("Restoring", countRecords(unfinished))
-  progress.isResumable = true
-  for (const plan of unfinished) yield* writeTopic(client, plan, progress)
-  const groups = commits.filter((commit) => commit.length > 0)
-  for (const commit of groups) yield* storeOffsets(client, refOf(commit[0]!.group), commit)
-  const isFull = options.withGroups && options.topics.size === 0
-  for (const saved of shareGroups) {
-    if (isFull || byGroup.has(saved.group)) yield* restoreShareConfigs(client, saved, options.topics, progress)
-  }
-  const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
-  return { alreadyRestored, groups: groups.length }
+  return Effect.gen(function* () {
+    const groups = commits.filter((commit) => commit.length > 0)
+    for (const commit of groups) yield* storeOffsets(client, refOf(commit[0]!.group), commit)
+    const isFull = options.withGroups && options.topics.size === 0
+    for (const saved of shareGroups) {
+      if (isFull || byGroup.has(saved.group)) yield* restoreShareConfigs(client, saved, options.topics, progress)
+    }
+    return groups.length
+  })
 })
 
 const writeTopic = Effect.fnUntraced(function* (

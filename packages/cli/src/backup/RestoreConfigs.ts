@@ -47,7 +47,7 @@ export const duringRestore = (configs: Configs): Configs => ({
     : {})
 })
 
-const setting = (configs: Configs): ReadonlyArray<ConfigChange> =>
+export const setting = (configs: Configs): ReadonlyArray<ConfigChange> =>
   Object.entries(configs).map(([name, value]) => ({ _tag: "Set", name, value }))
 
 /** Gives an existing topic the temporary configs, and waits until every broker uses them. */

@@ -15,7 +15,7 @@ import { CliFailure } from "../CliFailure.ts"
 import { checkSizes } from "../commands/SizeWarning.ts"
 import { fewReplicasWarning, hasFewReplicas } from "../render/fewReplicas.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
-import { hasPolicy } from "./Manifest.ts"
+import { hasPolicy, type SavedTopic } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import { type Configs, isBeingRestored } from "./RestoreConfigs.ts"
 import { countEqual } from "./RestoreRecords.ts"
@@ -70,7 +70,7 @@ export const planTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   saved: VerifiedTopic,
   existing: TopicMetadata | undefined,
-  { brokers, replicasMin }: Destination,
+  destination: Destination,
   options: RestoreOptions,
   progress: Progress
 ): Effect.fn.Return<TopicPlan, ClientError | CliFailure> {
@@ -80,6 +80,24 @@ export const planTopic = Effect.fnUntraced(function* (
       ? { state: "absent" as const, restored: saved.partitions.map(() => 0) }
       : yield* checkExistingTopic(client, saved, existing, progress)
   if (found.state === "restored") return { ...saved, name, ...found }
+  return { ...(yield* planConfigs(client, { ...saved, name }, existing, destination, options, progress)), ...found }
+})
+
+/** What the rules for a topic's configs need to know, from a backup or an archive. */
+export interface TopicShape extends Pick<SavedTopic, "name" | "replicationFactor" | "configs" | "inherited"> {
+  readonly partitions: ReadonlyArray<{ readonly oldestTimestamp: number }>
+}
+
+/** Returns the topic, which must have its new name, with the configs and replication factor that it gets. */
+export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape>(
+  client: KafkaClient,
+  saved: Topic,
+  existing: TopicMetadata | undefined,
+  { brokers, replicasMin }: Destination,
+  options: RestoreOptions,
+  progress: Progress
+): Effect.fn.Return<Topic, ClientError | CliFailure> {
+  const { name } = saved
   const replicationFactor =
     existing?.partitions[0]?.replicaNodes.length ??
     options.replicationFactor ??
@@ -105,14 +123,12 @@ export const planTopic = Effect.fnUntraced(function* (
   }
   const plan = {
     ...saved,
-    name,
     replicationFactor,
     configs: { ...configs, ...options.configs },
-    inherited: kept(saved.inherited),
-    ...found
+    inherited: kept(saved.inherited)
   }
   if (!options.allowExpired) yield* rejectExpired(plan)
-  const defaults = yield* validate(client, plan)
+  const defaults = yield* validate(client, plan, existing !== undefined)
   for (const [key, value] of Object.entries(plan.inherited)) {
     if (key in plan.configs || defaults.get(key) === value) continue
     plan.configs[key] = value
@@ -129,9 +145,9 @@ export const planTopic = Effect.fnUntraced(function* (
  */
 function validate(
   client: KafkaClient,
-  plan: TopicPlan
+  plan: TopicShape,
+  exists: boolean
 ): Effect.Effect<ReadonlyMap<string, string | null>, ClientError> {
-  const exists = plan.state !== "absent"
   const name = exists ? `${plan.name.slice(0, 200)}-restore-check` : plan.name
   return Admin.validateTopic(client, { ...newTopic(plan, plan.configs), name }).pipe(
     // An existing topic is validated under a substitute name, which the user may not be authorized to create. In that
@@ -140,7 +156,7 @@ function validate(
   )
 }
 
-export const newTopic = ({ name, partitions, replicationFactor }: TopicPlan, configs: Configs): Admin.NewTopic => ({
+export const newTopic = ({ name, partitions, replicationFactor }: TopicShape, configs: Configs): Admin.NewTopic => ({
   name,
   partitions: partitions.length,
   replicationFactor,
@@ -151,7 +167,7 @@ export const newTopic = ({ name, partitions, replicationFactor }: TopicPlan, con
  * Fails if retention would delete some of the restored records right away. Records keep their timestamps, so this
  * happens with an old backup.
  */
-const rejectExpired = Effect.fnUntraced(function* (plan: TopicPlan): Effect.fn.Return<void, CliFailure> {
+const rejectExpired = Effect.fnUntraced(function* (plan: TopicShape): Effect.fn.Return<void, CliFailure> {
   const configs = { ...plan.inherited, ...plan.configs }
   const retentionMs = Number(configs["retention.ms"])
   const oldest = plan.partitions.reduce(
@@ -169,6 +185,11 @@ const rejectExpired = Effect.fnUntraced(function* (plan: TopicPlan): Effect.fn.R
   )
 })
 
+export const topicConflict = (savedName: string, topic: string, reason: string): CliFailure =>
+  new CliFailure(
+    `Topic ${topic} already exists and ${reason}. Its records may not be in the backup, so restore under another name with --topic ${savedName}=NEW_NAME.`
+  )
+
 /** Fails unless the topic is empty, or holds exactly what an earlier restore of this backup has written. */
 const checkExistingTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -177,12 +198,7 @@ const checkExistingTopic = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<Pick<TopicPlan, "state" | "restored">, ClientError | CliFailure> {
   const topic = existing.name!
-  const conflict = (reason: string) =>
-    Effect.fail(
-      new CliFailure(
-        `Topic ${topic} already exists and ${reason}. Its records may not be in the backup, so restore under another name with --topic ${saved.name}=NEW_NAME.`
-      )
-    )
+  const conflict = (reason: string) => Effect.fail(topicConflict(saved.name, topic, reason))
   if (existing.partitions.length !== saved.partitions.length) {
     return yield* conflict(`its partition count is ${existing.partitions.length}, not ${saved.partitions.length}`)
   }

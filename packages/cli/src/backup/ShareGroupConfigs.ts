@@ -59,7 +59,7 @@ export const restoreShareConfigs = Effect.fnUntraced(function* (
     error.retriable
       ? error
       : new CliFailure([
-          `The records and offsets are restored, but not all group configs. ${error.message}`,
+          `The offsets are restored, but not all group configs. ${error.message}`,
           'To replace a rejected value, set it with "config alter group".'
         ])
   )

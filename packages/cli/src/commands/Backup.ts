@@ -3,7 +3,8 @@
 import type { Parsed } from "../args/Command.ts"
 import { backupPath } from "../args/LocalPath.ts"
 import { backUp } from "../backup/Backup.ts"
-import { Progress } from "../backup/Progress.ts"
+import { readManifest } from "../backup/Manifest.ts"
+import { Progress, type Summary } from "../backup/Progress.ts"
 import { countRecords, restoreTopics } from "../backup/Restore.ts"
 import type { RestoreOptions } from "../backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "../backup/Verify.ts"
@@ -12,13 +13,9 @@ import { runWithFiles, withFiles } from "../FileAccess.ts"
 import { print, stderr } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { isSet } from "./Flags.ts"
+import { isArchive, restoreArchive } from "./RestoreArchive.ts"
 import { optionalInt, pairs } from "./Topic.ts"
 import { withClient } from "./WithClient.ts"
-
-interface Summary {
-  readonly sentence: string
-  readonly fields: object
-}
 
 /** Runs a command with a progress line, and prints its summary. */
 async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
@@ -77,7 +74,11 @@ export function restore(parsed: Parsed): Promise<number> {
   const directory = directoryOf(parsed)
   const options = restoreOptionsOf(parsed)
   return runWithProgress(parsed, async (progress) => {
+    if ((await runWithFiles(readManifest(directory))) === undefined && (await isArchive(directory)))
+      return restoreArchive(parsed, directory, options, progress)
     const manifest = await runWithFiles(completeManifest(directory))
+    if (parsed.flags.has("at") || parsed.flags.has("timeline"))
+      throw usage(`--at and --timeline need an archive, but ${directory} is a backup from ${manifest.startedAt}.`)
     const verified = await runWithFiles(verifyTopics(directory, manifest, [...options.topics.keys()], progress))
     const topics = verified.map(({ name }) => options.topics.get(name) ?? name)
     const records = countRecords(verified)

@@ -12,6 +12,7 @@ import { type KafkaClient, parseBootstrap } from "@chronik-effect/client/KafkaCl
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
+import { importSources } from "@chronik-effect/server/client/restore/ImportState.ts"
 import { openFilesMax } from "@chronik-effect/server/io/Host.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
@@ -132,6 +133,12 @@ const archiveFindings = ({ archive }: ClusterHealth): ReadonlyArray<Finding> => 
   return [...(status === null ? [] : [level(lagText(status))]), ...problems.map(problem)]
 }
 
+const unfinishedRestore = (topic: string): Finding =>
+  problem(
+    `The restore of topic ${topic} is unfinished, so clients cannot use it. If "restore" is not running, run it ` +
+      "again, or delete the topic."
+  )
+
 const gigabytes = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 
 const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect<ReadonlyArray<Finding>, ClientError> =>
@@ -220,6 +227,8 @@ export async function doctor(parsed: Parsed): Promise<number> {
         ...health(cluster),
         ...replicaFindings(cluster),
         ...archiveFindings(cluster),
+
+        ...Array.from((yield* importSources(client, yield* Admin.listTopics(client))).keys(), unfinishedRestore),
         ...(yield* disks(client, reachable)),
         ...(bootstrapAddresses.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
         ...(isSet(parsed, "write") ? yield* roundTrip(client) : [])

@@ -58,7 +58,8 @@ const requestsOf = (extents: ReadonlyArray<Extent>): ReadonlyArray<ReadonlyArray
   for (const extent of extents.toSorted(byPlace)) {
     const last = requests.at(-1)
     const isNear =
-      last?.[0]!.pack === extent.pack &&
+      last !== undefined &&
+      last[0]!.pack === extent.pack &&
       extent.position - endOf(last.at(-1)!) <= GAP_BYTES_MAX &&
       endOf(extent) - last[0]!.position <= REQUEST_BYTES
     if (isNear) last.push(extent)

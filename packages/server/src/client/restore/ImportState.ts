@@ -1,7 +1,7 @@
-/** Starts and ends the import into topics, by changing their `import.source`. */
+/** Reads and changes the `import.source` of topics, which marks an unfinished import. */
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import { RESOURCE_TYPES } from "@chronik-effect/client/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -11,6 +11,29 @@ import { Effect } from "effect"
 
 const TOPICS_PER_REQUEST = 1_000
 
+const resourceOf = (resourceName: string) => ({
+  resourceType: RESOURCE_TYPES.topic,
+  resourceName,
+  configurationKeys: [IMPORT_SOURCE]
+})
+
+/** Returns the source of each topic that has one, unless the user may not describe its configs. */
+export const importSources = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topics: ReadonlyArray<Pick<TopicMetadata, "name">>
+): Effect.fn.Return<ReadonlyMap<string, string>, ClientError> {
+  const sources = new Map<string, string>()
+  for (let first = 0; first < topics.length; first += TOPICS_PER_REQUEST) {
+    const resources = topics.slice(first, first + TOPICS_PER_REQUEST).map(({ name }) => resourceOf(name!))
+    const { results } = yield* client.atAny((connection) => connection.request(DescribeConfigsApi, { resources }))
+    for (const { resourceName, configs } of results) {
+      const source = configs.find(({ name }) => name === IMPORT_SOURCE)?.value
+      if (source) sources.set(resourceName, source)
+    }
+  }
+  return sources
+})
+
 /** Sets or removes the source of each topic, and waits until every broker has applied that. */
 export const setImportSources = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -19,10 +42,8 @@ export const setImportSources = Effect.fnUntraced(function* (
   for (let first = 0; first < sources.length; first += TOPICS_PER_REQUEST) {
     const some = new Map(sources.slice(first, first + TOPICS_PER_REQUEST))
     const resources = [...some].map(([resourceName, value = null]) => ({
-      resourceType: RESOURCE_TYPES.topic,
-      resourceName,
-      configs: [{ name: IMPORT_SOURCE, configOperation: value === null ? ConfigOp.DELETE : ConfigOp.SET, value }],
-      configurationKeys: [IMPORT_SOURCE]
+      ...resourceOf(resourceName),
+      configs: [{ name: IMPORT_SOURCE, configOperation: value === null ? ConfigOp.DELETE : ConfigOp.SET, value }]
     }))
     yield* client.atController((connection) =>
       Effect.flatMap(connection.request(IncrementalAlterConfigsApi, { resources }), ({ responses }) => {

@@ -1,0 +1,64 @@
+/** Chooses the point and the topics that `restore` takes from an archive. */
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import type { ArchiveError } from "@chronik-effect/server/client/archive/Documents.ts"
+import { choosePoint, type PointRequest } from "@chronik-effect/server/client/archive/Points.ts"
+import type { ObjectStore, StoreError } from "@chronik-effect/server/client/objects/ObjectStore.ts"
+import { findDeletedTopics } from "@chronik-effect/server/client/restore/DeletedTopics.ts"
+import { type Point, pointOfSource, type Target } from "@chronik-effect/server/client/restore/RestoreLogs.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "../CliFailure.ts"
+import type { Progress } from "./Progress.ts"
+import type { RestoreOptions } from "./RestorePlan.ts"
+
+export interface ArchiveOptions extends RestoreOptions, PointRequest {}
+
+export interface Choice {
+  readonly point: Point
+  readonly targets: ReadonlyArray<Target>
+}
+
+export const timeOf = ({ name }: Pick<Point, "name">): string => new Date(name.timeMs).toISOString()
+
+/** `sources` has the `import.source` of the unfinished topics. Without a time, their restore continues from its point. */
+export const chooseTopics = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  options: ArchiveOptions,
+  sources: ReadonlyMap<string, string>,
+  progress: Progress
+): Effect.fn.Return<Choice, ArchiveError | StoreError | CliFailure> {
+  const [[unfinished, source] = []] = sources
+  const begun = options.atMs === undefined && source !== undefined ? pointOfSource(source) : undefined
+  const request = begun ? { atMs: begun.name.timeMs, timeline: options.timeline ?? begun.timeline } : options
+  if (begun !== undefined)
+    progress.warn(`Resuming the restore of ${unfinished} as of ${timeOf(begun)}. To start over, delete the topic.`)
+  const point = yield* choosePoint(store, request)
+  for (const warning of point.warnings) progress.warn(warning)
+  const all = point.catalog.state.topics.filter(({ internal }) => !internal)
+  const complete = new Map(all.filter(({ configs }) => !configs[IMPORT_SOURCE]).map((topic) => [topic.name, topic]))
+  const lacks = (name: string): string =>
+    all.some((topic) => topic.name === name)
+      ? `The archive has only part of topic ${name} as of ${timeOf(point)}, because the topic was being restored.`
+      : `The archive has no topic ${name} as of ${timeOf(point)}.`
+  if (options.topics.size === 0) {
+    for (const { name } of all) if (!complete.has(name)) progress.warn(`${lacks(name)} It is left out.`)
+    return { point, targets: Array.from(complete, ([name, topic]) => ({ topic, name })) }
+  }
+  const deleted = yield* findDeletedTopics(store, point, [...options.topics.keys()])
+  const targets: Array<Target> = []
+  for (const [saved, name] of options.topics) {
+    const [topic, last] = [complete.get(saved), deleted.get(saved)]
+    const earlier = last && `For the topic that was deleted, use --at ${timeOf({ name: last })}.`
+    if (topic === undefined) {
+      const advice = earlier ?? "Check the name, or choose another time with --at. Internal topics cannot be restored."
+      return yield* Effect.fail(new CliFailure(`${lacks(saved)} ${advice}`))
+    }
+    if (earlier !== undefined) {
+      const doubt = `Topic ${saved} was deleted and created again. ${earlier}`
+      if (request.atMs === undefined)
+        return yield* Effect.fail(new CliFailure(`${doubt} For the new topic, use --at ${timeOf(point)}.`))
+      progress.warn(doubt)
+    }
+    targets.push({ topic, name })
+  }
+  return { point, targets }
+})

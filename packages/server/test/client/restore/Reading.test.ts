@@ -1,0 +1,73 @@
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { importProblem } from "@chronik-effect/core/record/Import.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { Effect, Stream } from "effect"
+import { expect, it } from "vitest"
+import { MemoryStore } from "../../../../../test/archive/stores/MemoryStore.ts"
+import { committedBatches } from "../../../src/client/restore/ArchivedBatches.ts"
+import { findDeletedTopics } from "../../../src/client/restore/DeletedTopics.ts"
+import { withoutProducer } from "../../../src/client/restore/Importer.ts"
+import { batchAt, HandMadeArchive, markerAt, TIMELINE, topicOf } from "./HandMadeArchive.ts"
+
+it("reads each pack of 1,000 partitions with one request, and each log in order", async () => {
+  const store = new MemoryStore()
+  const archive = new HandMadeArchive(store)
+  for (const offset of [0, 1, 2]) {
+    const batches = [batchAt([offset])]
+    await archive.add(
+      [topicOf("t")],
+      Array.from({ length: 1_000 }, (_, partition) => ({ topicId: "t", partition, batches }))
+    )
+  }
+  // The oldest extents move to the newest pack, as if they had been uploaded again.
+  store.objects.set(`${TIMELINE}/packs/9`, store.objects.get(`${TIMELINE}/packs/000000000001-a`)!)
+  const logs = archive.catalog.logs.map((log) => ({
+    ...log,
+    extents: log.extents.with(0, { ...log.extents[0]!, pack: "9" })
+  }))
+  store.requests.length = 0
+  const all = await Effect.runPromise(Stream.runCollect(committedBatches(store, TIMELINE, logs)))
+  const orders = Array.from(Map.groupBy(all, ({ log }) => log).values(), (some) =>
+    some.map(({ batch }) => RecordBatch.baseOffset(batch, 0)).join()
+  )
+  expect(orders).toEqual(Array(1_000).fill("0,1,2"))
+  expect(store.requests).toHaveLength(3)
+})
+
+it("finds the last point of each deleted topic", async () => {
+  const archive = new HandMadeArchive(new MemoryStore())
+  const topicsAt = (sequence: number) => [
+    topicOf("kept"),
+    ...(sequence <= 7 ? [topicOf("deleted")] : []),
+    ...(sequence >= 9 ? [topicOf("new")] : []),
+    ...(sequence >= 3 ? [topicOf("again", { topicId: sequence === 3 ? "first" : "second" })] : [])
+  ]
+  for (let sequence = 1; sequence < 20; sequence++) await archive.add(topicsAt(sequence))
+  const names = ["kept", "deleted", "new", "again", "never"]
+  const found = await Effect.runPromise(findDeletedTopics(archive.store, await archive.add(topicsAt(20)), names))
+  expect(Array.from(found, ([name, { sequence }]) => `${name} ${sequence}`)).toEqual(["deleted 7", "again 3"])
+})
+
+const patched = (at: number, byte: number): Uint8Array => {
+  const batch = batchAt([0, 1]).with(at, byte)
+  RecordBatch.updateCrc(batch, 0)
+  return batch
+}
+
+it.each<[string, ReadonlyArray<Uint8Array>]>([
+  ["is incomplete", [batchAt([0]), new Uint8Array(5)]],
+  ["magic 2", [patched(RecordBatch.MAGIC_AT, 1)]],
+  ["wrong checksum", [withoutProducer(batchAt([0], { producerId: 1 }).with(-2, 0))]],
+  ["must start at offset 1", [batchAt([0]), batchAt([2])]],
+  ["between 0 and 2^48", [patched(RecordBatch.LAST_OFFSET_DELTA_AT, 255)]],
+  ["is transactional", [batchAt([0], { transactional: true })]],
+  ["other than a commit marker", [withoutProducer(markerAt(0, 1, false))]],
+  ["misplaced record with offset 1", [patched(RecordBatch.LAST_OFFSET_DELTA_AT + 3, 0)]],
+  ["is malformed", [patched(RecordBatch.RECORDS_COUNT_AT + 3, 3)]],
+  ["cannot be decompressed", [patched(RecordBatch.ATTRIBUTES_AT + 1, 1)]],
+  ["more than 4096 batches", Array.from({ length: 4_097 }, (_, i) => fillerBatch(i, i + 1, 0))]
+])("rejects an import: %s", (reason, batches) => {
+  expect(importProblem(concatBytes(batches), { decompress, decompressedBytesMax: 1_000 })).toContain(reason)
+})
