@@ -83,7 +83,7 @@ export const restoreFromArchive = Effect.fnUntraced(function* (
   const groups = yield* restoreGroups
   yield* setImportSources(
     client,
-    plans.map(({ name, source }) => [name, source])
+    plans.filter(({ name }) => !begun.has(name)).map(({ name, source }) => [name, source])
   )
   yield* restoreLogs(client, store, point, targets, (bytes) => progress.advance(bytes))
   return { ...choice, groups }
@@ -160,6 +160,8 @@ const prepare = Effect.fnUntraced(function* (
   const source = preparing(plan)
   if (existing === undefined)
     return void (yield* Admin.createTopic(client, newTopic(plan, { ...configs, [IMPORT_SOURCE]: source })))
+  if ((yield* importSources(client, [existing])).get(name) !== plan.current)
+    return yield* Effect.fail(new CliFailure(`Another restore is writing to topic ${name}.`))
   if (!isBegun(plan)) {
     yield* setImportSources(client, [[name, source]])
     const { topicId, partitions } = existing

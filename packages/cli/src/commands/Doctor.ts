@@ -227,7 +227,6 @@ export async function doctor(parsed: Parsed): Promise<number> {
         ...health(cluster),
         ...replicaFindings(cluster),
         ...archiveFindings(cluster),
-
         ...Array.from((yield* importSources(client, yield* Admin.listTopics(client))).keys(), unfinishedRestore),
         ...(yield* disks(client, reachable)),
         ...(bootstrapAddresses.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),

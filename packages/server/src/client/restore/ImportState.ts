@@ -56,6 +56,8 @@ export const setImportSources = Effect.fnUntraced(function* (
       Effect.flatMap(connection.request(DescribeConfigsApi, { resources }), ({ results }) => {
         const stale = results.find(({ resourceName, configs }) => configs[0]?.value !== some.get(resourceName))
         if (stale === undefined) return Effect.void
+        if (stale.errorCode !== ErrorCode.NONE)
+          return brokerError(stale.errorCode, `Describing the configs of ${stale.resourceName}`, stale.errorMessage)
         return clientError("timeout", `A broker has not applied the new configs of topic ${stale.resourceName}.`)
       })
     )

@@ -48,7 +48,7 @@ export const topicOf = (name: string, fields: Partial<ArchivedTopic> = {}): Arch
   topicId: name,
   internal: false,
   partitions: 1,
-  replicationFactor: 1,
+  replicationFactor: 3,
   configs: {},
   ...fields
 })
