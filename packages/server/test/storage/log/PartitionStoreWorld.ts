@@ -28,6 +28,7 @@ export const SETTINGS: TopicSettings = {
   deletes: true,
   compacts: false,
   acceptsDeadLetters: false,
+  importSource: "",
   retentionMs: -1,
   retentionBytes: -1,
   segmentBytes: 200_000,
