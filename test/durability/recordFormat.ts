@@ -40,7 +40,8 @@ try {
   writeFileSync(join(root, "images.json"), JSON.stringify({ killed: await imageOf(broker.port, TIMES) }))
   await broker.end("SIGKILL")
   assert.equal(JSON.parse(readFileSync(join(directory, "node.json"), "utf8")).format, format)
-  const flags = ["--sparse", "--hole-detection=raw", "--exclude=lock"]
+  // The upgrade from format 10 sets a deleted topic's folder aside, and `salvage` would bring that topic back.
+  const flags = ["--sparse", "--hole-detection=raw", "--exclude=lock", "--exclude=deleted-again-*.stray"]
   const archive = execFileSync("tar", ["-c", ...flags, "-C", root, "killed", "images.json"], { maxBuffer: 2 ** 30 })
   writeFileSync(archiveOf(format), brotliCompressSync(archive, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }))
 } finally {
