@@ -49,9 +49,18 @@ it.skipIf(process.platform === "win32")("warns about data that is stored under t
   expect(() => backupPath("file:///data")).toThrow('put "./" before the URL')
 })
 
-it.each(["backup", "restore", "restore --verify-only"])("%s rejects a URL before it connects", async (words) => {
-  const parsed = parse(ROOT, [...words.split(" "), "s3://bucket/nightly"])
-  await expect(parsed.command.run!(parsed)).rejects.toThrow(`The backup directory ${REJECTED}`)
+it.each(["backup", "restore", "restore --verify-only"])(
+  "%s rejects a mistyped URL before it connects",
+  async (words) => {
+    const parsed = parse(ROOT, [...words.split(" "), "s3:/bucket/nightly"])
+    await expect(parsed.command.run!(parsed)).rejects.toThrow("The URL must start with s3://")
+  }
+)
+
+it("warns about a backup directory that resembles a bucket", () => {
+  using written = vi.spyOn(process.stderr, "write").mockReturnValue(true)
+  expect(backupPath("s3:bucket")).toBe("./s3:bucket")
+  expect(written).toHaveBeenCalledWith(expect.stringContaining("is a local directory"))
 })
 
 it("rejects a URL as the data directory from every source", () => {

@@ -27,6 +27,8 @@ export const isInstalled = (server: RealServer): boolean =>
 interface Launch {
   readonly args: ReadonlyArray<string>
   readonly env?: Readonly<Record<string, string>>
+  /** The files that the server creates outside its folder. */
+  readonly leftovers?: ReadonlyArray<string>
   /** Each step is repeated until it succeeds. */
   readonly steps?: ReadonlyArray<() => Promise<unknown>>
 }
@@ -41,10 +43,14 @@ const seaweedfs: Prepare = async (folder, port, nextPort) => {
     ...["-master.peers=none", "-master.volumeSizeLimitMB=1024", "-volume.max=100", "-volume.minFreeSpace=100MiB"],
     ...["-s3.config=s3.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"]
   ]
+  const leftovers: Array<string> = []
   for (const part of ["s3", "master", "volume", "filer"]) {
-    args.push(`-${part}.port=${part === "s3" ? port : await nextPort()}`, `-${part}.port.grpc=${await nextPort()}`)
+    const grpc = await nextPort()
+    args.push(`-${part}.port=${part === "s3" ? port : await nextPort()}`, `-${part}.port.grpc=${grpc}`)
+    leftovers.push(`/tmp/seaweedfs-${part}-grpc-${grpc}.sock`)
   }
-  return { args }
+  // A master creates no second volume in its first 15 s, and uploads would wait for it.
+  return { args, leftovers, env: { WEED_MASTER_VOLUME_GROWTH_COPY_1: "1" } }
 }
 
 const minio: Prepare = async (folder, port) => ({
@@ -88,7 +94,7 @@ export const startRealServer = async (
   if (!isInstalled(server)) throw new Error(`${PROGRAMS[server]} is not on PATH.`)
   const folder = mkdtempSync(join(tmpdir(), `chronik-${server}-`))
   const port = await nextPort()
-  const { args, env, steps = [] } = await { seaweedfs, minio, garage }[server](folder, port, nextPort)
+  const { args, env, leftovers = [], steps = [] } = await { seaweedfs, minio, garage }[server](folder, port, nextPort)
   const child = spawn(PROGRAMS[server], args, { cwd: folder, env: { PATH: process.env.PATH, HOME: folder, ...env } })
   let output = ""
   for (const stream of [child.stdout, child.stderr]) {
@@ -103,7 +109,7 @@ export const startRealServer = async (
     process.off("exit", kill)
     kill()
     await exited
-    rmSync(folder, { recursive: true, force: true })
+    for (const path of [folder, ...leftovers]) rmSync(path, { recursive: true, force: true })
   })
   const call =
     (method: string, path: string, body = "") =>

@@ -6,6 +6,7 @@
 import { existsSync } from "node:fs"
 import { fileURLToPath } from "node:url"
 import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
+import { isUrl, parseLocation } from "@chronik-effect/server/client/objects/Location.ts"
 import { usage } from "../CliFailure.ts"
 import { warn } from "../render/Output.ts"
 
@@ -44,13 +45,25 @@ export function localPath(text: string, name: string, fail: (message: string) =>
   }
 }
 
-/** Like `localPath`, but also rejects a URL that names a local directory, because that is no backup in a bucket. */
+/** Like `localPath`, but returns the URL of a bucket as it is. It rejects a URL that names a local directory. */
 export function backupPath(text: string): string {
-  if (!URL_START.test(text) || !existsSync(text)) return localPath(text, "The backup directory")
-  throw usage(
-    "The backup directory is a URL, but only local directories are supported. An earlier release has written this " +
-      'backup to the local disk. To use it, put "./" before the URL.'
-  )
+  if (!URL_START.test(text)) {
+    if (!isUrl(text)) return text
+    warn(
+      'The backup location is a local directory. To confirm that, put "./" before it. A bucket URL starts with s3://.'
+    )
+    return `./${text}`
+  }
+  if (existsSync(text)) {
+    throw usage(
+      'An earlier release has written a backup with this URL to the local disk. To use that backup, put "./" before the URL. ' +
+        "To use the URL, run the command in another directory."
+    )
+  }
+  const parsed = parseLocation(text)
+  if (parsed._tag === "Success" && parsed.success._tag === "Bucket") return text.trim()
+  if (parsed._tag === "Success" || /^\s*file:/i.test(text)) return localPath(text, "The backup directory")
+  throw usage(`The backup location is not valid. ${parsed.failure}`)
 }
 
 /** Like `localPath`, for an argument of a library function. */

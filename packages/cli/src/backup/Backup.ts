@@ -1,5 +1,5 @@
 /**
- * Copies topics into a directory.
+ * Copies topics into a directory or a bucket.
  *
  * The manifest fixes the offset ranges before any record is copied. The files are the only record of progress: a resumed backup keeps
  * the valid batches of each file and fetches from the end of the last one.
@@ -22,6 +22,7 @@ import { CliFailure } from "../CliFailure.ts"
 import { orFileFailure } from "../FileAccess.ts"
 import { planBackup } from "./BackupPlan.ts"
 import { type BatchFile, openBatchFile } from "./BatchFile.ts"
+import { isBucket, useStore } from "./Bucket.ts"
 import { CONCURRENCY, fetchBatches } from "./FetchBatches.ts"
 import { DIRECTORY_MODE, syncDirectory } from "./Files.ts"
 import {
@@ -45,6 +46,7 @@ const LEFTOVERS = [LOCK_FOLDER, `${MANIFEST}.tmp`, "lost+found"]
 const CATCH_UPS_MAX = 8
 
 export interface BackupOptions {
+  /** A path, or the URL of a bucket. */
   readonly directory: string
   /** The topics to back up. Empty means all topics except the internal ones. */
   readonly topics: ReadonlyArray<string>
@@ -57,6 +59,7 @@ export const backUp = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<Manifest, ClientError | CliFailure, FileSystem | Scope.Scope> {
   const { directory } = options
+  if (isBucket(directory)) return yield* backUpToBucket(client, options, progress)
   const fs = yield* FileSystem
   const orCannotWrite = orFileFailure("write", directory)
   yield* orCannotWrite(fs.makeDirectory(directory, { recursive: true, mode: DIRECTORY_MODE }))
@@ -87,15 +90,38 @@ export const backUp = Effect.fnUntraced(function* (
   return manifest
 }, Effect.scoped)
 
+const backUpToBucket = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  options: BackupOptions,
+  progress: Progress
+): Effect.fn.Return<Manifest, ClientError | CliFailure, FileSystem> {
+  const { directory } = options
+  const plan = yield* planOrResume(client, options, progress)
+  progress.isResumable = true
+  const manifest = yield* copyTopics(client, directory, plan, progress)
+  // A bucket has no lock.
+  if (JSON.stringify(yield* readManifest(directory)) !== JSON.stringify(plan)) {
+    progress.isResumable = false
+    return yield* Effect.fail(
+      new CliFailure(`Another process has written to ${directory} meanwhile. Choose a new prefix.`)
+    )
+  }
+  yield* writeManifest(directory, manifest)
+  return manifest
+})
+
 /** Returns the manifest of an interrupted backup, or undefined for an empty directory. Fails for any other directory. */
 const readUnfinishedManifest = Effect.fnUntraced(function* (
   directory: string
 ): Effect.fn.Return<Manifest | undefined, CliFailure, FileSystem> {
-  const reject = (reason: string) => Effect.fail(new CliFailure(`${directory} ${reason}. Choose a new directory.`))
+  const place = isBucket(directory) ? "prefix" : "directory"
+  const reject = (reason: string) => Effect.fail(new CliFailure(`${directory} ${reason}. Choose a new ${place}.`))
   const manifest = yield* readManifest(directory)
   if (manifest?.complete === true) return yield* reject(`already holds a complete backup from ${manifest.startedAt}`)
   if (manifest !== undefined) return manifest
-  const names = yield* FileSystem.use((fs) => fs.readDirectory(directory)).pipe(orFileFailure("read", directory))
+  const names = isBucket(directory)
+    ? (yield* useStore(directory, (store) => store.list(""))).objects.map(({ key }) => key)
+    : yield* FileSystem.use((fs) => fs.readDirectory(directory)).pipe(orFileFailure("read", directory))
   if (names.some((name) => !LEFTOVERS.includes(name))) return yield* reject("is not empty and contains no backup")
 })
 
@@ -142,7 +168,7 @@ export const copyTopics = Effect.fnUntraced(function* (
   const topics = yield* Effect.forEach(plan.topics, (topic, topicIndex) => {
     const isCompacted = hasPolicy({ ...topic.inherited, ...topic.configs }, "compact")
     const copy = (range: SavedPartition, partition: number) =>
-      Effect.flatMap(openBatchFile(fileOf(directory, topicIndex, partition), "write"), (file) =>
+      Effect.flatMap(openBatchFile(fileOf(directory, plan, topicIndex, partition), "write"), (file) =>
         copyPartition(
           {
             client,
@@ -198,7 +224,9 @@ const copyPartition = Effect.fnUntraced(function* (
   const { client, source, file, progress } = copy
   if (startOffset > (copy.waitingFrom ?? startOffset)) return yield* jobsMissed(source.topic)
   let offset = startOffset
-  for (let batch = file.read(); batch !== undefined; batch = file.read()) {
+  for (;;) {
+    const batch = file.read() ?? (yield* file.retry(() => file.read()))
+    if (batch === undefined) break
     progress.advance(RecordBatch.endOffset(batch, 0) - offset)
     offset = RecordBatch.endOffset(batch, 0)
     // Lets the event loop handle signals and responses.
@@ -213,7 +241,7 @@ const copyPartition = Effect.fnUntraced(function* (
     if (currentEnd <= offset) break
     offset = yield* copyRange(copy, offset, currentEnd)
   }
-  file.flush()
+  yield* file.flush()
   return { startOffset, endOffset: offset, bytes: file.position, sha256: file.sha256 }
 })
 
@@ -229,7 +257,7 @@ const copyRange = Effect.fnUntraced(function* (
       fetchBatches(copy.client, copy.source, offset, endOffset),
       (error) => Effect.map(skipDeleted(copy, offset, endOffset, error), (nextOffset) => ({ batches: [], nextOffset }))
     )
-    copy.file.append(batches)
+    yield* copy.file.append(batches)
     copy.progress.advance(nextOffset - offset)
     offset = nextOffset
   }

@@ -3,12 +3,13 @@
  *
  * **Format** Each batch (Kafka's format v2) is preceded by a uint32 CRC-32C of its 61-byte header. The batch's own CRC
  * covers its records, but not its offset and length.
- * **Memory** One batch. A batch that was read is valid until the next one is read.
- * **Gotchas** All calls are synchronous, so an interruption never overlaps a write, and reading a record needs no
- * Effect. They throw `CliFailure`, which ends the command.
+ * **Memory** One batch, or one part in a bucket. A batch that was read is valid until the next one is read.
+ * **Gotchas** Reading a record needs no Effect, unless the next part must be loaded. All calls throw or die with
+ * `CliFailure`, which ends the command.
  */
 import { createHash, type Hash } from "node:crypto"
-import * as fs from "node:fs"
+import { existsSync } from "node:fs"
+import { join } from "node:path"
 import { recordsOf } from "@chronik-effect/client/Fetch.ts"
 import { readUint32, writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
@@ -16,40 +17,35 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { type FileAction, fileFailure } from "../FileAccess.ts"
-import { damaged, FILE_MODE } from "./Files.ts"
+import type { FileAction } from "../FileAccess.ts"
+import { isBucket } from "./Bucket.ts"
+import { type FileBytes, openLocalBytes } from "./FileBytes.ts"
+import { damaged } from "./Files.ts"
+import { type PartitionFile, PLAN } from "./Manifest.ts"
+import { openParts } from "./Parts.ts"
 
 const CRC_BYTES = 4
 const PREFIX_BYTES = CRC_BYTES + RecordBatch.HEADER_BYTES
 /** The number of records per event-loop tick. Signals and responses are handled between ticks. */
 export const RECORDS_PER_TICK = 256
 
-function attempt<A>(action: FileAction, path: string, call: () => A): A {
-  try {
-    return call()
-  } catch (error) {
-    throw fileFailure(action, path, error)
-  }
-}
-
 /** Reads a file from its start, and appends after the last valid batch. */
 export class BatchFile {
   readonly path: string
   /** Bytes of valid batches that were read or appended. */
   position = 0
-  readonly #fd: number
-  readonly #size: number
+  /** Whether the last `read` stopped at bytes that are not loaded. */
+  needsLoad = false
+  readonly #source: FileBytes
   readonly #hash: Hash = createHash("sha256")
-  #buffer = Buffer.alloc(0)
 
-  constructor(path: string, fd: number) {
+  constructor(path: string, source: FileBytes) {
     this.path = path
-    this.#fd = fd
-    this.#size = attempt("read", path, () => fs.fstatSync(fd).size)
+    this.#source = source
   }
 
   get isAtEnd(): boolean {
-    return this.position >= this.#size
+    return this.position >= this.#source.size
   }
 
   /** The checksum of the bytes up to `position`. */
@@ -57,7 +53,7 @@ export class BatchFile {
     return this.#hash.copy().digest("hex")
   }
 
-  /** Returns the next batch, or undefined at the end of the file and at the first incomplete or damaged batch. */
+  /** Returns the next batch, or undefined at the end of the file, at an incomplete or damaged batch, or if `needsLoad`. */
   read(): Uint8Array | undefined {
     const prefix = this.#bytes(PREFIX_BYTES)
     if (prefix === undefined || readUint32(prefix, 0) !== crc32c(prefix, CRC_BYTES, PREFIX_BYTES)) return undefined
@@ -67,13 +63,24 @@ export class BatchFile {
     return frame.subarray(CRC_BYTES)
   }
 
-  /** Discards everything after the last valid batch. */
-  truncate(): void {
-    // Windows cannot truncate through a descriptor that appends.
-    attempt("write", this.path, () => fs.truncateSync(this.path, this.position))
+  /** Continues after `read` has returned undefined: loads bytes, and repeats `read`, for as long as that can help. */
+  retry<A>(read: () => A | undefined): Effect.Effect<A | undefined> {
+    return Effect.gen({ self: this }, function* (this: BatchFile) {
+      while (this.needsLoad) {
+        yield* this.#source.load()
+        this.needsLoad = false
+        const found = read()
+        if (found !== undefined) return found
+      }
+    })
   }
 
-  append(batches: ReadonlyArray<Uint8Array>): void {
+  /** Discards everything after the last valid batch. */
+  truncate(): void {
+    this.#source.truncate(this.position, this.sha256)
+  }
+
+  append(batches: ReadonlyArray<Uint8Array>): Effect.Effect<void> {
     const frames = Buffer.concat(
       batches.flatMap((batch) => {
         const crc = new Uint8Array(CRC_BYTES)
@@ -81,12 +88,12 @@ export class BatchFile {
         return [crc, batch]
       })
     )
-    attempt("write", this.path, () => fs.appendFileSync(this.#fd, frames))
     this.#advance(frames)
+    return this.#source.append(frames, this.sha256)
   }
 
-  flush(): void {
-    attempt("write", this.path, () => fs.fsyncSync(this.#fd))
+  flush(): Effect.Effect<void> {
+    return this.#source.flush(this.sha256)
   }
 
   #advance(bytes: Uint8Array): void {
@@ -95,20 +102,23 @@ export class BatchFile {
   }
 
   #bytes(length: number): Uint8Array | undefined {
-    if (length < PREFIX_BYTES || this.position + length > this.#size) return undefined
-    if (this.#buffer.length < length) this.#buffer = Buffer.allocUnsafe(Math.max(length, 2 * this.#buffer.length))
-    const bytes = this.#buffer.subarray(0, length)
-    const count = attempt("read", this.path, () => fs.readSync(this.#fd, bytes, 0, length, this.position))
-    return count === length ? bytes : undefined
+    if (length < PREFIX_BYTES || this.position + length > this.#source.size) return undefined
+    const bytes = this.#source.read(this.position, length)
+    this.needsLoad = bytes === undefined
+    return bytes?.length === length ? bytes : undefined
   }
 }
 
 /** Opens the file until the scope closes. `write` creates it if it does not exist. */
-export const openBatchFile = (path: string, action: FileAction): Effect.Effect<BatchFile, never, Scope.Scope> =>
-  Effect.acquireRelease(
-    Effect.sync(() => attempt(action, path, () => fs.openSync(path, action === "read" ? "r" : "a+", FILE_MODE))),
-    (fd) => Effect.sync(() => attempt(action, path, () => fs.closeSync(fd)))
-  ).pipe(Effect.map((fd) => new BatchFile(path, fd)))
+export const openBatchFile = (
+  file: PartitionFile,
+  action: FileAction
+): Effect.Effect<BatchFile, never, Scope.Scope> => {
+  const { directory, path } = file
+  // A backup that was downloaded from a bucket still has parts.
+  const hasParts = isBucket(directory) || (action === "read" && !existsSync(path) && existsSync(join(directory, PLAN)))
+  return Effect.map(hasParts ? openParts(file) : openLocalBytes(path, action), (bytes) => new BatchFile(path, bytes))
+}
 
 /** Iterates over the records of a complete file. A record's index is its offset after a restore. */
 export class RecordCursor {
@@ -127,7 +137,7 @@ export class RecordCursor {
   }
 
   /**
-   * Returns a reader positioned at the next record, or undefined after the last record. Throws if a batch is damaged.
+   * Returns a reader positioned at the next record, or undefined if `more` must be asked. Throws if a batch is damaged.
    */
   next(): RecordReader | undefined {
     for (let reader = this.#reader ?? this.#nextBatch(); reader !== undefined; reader = this.#nextBatch()) {
@@ -142,10 +152,15 @@ export class RecordCursor {
     return undefined
   }
 
+  /** Continues after `next` has returned undefined. Returns undefined after the last record. */
+  more(): Effect.Effect<RecordReader | undefined> {
+    return this.#file.retry(() => this.next())
+  }
+
   /** Moves forward until `next()` returns the record with this index. */
   skipTo(index: number): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* (this: RecordCursor) {
-      while (this.index + 1 < index && this.next() !== undefined) {
+      while (this.index + 1 < index && (this.next() ?? (yield* this.more())) !== undefined) {
         if (this.index % RECORDS_PER_TICK === 0) yield* Effect.yieldNow
       }
     })
@@ -154,7 +169,9 @@ export class RecordCursor {
   #nextBatch(): RecordReader | undefined {
     const file = this.#file
     if (file.isAtEnd) return undefined
+    this.#reader = undefined
     const batch = file.read()
+    if (file.needsLoad) return undefined
     if (batch === undefined) throw damaged(file.path, `has an incomplete or corrupt batch at byte ${file.position}`)
     const reader = recordsOf(batch, 0)
     if (!("next" in reader)) throw damaged(file.path, `cannot be decompressed (${reader.message})`)

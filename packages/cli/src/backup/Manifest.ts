@@ -14,11 +14,14 @@ import { FileSystem } from "effect/FileSystem"
 import * as Schema from "effect/Schema"
 import { CliFailure } from "../CliFailure.ts"
 import { orFileFailure } from "../FileAccess.ts"
+import { isBucket, objectPath, readObject, useStore } from "./Bucket.ts"
 import { damaged, replaceFile } from "./Files.ts"
 
 /** Format 2 adds share groups. A backup without any has format 1, so that older releases can restore it. */
 export const FORMAT = 2
 export const MANIFEST = "manifest.json"
+/** The incomplete manifest in a bucket. With the same name, a late upload could replace the complete one. */
+export const PLAN = "plan.json"
 
 const Configs = Schema.Record(Schema.String, Schema.String)
 
@@ -72,36 +75,55 @@ export type Manifest = typeof Manifest.Type
 
 export const sha256Of = (value: unknown): string => createHash("sha256").update(JSON.stringify(value)).digest("hex")
 
+export interface PartitionFile {
+  readonly directory: string
+  readonly name: string
+  readonly path: string
+  /** The prefix of its parts in a bucket. */
+  readonly folder: string
+  readonly saved: SavedPartition
+}
+
+const pathOf = (directory: string, name: string): string => (isBucket(directory) ? objectPath : join)(directory, name)
+
 /**
- * Returns the path of a partition's file. It is named after the topic's position in the manifest, because topic names
+ * Locates a partition's file. It is named after the topic's position in the manifest, because topic names
  * may differ only in case, or be too long for a file name.
  */
-export const fileOf = (directory: string, topicIndex: number, partition: number): string =>
-  join(directory, `${topicIndex}-${partition}.batches`)
+export const fileOf = (directory: string, manifest: Manifest, topicIndex: number, partition: number): PartitionFile => {
+  const { name: topic, partitions } = manifest.topics[topicIndex]!
+  const name = `${topicIndex}-${partition}.batches`
+  // A bucket has no lock, so two backups that start at once must not continue each other's parts.
+  const folder = `${name}.${sha256Of([manifest.startedAt, manifest.clusterId, topic]).slice(0, 8)}/`
+  return { directory, name, path: pathOf(directory, name), folder, saved: partitions[partition]! }
+}
 
 export const hasPolicy = (configs: SavedTopic["configs"], policy: "compact" | "delete"): boolean =>
   configs["cleanup.policy"]?.includes(policy) === true
 
 const formatOf = ({ shareGroups }: Manifest): number => (shareGroups === undefined ? 1 : FORMAT)
 
-export const writeManifest = (directory: string, backup: Manifest): Effect.Effect<void, CliFailure, FileSystem> =>
-  replaceFile(
-    join(directory, MANIFEST),
-    `${JSON.stringify({ format: formatOf(backup), sha256: sha256Of(backup), backup }, null, 2)}\n`
-  )
+export const writeManifest = (directory: string, backup: Manifest): Effect.Effect<void, CliFailure, FileSystem> => {
+  const text = `${JSON.stringify({ format: formatOf(backup), sha256: sha256Of(backup), backup }, null, 2)}\n`
+  return isBucket(directory)
+    ? useStore(directory, (store) => store.put(backup.complete ? MANIFEST : PLAN, [Buffer.from(text)]))
+    : replaceFile(join(directory, MANIFEST), text)
+}
 
 /** Returns undefined if the directory has no manifest. */
 export const readManifest = Effect.fnUntraced(function* (
   directory: string
 ): Effect.fn.Return<Manifest | undefined, CliFailure, FileSystem> {
   const fs = yield* FileSystem
-  const path = join(directory, MANIFEST)
-  const text = yield* fs.readFile(path).pipe(
-    Effect.map(lenientText),
-    Effect.catchReason("PlatformError", "NotFound", () => Effect.undefined),
-    orFileFailure("read", path)
-  )
-  if (text === undefined) return undefined
+  const path = pathOf(directory, MANIFEST)
+  const bytes = isBucket(directory)
+    ? ((yield* readObject(directory, MANIFEST)) ?? (yield* readObject(directory, PLAN)))
+    : yield* fs.readFile(path).pipe(
+        Effect.catchReason("PlatformError", "NotFound", () => Effect.undefined),
+        orFileFailure("read", path)
+      )
+  if (bytes === undefined) return undefined
+  const text = lenientText(bytes)
   const parsed: { readonly format?: unknown; readonly sha256?: unknown; readonly backup?: unknown } | null =
     yield* Effect.try({ try: () => JSON.parse(text), catch: () => damaged(path, "is not valid JSON") })
   const { format, sha256, backup } = parsed ?? {}

@@ -34,33 +34,26 @@ const ACKS_ALL = -1
 const producerIdOf = (target: ProduceTarget, saved: VerifiedPartition): number =>
   2 ** 52 + Number.parseInt(sha256Of([target.topicId, saved.sha256]).slice(0, 13), 16)
 
-/** Yields batches for the cursor's remaining records. A batch uses the codec of its first compressed record. */
-function* batchesFrom(
+/**
+ * Fills the builder, starting with the cursor's current record. Returns the first record that does not fit, and the codec
+ * of the first compressed record.
+ */
+const fillBatch = Effect.fnUntraced(function* (
+  builder: BatchBuilder,
   cursor: RecordCursor,
-  producerId: number,
+  first: RecordReader,
   bytesMax: number
-): Generator<{ readonly bytes: Uint8Array; readonly baseOffset: number; readonly count: number }> {
-  const builder = new BatchBuilder()
-  let record = cursor.next()
-  while (record !== undefined) {
-    const baseOffset = cursor.index
-    let codec: Codec = Codec.NONE
-    builder.reset()
-    do {
-      if (codec === Codec.NONE) codec = cursor.codec
-      builder.appendEncoded(record.timestamp, record.content())
-      record = cursor.next()
-    } while (record !== undefined && builder.sizeInBytes + record.sizeInBytes <= bytesMax)
-    const bytes = builder.finish({
-      codec,
-      compress,
-      producerId,
-      producerEpoch: 0,
-      baseSequence: baseOffset % SEQUENCES
-    })
-    yield { bytes, baseOffset, count: builder.count }
-  }
-}
+): Effect.fn.Return<{ readonly codec: Codec; readonly next: RecordReader | undefined }> {
+  let next: RecordReader | undefined = first
+  let codec: Codec = Codec.NONE
+  builder.reset()
+  do {
+    if (codec === Codec.NONE) codec = cursor.codec
+    builder.appendEncoded(next.timestamp, next.content())
+    next = cursor.next() ?? (yield* cursor.more())
+  } while (next !== undefined && builder.sizeInBytes + next.sizeInBytes <= bytesMax)
+  return { codec, next }
+})
 
 export const writePartition = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -73,10 +66,21 @@ export const writePartition = Effect.fnUntraced(function* (
   const { topic, partition } = target
   progress.advance(offset)
   if (offset === saved.records) return
-  const cursor = new RecordCursor(yield* openBatchFile(saved.path, "read"), saved.startOffset)
+  const cursor = new RecordCursor(yield* openBatchFile(saved.file, "read"), saved.startOffset)
   yield* cursor.skipTo(offset)
-  const batches = batchesFrom(cursor, producerIdOf(target, saved), Math.min(messageBytesMax, BATCH_BYTES_MAX))
-  for (const { bytes, baseOffset, count } of batches) {
+  const producerId = producerIdOf(target, saved)
+  const builder = new BatchBuilder()
+  for (let record = cursor.next() ?? (yield* cursor.more()); record !== undefined; ) {
+    const baseOffset = cursor.index
+    const { codec, next } = yield* fillBatch(builder, cursor, record, Math.min(messageBytesMax, BATCH_BYTES_MAX))
+    record = next
+    const bytes = builder.finish({
+      codec,
+      compress,
+      producerId,
+      producerEpoch: 0,
+      baseSequence: baseOffset % SEQUENCES
+    })
     const appended = yield* client.atLeader(topic, partition, (connection) =>
       Effect.flatMap(produceLane(connection, target, ACKS_ALL, client.timeoutMs), (lane) => lane.produce(bytes))
     )
@@ -88,10 +92,10 @@ export const writePartition = Effect.fnUntraced(function* (
         )
       )
     }
-    progress.advance(count)
+    progress.advance(builder.count)
   }
   if (cursor.index + 1 !== saved.records) {
-    return yield* Effect.fail(new CliFailure(`${saved.path} has changed since it was verified.`))
+    return yield* Effect.fail(new CliFailure(`${saved.file.path} has changed since it was verified.`))
   }
 }, Effect.scoped)
 
@@ -103,7 +107,7 @@ export const countEqual = Effect.fnUntraced(function* (
   { startOffset, endOffset }: { readonly startOffset: number; readonly endOffset: number },
   progress: Progress
 ): Effect.fn.Return<number | undefined, ClientError, Scope.Scope> {
-  const cursor = new RecordCursor(yield* openBatchFile(saved.path, "read"), saved.startOffset)
+  const cursor = new RecordCursor(yield* openBatchFile(saved.file, "read"), saved.startOffset)
   let count = 0
   for (let offset = startOffset; offset < endOffset; ) {
     const { batches, nextOffset } = yield* fetchBatches(client, target, offset, endOffset)
@@ -113,7 +117,7 @@ export const countEqual = Effect.fnUntraced(function* (
       while (found.next()) {
         if (found.offset < offset) continue
         if (cursor.index + 1 < found.offset) yield* cursor.skipTo(found.offset)
-        const expected = cursor.next()
+        const expected = cursor.next() ?? (yield* cursor.more())
         if (expected === undefined || !isSameRecord(expected, found)) return undefined
         count++
       }

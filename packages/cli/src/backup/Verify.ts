@@ -12,6 +12,7 @@ import {
   fileOf,
   MANIFEST,
   type Manifest,
+  type PartitionFile,
   readManifest,
   type SavedOffset,
   type SavedPartition,
@@ -20,7 +21,7 @@ import {
 import type { Progress } from "./Progress.ts"
 
 export interface VerifiedPartition extends SavedPartition {
-  readonly path: string
+  readonly file: PartitionFile
   readonly records: number
   /** Infinity if no record has a timestamp. */
   readonly oldestTimestamp: number
@@ -60,11 +61,10 @@ export const verifyTopics = Effect.fnUntraced(function* (
   )
   const offsets = Map.groupBy(manifest.offsets, ({ topic, partition }) => `${topic}/${partition}`)
   return yield* Effect.forEach(chosen, ([topicIndex, topic]) =>
-    Effect.forEach(topic.partitions, (saved, partition) =>
+    Effect.forEach(topic.partitions, (_, partition) =>
       Effect.scoped(
         verifyPartition(
-          fileOf(directory, topicIndex, partition),
-          saved,
+          fileOf(directory, manifest, topicIndex, partition),
           offsets.get(`${topic.name}/${partition}`) ?? [],
           progress
         )
@@ -74,18 +74,20 @@ export const verifyTopics = Effect.fnUntraced(function* (
 })
 
 const verifyPartition = Effect.fnUntraced(function* (
-  path: string,
-  saved: SavedPartition,
+  location: PartitionFile,
   committed: ReadonlyArray<SavedOffset>,
   progress: Progress
 ): Effect.fn.Return<VerifiedPartition, CliFailure, Scope.Scope> {
-  const file = yield* openBatchFile(path, "read")
+  const { path, saved } = location
+  const file = yield* openBatchFile(location, "read")
   const cursor = new RecordCursor(file, saved.startOffset)
   const pending = committed.toSorted((a, b) => b.offset - a.offset)
   const offsets: Array<SavedOffset> = []
   let oldestTimestamp = Number.POSITIVE_INFINITY
   let reported = saved.startOffset
-  for (let record = cursor.next(); record !== undefined; record = cursor.next()) {
+  for (;;) {
+    const record = cursor.next() ?? (yield* cursor.more())
+    if (record === undefined) break
     // A group continues with the first record at or after its committed offset.
     while (pending.length > 0 && pending.at(-1)!.offset <= record.offset)
       offsets.push({ ...pending.pop()!, offset: cursor.index })
@@ -100,7 +102,7 @@ const verifyPartition = Effect.fnUntraced(function* (
   const records = cursor.index + 1
   return {
     ...saved,
-    path,
+    file: location,
     records,
     oldestTimestamp,
     offsets: [...offsets, ...pending.map((one) => ({ ...one, offset: records }))]

@@ -1,6 +1,7 @@
 import {
   appendFileSync,
   cpSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -9,7 +10,7 @@ import {
   writeFileSync
 } from "node:fs"
 import { tmpdir } from "node:os"
-import { join } from "node:path"
+import { dirname, join } from "node:path"
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import { readPartition } from "@chronik-effect/client/Fetch.ts"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
@@ -20,6 +21,8 @@ import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, type Scope } from "effect"
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest"
+import { sendError } from "../../../../test/archive/stores/Endpoint.ts"
+import { type S3Server, startS3Server } from "../../../../test/archive/stores/S3Server.ts"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
 import { Progress } from "../../src/backup/Progress.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
@@ -385,5 +388,76 @@ describe("restore", () => {
     expect((await restore("busy")).stderr).toContain("Group busy has active members")
     expect(await topicsOf(target)).not.toContain("busy")
     expect(await restore("busy", "--skip-groups")).toMatchObject({ code: 0 })
+  })
+})
+
+describe("in a bucket", () => {
+  let s3: S3Server
+  beforeAll(async () => {
+    s3 = Object.assign(await startS3Server(), { pageObjects: 2 })
+    for (const [name, value] of Object.entries(s3.environment)) vi.stubEnv(name, value)
+    await create(source, "far", {}, 2)
+    for (const one of large(16)) await write(source, "far", [one])
+    expect(await upload("whole")).toMatchObject({ code: 0, stderr: "" })
+    return () => s3.close().then(vi.unstubAllEnvs)
+  })
+  afterEach(() => {
+    s3.intercept = undefined
+  })
+  const upload = (prefix: string) =>
+    commandLine("backup", s3.location(prefix), "--topic", "far", "-b", source.bootstrap)
+  const download = (prefix: string, ...flags: ReadonlyArray<string>) =>
+    commandLine("restore", s3.location(prefix), ...flags, "-b", target.bootstrap)
+  const partsOf = (prefix: string) => [...s3.objects.keys()].filter((key) => key.startsWith(`${prefix}/0-0`))
+  const uploadOnePart = async (prefix: string) => {
+    s3.intercept = (_, response, proceed) => (partsOf(prefix).length > 0 ? sendError(response, 507, "Full") : proceed())
+    expect((await upload(prefix)).stderr).toMatch(/Free some space.*again to resume/s)
+    s3.intercept = undefined
+  }
+
+  it("resumes both commands, and ignores a late upload of the killed backup", async () => {
+    await uploadOnePart("resumed")
+    expect((await download("resumed")).stderr).toContain("is incomplete")
+    s3.requests.length = 0
+    expect(await upload("resumed")).toMatchObject({ code: 0 })
+    const [first = "", second = ""] = partsOf("resumed")
+    expect(s3.requests.filter(({ url }) => url?.endsWith(first)).map(({ method }) => method)).toEqual(["GET"])
+    s3.objects.set(second.replace(/\w+$/, "f".repeat(24)), s3.objects.get(first)!)
+    interruptIn("Restoring")
+    expect(await download("resumed")).toMatchObject({ code: 130 })
+    expect(await download("resumed")).toMatchObject({ code: 0 })
+    expect(await contentOf(target, "far")).toEqual(await contentOf(source, "far"))
+    expect((await download("resumed")).stdout).toContain("already had 16")
+  })
+
+  it("restores a backup that another tool has uploaded or downloaded", async () => {
+    await backup("far")
+    for (const name of readdirSync(join(folder, "far")))
+      s3.objects.set(`up/${name}`, readFileSync(join(folder, "far", name)))
+    expect((await download("up", "--verify-only")).stdout).toContain("intact: 16 records")
+    for (const [key, bytes] of [...s3.objects].filter(([key]) => key.startsWith("whole/"))) {
+      mkdirSync(dirname(join(folder, "down", key)), { recursive: true })
+      writeFileSync(join(folder, "down", key), bytes)
+    }
+    expect((await restore("down/whole", "--verify-only")).stdout).toContain("intact: 16 records")
+  })
+
+  it("rejects a prefix that is in use", async () => {
+    expect((await upload("whole")).stderr).toContain("already holds a complete backup")
+    expect((await upload("")).stderr).toContain("is not empty and contains no backup. Choose a new prefix.")
+    s3.intercept = (_request, _response, proceed) => {
+      if (s3.objects.has("raced/plan.json")) s3.objects.set("raced/plan.json", s3.objects.get("whole/plan.json")!)
+      proceed()
+    }
+    expect((await upload("raced")).stderr).toContain("Another process has written")
+  })
+
+  it("finds a damaged or missing part", async () => {
+    await uploadOnePart("bad")
+    for (const prefix of ["bad", "whole"]) s3.objects.get(partsOf(prefix)[0]!)![1_000]! ^= 1
+    expect((await upload("bad")).stderr).toContain("is damaged. Delete all objects there")
+    expect((await download("whole", "--verify-only")).stderr).toContain("corrupt batch at byte 0")
+    s3.objects.delete(partsOf("whole")[0]!)
+    expect((await download("whole", "--verify-only")).stderr).toMatch(/The backup is damaged: s3:.* is missing/)
   })
 })

@@ -103,7 +103,8 @@ const run = (
       // A server can respond before it has read the whole body.
       end(request.writableEnded)
       countGarbage(2 * bytes)
-      resume(Effect.succeed({ status, headers, body: Buffer.concat(chunks.splice(0)) }))
+      // The agent takes the connection back in the next tick.
+      process.nextTick(resume, Effect.succeed({ status, headers, body: Buffer.concat(chunks.splice(0)) }))
     })
     if (Number(headers["content-length"]) > bytesMax) fail("oversized")
   })

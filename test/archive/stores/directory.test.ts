@@ -1,0 +1,81 @@
+import * as fs from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
+import { inTurn, ObjectFiles } from "@chronik-effect/server/io/ObjectFiles.ts"
+import { Effect } from "effect"
+import { beforeEach, expect, it } from "vitest"
+
+const run = Effect.runPromise
+const open = (path: string) => run(Effect.scoped(openStore(path, {})))
+let root: string
+beforeEach(() => {
+  root = fs.mkdtempSync(join(tmpdir(), "chronik-objects-"))
+  return () => fs.rmSync(root, { recursive: true })
+})
+
+it.skipIf(process.platform === "win32")("creates private files, and only inside its directory", async () => {
+  const store = await open(join(root, "new"))
+  await run(store.put("a/b", []))
+  expect(["", "a", "a/b"].map((name) => fs.statSync(join(root, "new", name)).mode & 0o777)).toEqual([
+    0o700, 0o700, 0o600
+  ])
+  for (const call of [
+    store.put("../x", []),
+    store.get("a/../../x"),
+    store.list("../"),
+    store.remove(["a/b", "../x"])
+  ]) {
+    await expect(run<unknown, unknown>(call)).rejects.toThrow("is not a valid name")
+  }
+  await expect(run((await open(join(root, "new/a/b"))).list(""))).rejects.toThrow("Use the path of a directory")
+})
+
+it("removes what killed and interrupted writes leave, but not the file of a running write", async () => {
+  const [killed, running] = ["a".repeat(36), "b".repeat(36)]
+  const folder = join(root, ".incomplete")
+  fs.mkdirSync(folder)
+  for (const name of [killed, running]) fs.writeFileSync(join(folder, name), "")
+  fs.utimesSync(join(folder, killed), 1, 1)
+  const files = new ObjectFiles(root)
+  await expect(files.write("k", [Uint8Array.of(1)], AbortSignal.abort())).rejects.toThrow("aborted")
+  expect(fs.readdirSync(folder)).toEqual([running])
+  expect(await files.list("", "", 10)).toEqual([])
+})
+
+it("sees its own changes and those of others in a large folder", async () => {
+  const store = await open(root)
+  await run(store.put("j/1000", []))
+  for (let index = 1_001; index < 3_000; index++) fs.writeFileSync(join(root, `j/${index}`), "")
+  const last = async () => (await run(store.list("j/", "j/2998"))).objects.map(({ key }) => key.slice(2)).join()
+  expect(await last()).toBe("2999")
+  await run(store.put("j/4", []))
+  expect(await last()).toBe("2999,4")
+  fs.writeFileSync(join(root, "j/5"), "")
+  // The file system's clock may not have ticked.
+  fs.utimesSync(join(root, "j"), 1, 1)
+  await run(store.put("j/6", []))
+  expect(await last()).toBe("2999,4,5,6")
+  fs.renameSync(join(root, "j/5"), join(root, "j/7"))
+  fs.utimesSync(join(root, "j"), 2, 2)
+  expect(await last()).toBe("2999,4,6,7")
+  expect(await run(store.list("j/"))).toMatchObject({ hasMore: true, objects: { length: 1_000, 0: { key: "j/1000" } } })
+})
+
+it("leaves at most two calls in a hung mount, even if their callers give up", async () => {
+  const mount = Promise.withResolvers<void>()
+  const started: Array<number> = []
+  const calls = [0, 1, 2, 3].map((index) => {
+    const caller = new AbortController()
+    const call = inTurn(caller.signal, () => {
+      started.push(index)
+      return mount.promise
+    })
+    if (index < 3) caller.abort()
+    return call
+  })
+  const whileHung = [...started]
+  mount.resolve()
+  await Promise.allSettled(calls)
+  expect([whileHung.join(), started.join()]).toEqual(["0,1", "0,1,3"])
+})
