@@ -41,7 +41,7 @@ const describe = (timelines: Timelines): string =>
   timelines
     .map(({ id, clusterId, parent, oldest, newest }) => {
       const range = oldest && newest ? `${timeText(oldest.timeMs)} to ${timeText(newest.timeMs)}` : "no point"
-      return `${id} (cluster ${clusterId}, ${range}${parent === undefined ? "" : `, restored from ${parent}`})`
+      return `${id} (cluster ${clusterId}, ${range}${parent === undefined ? "" : `, continues ${parent}`})`
     })
     .join("; ")
 

@@ -1,0 +1,83 @@
+import { mkdtempDisposableSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { startStandalone } from "@chronik-effect/server/Standalone.ts"
+import { expect, it, onTestFinished, vi } from "vitest"
+import { commandLine } from "./CommandLine.ts"
+
+async function start(values: Partial<NodeConfigValues>) {
+  const node = await startStandalone({
+    ...defaultNodeConfig,
+    kafkaPort: 0,
+    admin: { host: "127.0.0.1", port: 0, exactly: true },
+    logLevel: "none",
+    broker: new Map([["archive.lag.max.ms", "3600000"]]),
+    ...values
+  })
+  const admin = `127.0.0.1:${node.report.admin!.port}`
+  const http = (path: string, init?: RequestInit) => fetch(`http://${admin}/${path}`, init)
+  return {
+    http,
+    kafka: (line: string) => commandLine(...line.split(" "), "-b", node.bootstrap),
+    archive: (...words: Array<string>) => commandLine("archive", ...words, "--admin", admin),
+    metric: async (name: string) =>
+      Number(new RegExp(`^chronik_archive_${name} (.*)`, "m").exec(await (await http("metrics")).text())?.[1]),
+    [Symbol.asyncDispose]: node.close
+  }
+}
+
+const failsWith = (stream: "stdout" | "stderr", text: string) => ({ code: 1, [stream]: expect.stringContaining(text) })
+
+it("shows an archive that works, fails, is forgotten, is turned off and is damaged", async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-archive-"))
+  const [dataDir, archive] = [join(folder.path, "data"), join(folder.path, "archive")]
+  {
+    await using node = await start({ dataDir, archive })
+    await node.kafka("topic create orders")
+    const body = JSON.stringify({ topic: "orders", records: [{ value: "a" }] })
+    await node.http("api/Produce", { method: "POST", headers: { "content-type": "application/json" }, body })
+    expect((await node.archive("sync")).stdout).toContain("is up to date")
+    expect(JSON.parse((await node.archive("status", "--json")).stdout)).toMatchObject({ current: true, problems: [] })
+    expect((await node.kafka("doctor")).stdout).toMatch(/ok +The archive .* behind/)
+
+    renameSync(archive, `${archive}.away`)
+    writeFileSync(archive, "")
+    await node.kafka("topic create later")
+    expect(await node.archive("sync")).toMatchObject(failsWith("stderr", "Use the path of a directory"))
+    await expect.poll(() => node.kafka("doctor")).toMatchObject(failsWith("stdout", "Use the path of a directory"))
+    expect((await node.archive("status")).code).toBe(1)
+    const lag = await node.metric("lag_seconds")
+    await expect.poll(() => node.metric("lag_seconds")).toBeGreaterThan(lag)
+    expect(await node.metric("problems")).toBe(1)
+    for (const probe of ["health", "ready", "caught-up"]) expect((await node.http(probe)).status).toBe(200)
+    expect((await node.kafka("cluster status")).code).toBe(0)
+  }
+  rmSync(archive)
+  renameSync(`${archive}.away`, archive)
+  {
+    await using node = await start({ dataDir })
+    expect(await node.kafka("doctor")).toMatchObject(failsWith("stdout", "no node runs with --archive"))
+    expect(await node.metric("enabled")).toBe(0)
+  }
+  {
+    await using node = await start({ dataDir, isArchiveOff: true })
+    expect((await node.kafka("doctor")).code).toBe(0)
+    expect(await node.archive("status")).toMatchObject(failsWith("stderr", "has no archive"))
+  }
+  const { point } = JSON.parse((await commandLine("archive", "status", archive, "--json")).stdout)
+  expect(point.topics).toMatchObject([{ name: "orders", partitions: 1 }])
+  expect((await commandLine("archive", "verify", archive, "--at", point.time)).code).toBe(0)
+  const packs = join(archive, point.timeline, "packs")
+  for (const name of readdirSync(packs)) truncateSync(join(packs, name), 9)
+  expect(await commandLine("archive", "verify", archive)).toMatchObject(failsWith("stdout", "0 to 0 of orders-0"))
+})
+
+it("does not start without credentials", async () => {
+  vi.stubEnv("AWS_ACCESS_KEY_ID", "")
+  vi.stubEnv("UV_THREADPOOL_SIZE", "4")
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const line = "serve --ephemeral --kafka-port 0 --admin-port off --archive s3://b?endpoint=http://127.0.0.1:0"
+  const stderr = expect.stringContaining("Cannot use --archive. The bucket b needs an access key")
+  expect(await commandLine(...line.split(" "))).toMatchObject({ code: 2, stderr })
+})
