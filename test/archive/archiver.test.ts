@@ -1,6 +1,8 @@
 /** The archiver on one node. The names cite the reports of other brokers' faults that a test guards against. */
+
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { MERGE_INTERVAL } from "@chronik-effect/core/archive/MergePlan.ts"
+import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
 import { sweep } from "@chronik-effect/server/archive/Sweeper.ts"
 import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
@@ -42,9 +44,9 @@ const setUp = async (topicConfigs = {}, partitions = 1, configs = {}) => {
 }
 
 describe("a round", () => {
-  test("makes the same requests for 1 and 200 partitions", async () => {
-    await using node = await setUp({}, 200)
-    for (const count of [1, 200]) {
+  test("makes the same requests for 1 and 300 partitions", async () => {
+    await using node = await setUp({}, 300)
+    for (const count of [1, 300]) {
       for (let partition = 0; partition < count; partition++) await node.write(node.topic, "a", { partition })
       node.store.requests.length = 0
       await node.sync()
@@ -53,7 +55,7 @@ describe("a round", () => {
       ).toEqual(["packs", "journal"])
       expect(node.store.requests.length).toBeLessThanOrEqual(5)
     }
-    expect(await archived(node.store, node.topic, 199)).toEqual(["0 a"])
+    expect(await archived(node.store, node.topic, 299)).toEqual(["0 a"])
   })
 
   test("runs before a shutdown, and uploads nothing after a restart (KAFKA-15351)", async () => {
@@ -205,7 +207,7 @@ describe("a compacted log", () => {
 })
 
 describe("a failing store", () => {
-  test("that hangs delays no producer, transaction or consumer", async () => {
+  test("that hangs delays no producer, transaction or consumer, and shows in trace", async () => {
     await using node = await setUp()
     const [reached, open] = [Latch.makeUnsafe(), Latch.makeUnsafe()]
     node.store.fault = ({ operation }, perform) =>
@@ -218,6 +220,11 @@ describe("a failing store", () => {
     await client.send(node.topic, "b")
     await client.end(true)
     await expect.poll(() => committedValues(node.peer, node.topic)).toEqual(["a", "b"])
+    const { InFlight } = await run(Effect.provide(inFlightHandlers, node.services))
+    expect((await run(InFlight({}))).requests.map(({ heldBy, waitsFor }) => `${heldBy}: ${waitsFor}`).sort()).toEqual([
+      "archive uploader: s3://memory has not stored a pack",
+      "archiver: s3://memory lacks the next restore point"
+    ])
     open.openUnsafe()
     await syncing
     expect(await node.read()).toEqual(["0 a"])

@@ -21,16 +21,19 @@ export const bytesOf = (extents: ReadonlyArray<Extent>): number => extents.reduc
 export const isContiguous = ({ startOffset, extents }: ArchivedLog): boolean =>
   extents.every(({ baseOffset }, i) => (i === 0 ? baseOffset <= startOffset : baseOffset === extents[i - 1]!.endOffset))
 
+/** Most changes only append, so the extents before the first new one are not examined. */
 export const applyChange = (log: ArchivedLog, { replaces, ...change }: LogChange): ArchivedLog => {
-  const extents: Array<Extent> = []
+  const [older, added] = [replaces === true ? [] : log.extents, change.extents]
+  const kept = older.findLastIndex(({ endOffset }) => endOffset <= (added[0]?.baseOffset ?? endOffset)) + 1
+  const merged: Array<Extent> = []
   let next = 0
-  for (const old of replaces === true ? [] : log.extents) {
-    while (next < change.extents.length && change.extents[next]!.baseOffset < old.endOffset)
-      extents.push(change.extents[next++]!)
-    if ((extents.at(-1)?.endOffset ?? 0) <= old.baseOffset) extents.push(old)
+  for (const old of older.slice(kept)) {
+    while (next < added.length && added[next]!.baseOffset < old.endOffset) merged.push(added[next++]!)
+    if (merged.at(-1)!.endOffset <= old.baseOffset) merged.push(old)
   }
-  const all = extents.concat(change.extents.slice(next))
-  return { ...change, extents: all.filter(({ endOffset }) => endOffset > change.startOffset) }
+  const all = older.slice(0, kept).concat(merged, added.slice(next))
+  const first = all.findIndex(({ endOffset }) => endOffset > change.startOffset)
+  return { ...change, extents: first < 0 ? [] : all.slice(first) }
 }
 
 export class Catalog {

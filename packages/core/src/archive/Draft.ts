@@ -169,8 +169,12 @@ export class Draft {
   entry(sequence: number): Pick<Entry, "logs" | "packsFrom"> {
     const logs = Array.from(this.#changed.values(), (log): LogChange => {
       assert(isContiguous(log), "an archived log must have no gaps")
-      const known = new Set(this.#catalog.log(log).extents)
-      const extents = log.extents.filter((extent) => !known.has(extent))
+      const known = this.#catalog.log(log).extents
+      let at = 0
+      const extents = log.extents.filter((extent) => {
+        while (at < known.length && known[at]!.endOffset < extent.endOffset) at++
+        return known[at] !== extent
+      })
       return { ...log, extents, ...(extents.length === log.extents.length && { replaces: true }) }
     })
     let packsFrom = sequence + 1

@@ -12,6 +12,8 @@ export interface ArchiveService {
   readonly sync: Effect.Effect<ArchiveStatus, string>
   /** Tries `sync` for a few seconds, and warns if it fails. */
   readonly beforeShutdown: Effect.Effect<unknown>
+  /** Returns the unfinished work of this node's archiver and uploader. */
+  readonly inFlight: () => ReadonlyArray<{ readonly heldBy: string; readonly waitsFor: string; readonly ageMs: number }>
   /** This node's totals since its start. */
   readonly totals: { readonly requests: number; readonly failedRequests: number; readonly uploadedBytes: number }
 }

@@ -78,7 +78,6 @@ const startSweeper = Effect.fnUntraced(function* (
   yield* supervise({ name: "archive sweeper", part: "archive", waits, restart: withBackoff }, sweeping)
 })
 
-/** Returns the function that calls any node. */
 const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participant: Participant) {
   const { nodeId, restore } = yield* NodeConfig
   const has = (variable: string) => parts.metadata.image().variables.has(variable)
@@ -104,7 +103,12 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
   yield* parts.metadata.shared?.watchLeader({ tell: () => actor.tell({}) }) ?? Effect.void
   yield* startSweeper(parts, archiver)
   actor.tell({})
-  return call
+  const inFlight = () =>
+    [actor, uploader].flatMap(({ name: heldBy, behavior }) => {
+      const waitsFor = behavior.waitsFor?.()
+      return waitsFor === undefined ? [] : [{ heldBy, waitsFor, ageMs: behavior.waitingMicros!()! / 1_000 }]
+    })
+  return { call, inFlight }
 })
 
 /** Until an archiver reports, the status comes from the metadata. */
@@ -151,7 +155,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   const cleaner = yield* LogCleaner
   cleaner.limitTo(participant.compactionLimit)
   const status = statusOf(parts, participant)
-  const call = yield* startActors(parts, participant)
+  const { call, inFlight } = yield* startActors(parts, participant)
   const sync = Effect.suspend(() => call(metadata.shared?.log.leader()?.node ?? nodeId, "ArchiveSync", {})).pipe(
     Effect.mapError(({ message }) => `The controller is unavailable or runs without --archive: ${message}.`),
     Effect.flatMap((problem) => (problem === null ? Effect.sync(status) : Effect.fail(problem)))
@@ -163,7 +167,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   // A cluster node does this earlier, while it still leads its partitions.
   if (metadata.shared === undefined)
     yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? beforeShutdown : Effect.void))
-  return { status, sync, totals, beforeShutdown } satisfies ArchiveService
+  return { status, sync, totals, beforeShutdown, inFlight } satisfies ArchiveService
 })
 
 export const layerArchive = (location: string, replacement: ObjectStore | undefined) =>

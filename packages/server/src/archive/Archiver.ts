@@ -40,7 +40,8 @@ export class Archiver implements Behavior<ArchiverMessage> {
   readonly #parts: Parts
   readonly #replies: Array<Deferred.Deferred<string | null>> = []
   #rounds: Rounds | undefined
-  #waitsFor: string | undefined
+  /** The start of the oldest round whose records are not all archived. */
+  #waitingSinceMs: number | undefined
   #failures = 0
   #warnedMs: number | undefined
 
@@ -64,7 +65,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
     alarm.stop()
     if (metadata.shared?.log.leads() === false || isUnfinished) {
       this.#rounds = undefined
-      this.#waitsFor = undefined
+      this.#waitingSinceMs = undefined
       this.#reply(isUnfinished ? "The cluster is still being restored." : new Unconfirmed().message)
       return void alarm.set(dueMs)
     }
@@ -89,14 +90,18 @@ export class Archiver implements Behavior<ArchiverMessage> {
   }
 
   waitsFor(): string | undefined {
-    return this.#waitsFor
+    return this.#waitingSinceMs === undefined ? undefined : `${this.#parts.store.location} lacks the next restore point`
+  }
+
+  waitingMicros(): number {
+    return (this.#parts.nowMs() - (this.#waitingSinceMs ?? this.#parts.nowMs())) * 1_000
   }
 
   *#round(): Effect.fn.Return<RoundResult> {
-    const { metadata, call, nodeId, nowMs, wallMs, store } = this.#parts
+    const { metadata, call, nodeId, nowMs, wallMs } = this.#parts
     const nodes = new Nodes(randomId(), metadata, call)
     const [startedMs, pollStartMs] = [wallMs(), nowMs()]
-    this.#waitsFor = `the next restore point is not in ${store.location} yet`
+    this.#waitingSinceMs ??= pollStartMs
     const fingerprint = yield* nodes.poll(nodeId)
     const pollMs = nowMs() - pollStartMs
     const report = (result: RoundResult) =>
@@ -118,7 +123,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
         ({ message }) => Effect.logWarning(`The archive's checkpoint will be retried. ${message}`)
       )
     }
-    if (result.problem === null) this.#waitsFor = undefined
+    if (result.problem === null) this.#waitingSinceMs = undefined
     if (isFinal) this.#reply(result.problem)
     return result
   }

@@ -8,7 +8,6 @@ import {
   type EntryKind,
   type EntryName,
   formatEntryName,
-  keyOf,
   NO_PARENT,
   parseEntryName,
   TIMELINES
@@ -17,7 +16,7 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Effect, Equal } from "effect"
 import { ArchiveError, putDocument } from "../client/archive/Documents.ts"
-import { type LoadedCatalog, loadCatalog, readEntry, readTimelines } from "../client/archive/Journal.ts"
+import { type LoadedCatalog, loadCatalog, readEntry, readTimelines, writeEntry } from "../client/archive/Journal.ts"
 import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import {
@@ -98,7 +97,7 @@ export class JournalWriter {
     const [writer, parent] = [ownership.writers.at(-1)!, this.head?.id ?? NO_PARENT]
     const name = formatEntryName({ sequence, timeMs, kind, writer, id: randomId(), parent })
     const entry = { name, ...(!this.hasState(state) && { state }), ...this.draft.entry(sequence) }
-    yield* putDocument(store, keyOf(this.timeline.id, "journal", name), entry)
+    yield* writeEntry(store, this.timeline.id, "journal", entry)
     this.ownership = yield* commitOwnership(metadata, ownership, {
       ...ownership,
       head: name,
@@ -113,12 +112,7 @@ export class JournalWriter {
     const { head } = this
     const { state, logs, packsFrom } = this.catalog
     const name = formatEntryName(head!)
-    yield* putDocument(this.#parts.store, keyOf(this.timeline.id, "checkpoints", name), {
-      name,
-      state,
-      packsFrom,
-      logs
-    })
+    yield* writeEntry(this.#parts.store, this.timeline.id, "checkpoints", { name, state, packsFrom, logs })
     this.checkpoint = head
     this.lost.entries = false
   }

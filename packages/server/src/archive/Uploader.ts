@@ -35,6 +35,7 @@ export class Uploader implements Behavior<UploadMessage> {
   /** Reused unless they are garbage collected first, because touching fresh memory costs more than filling it. */
   readonly #buffers: Array<WeakRef<Uint8Array>> = []
   #current: UploadMessage | undefined
+  #startedMs = 0
   /** The timeline that this node has seen in its own store. */
   #timeline: string | undefined
 
@@ -46,6 +47,7 @@ export class Uploader implements Behavior<UploadMessage> {
 
   receive(message: UploadMessage): undefined {
     this.#current = message
+    this.#startedMs = this.#nowMs()
   }
 
   afterRound(): Effect.Effect<unknown> {
@@ -72,6 +74,10 @@ export class Uploader implements Behavior<UploadMessage> {
 
   waitsFor(): string | undefined {
     return this.#current && `${this.#store.location} has not stored a pack`
+  }
+
+  waitingMicros(): number {
+    return (this.#nowMs() - this.#startedMs) * 1_000
   }
 
   /** A pack's extents enter the results only after all earlier packs are stored, so a failure leaves no gap. */

@@ -10,6 +10,7 @@ import type { InFlightNode, InFlightRequest } from "@chronik-effect/core/admin/T
 import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { Effect } from "effect"
+import { Archive } from "../../archive/Archive.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
@@ -25,6 +26,17 @@ import { indexByLogId } from "./PartitionIndex.ts"
 const LIMIT = 20
 const TIMEOUT_MS = 1_000
 const TIMEOUT_MS_MAX = 20_000
+
+const ARCHIVE_WORK = {
+  api: "Archive",
+  clientId: null,
+  correlationId: -1,
+  topic: null,
+  partition: null,
+  stage: "upload",
+  nodes: [],
+  intended: false
+}
 
 const checkRange = (name: string, value: number, min: number, max: number): Effect.Effect<void, InvalidInput> =>
   value >= min && value <= max
@@ -46,6 +58,7 @@ const makeOwnInFlight = Effect.gen(function* () {
   const listener = yield* KafkaListener
   const byLogId = indexByLogId(yield* Partitions)
   const wal = yield* Wal
+  const archive = yield* Archive
   return Effect.fnUntraced(function* ({ api, topic, clientId, limit = LIMIT }: Input<"InFlight">) {
     const key = yield* keyOf(api)
     yield* checkRange("limit", limit, 0, IN_FLIGHT_MAX)
@@ -79,8 +92,9 @@ const makeOwnInFlight = Effect.gen(function* () {
         intended: request.isLongPoll
       }
     })
+    const uploads = (api ?? topic ?? clientId) === undefined && limit > 0 ? (archive?.inFlight() ?? []) : []
     const own: OwnInFlight = {
-      requests,
+      requests: [...requests, ...uploads.map((work) => ({ ...ARCHIVE_WORK, node, ...work }))],
       omitted: matching.length - requests.length,
       fsyncMs: wal.stats().waitingMicros / 1_000
     }

@@ -18,6 +18,7 @@ export class ArchiveError extends Data.TaggedError("ArchiveError")<{
   readonly message: string
 }> {}
 
+const NEWLINE = 10
 const DOCUMENT_BYTES_MAX = 500 * 1024 * 1024
 
 export const damaged = (store: ObjectStore, key: string, problem: string): ArchiveError =>
@@ -32,31 +33,58 @@ export const getExisting = (
     error.reason === "missing" ? damaged(store, key, "is missing") : error
   )
 
-export const putDocument = (store: ObjectStore, key: string, document: object): Effect.Effect<void, StoreError> =>
-  Effect.suspend(() => {
-    const json = new TextEncoder().encode(JSON.stringify({ format: ARCHIVE_FORMAT, ...document }))
-    assert(json.length <= DOCUMENT_BYTES_MAX, "an archive must contain only documents that can be read")
-    return store.put(key, [compress(Codec.GZIP, json, 1)])
-  })
+/** `rest` follows in lines of its own. Each line is a gzip member, so that a large document never blocks the event loop. */
+export const putDocument = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  key: string,
+  document: object,
+  rest: ReadonlyArray<object> = []
+): Effect.fn.Return<void, StoreError> {
+  const members: Array<Uint8Array> = []
+  let bytes = 0
+  for (const line of [{ format: ARCHIVE_FORMAT, lines: 1 + rest.length, ...document }, ...rest]) {
+    if (members.length > 0) yield* Effect.yieldNow
+    const json = new TextEncoder().encode(`${JSON.stringify(line)}\n`)
+    bytes += json.length
+    members.push(compress(Codec.GZIP, json, 1))
+  }
+  assert(bytes <= DOCUMENT_BYTES_MAX, "an archive must contain only documents that can be read")
+  yield* store.put(key, members)
+})
 
 const parseJson = Schema.decodeUnknownEffect(Schema.fromJsonString(Schema.Unknown))
-const decodeFormat = Schema.decodeUnknownEffect(Schema.Struct({ format: Schema.Int }))
+const decodeFormat = Schema.decodeUnknownEffect(
+  Schema.Struct({ format: Schema.Int, lines: Schema.optionalKey(Schema.Int) })
+)
 
+const linesOf = (text: Uint8Array): ReadonlyArray<Uint8Array> => {
+  const lines: Array<Uint8Array> = []
+  for (let start = 0; start < text.length; start += lines.at(-1)!.length)
+    lines.push(text.subarray(start, text.indexOf(NEWLINE, start) + 1 || text.length))
+  return lines
+}
+
+/** `onLine` gets each line after the first. */
 export const getDocument = Effect.fnUntraced(function* <A>(
   store: ObjectStore,
   key: string,
-  schema: Schema.Codec<A, unknown>
+  schema: Schema.Codec<A, unknown>,
+  onLine: (line: unknown) => Effect.Effect<unknown, unknown> = Effect.fail
 ): Effect.fn.Return<A, ArchiveError | StoreError> {
-  const json = decompress(Codec.GZIP, yield* getExisting(store, key), DOCUMENT_BYTES_MAX)
-  if (!(json instanceof Uint8Array)) return yield* damaged(store, key, "is truncated or has a wrong checksum")
+  const text = decompress(Codec.GZIP, yield* getExisting(store, key), DOCUMENT_BYTES_MAX)
+  if (!(text instanceof Uint8Array)) return yield* damaged(store, key, "is truncated or has a wrong checksum")
   // The decoder's own message could quote a password hash.
   const checked = Effect.mapError(() => damaged(store, key, "does not have the expected fields"))
-  const value = yield* checked(parseJson(new TextDecoder().decode(json)))
-  const { format } = yield* checked(decodeFormat(value))
+  const parse = (line: Uint8Array | undefined) => checked(parseJson(new TextDecoder().decode(line)))
+  const [first, ...rest] = linesOf(text)
+  const value = yield* parse(first)
+  const { format, lines = 1 } = yield* checked(decodeFormat(value))
   if (format > ARCHIVE_FORMAT) {
     const message = `The archive ${store.location} has format ${format}, and this release reads only up to format ${ARCHIVE_FORMAT}. Use a newer release.`
     return yield* new ArchiveError({ reason: "rejected", message })
   }
+  if (lines !== 1 + rest.length) return yield* damaged(store, key, "is truncated")
+  for (const line of rest) yield* Effect.andThen(checked(onLine(yield* parse(line))), Effect.yieldNow)
   return yield* checked(Schema.decodeUnknownEffect(schema)(value))
 })
 

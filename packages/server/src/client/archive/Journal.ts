@@ -1,6 +1,7 @@
 /** Lists an archive's timelines and entries, and builds the catalog as of an entry. */
-import { Catalog, isContiguous } from "@chronik-effect/core/archive/Catalog.ts"
-import { Entry, Timeline } from "@chronik-effect/core/archive/Format.ts"
+
+import { Catalog, isContiguous, logKey } from "@chronik-effect/core/archive/Catalog.ts"
+import { Entry, LogChange, Timeline } from "@chronik-effect/core/archive/Format.ts"
 import {
   type EntryName,
   formatEntryName,
@@ -11,12 +12,14 @@ import {
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
 import { Array as Arrays, Effect } from "effect"
+import * as Schema from "effect/Schema"
 import type { ObjectStore, StoredObject, StoreError } from "../objects/ObjectStore.ts"
-import { type ArchiveError, damaged, getDocument } from "./Documents.ts"
+import { type ArchiveError, damaged, getDocument, putDocument } from "./Documents.ts"
 
 type EntryFolder = "journal" | "checkpoints"
 
 const CONCURRENT_READS = 16
+const LINE_EXTENTS = 500
 
 /** Visits the objects below `prefix` in order, by their names without it, until `visit` returns "stop". */
 export const forEachObject = Effect.fnUntraced(function* (
@@ -60,6 +63,33 @@ export const listEntries = Effect.fnUntraced(function* (
   return names
 })
 
+/** A large entry continues in further lines, and a log that is named again there has further extents. */
+export const writeEntry = (
+  store: ObjectStore,
+  timeline: string,
+  folder: EntryFolder,
+  entry: Entry
+): Effect.Effect<void, StoreError> => {
+  const changes = entry.logs.flatMap((log) =>
+    log.extents.length === 0
+      ? [log]
+      : Arrays.chunksOf(log.extents, LINE_EXTENTS).map((extents) => ({ ...log, extents }))
+  )
+  const lines: Array<Array<LogChange>> = [[]]
+  let size = 0
+  // The short line must be the first, because gzip's decoder takes its buffer size from the last member.
+  for (const change of changes.reverse()) {
+    lines[0]!.unshift(change)
+    size += 1 + change.extents.length
+    if (size < LINE_EXTENTS) continue
+    lines.unshift([])
+    size = 0
+  }
+  return putDocument(store, keyOf(timeline, folder, entry.name), { ...entry, logs: lines[0] }, lines.slice(1))
+}
+
+const decodeChanges = Schema.decodeUnknownEffect(Schema.Array(LogChange))
+
 export const readEntry = Effect.fnUntraced(function* (
   store: ObjectStore,
   timeline: string,
@@ -67,8 +97,16 @@ export const readEntry = Effect.fnUntraced(function* (
   name: EntryName
 ): Effect.fn.Return<Entry, ArchiveError | StoreError> {
   const key = keyOf(timeline, folder, formatEntryName(name))
-  const entry = yield* getDocument(store, key, Entry)
-  return entry.name === formatEntryName(name) ? entry : yield* damaged(store, key, "has another object's contents")
+  const rest: Array<ReadonlyArray<LogChange>> = []
+  const entry = yield* getDocument(store, key, Entry, (line) =>
+    Effect.map(decodeChanges(line), (logs) => rest.push(logs))
+  )
+  if (entry.name !== formatEntryName(name)) return yield* damaged(store, key, "has another object's contents")
+  const byLog = Map.groupBy([...entry.logs, ...rest.flat()], logKey)
+  return {
+    ...entry,
+    logs: Array.from(byLog.values(), (all) => ({ ...all[0]!, extents: all.flatMap(({ extents }) => extents) }))
+  }
 })
 
 export interface LoadedCatalog {
