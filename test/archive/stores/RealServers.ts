@@ -49,8 +49,7 @@ const seaweedfs: Prepare = async (folder, port, nextPort) => {
     args.push(`-${part}.port=${part === "s3" ? port : await nextPort()}`, `-${part}.port.grpc=${grpc}`)
     leftovers.push(`/tmp/seaweedfs-${part}-grpc-${grpc}.sock`)
   }
-  // A master creates no second volume in its first 15 s, and uploads would wait for it.
-  return { args, leftovers, env: { WEED_MASTER_VOLUME_GROWTH_COPY_1: "1" } }
+  return { args, leftovers }
 }
 
 const minio: Prepare = async (folder, port) => ({
@@ -136,7 +135,8 @@ export const startRealServer = async (
       throw new Error(`${server} did not start:\n${output}`, { cause })
     })
   const probe = `/${BUCKET}/ready`
-  for (const step of [...steps, call("PUT", `/${BUCKET}`), call("PUT", probe, "ready"), call("DELETE", probe)])
-    await repeat(step)
+  // SeaweedFS 4.18 holds back its second write until it has run for 15 s.
+  const write = call("PUT", probe, "ready")
+  for (const step of [...steps, call("PUT", `/${BUCKET}`), write, write, call("DELETE", probe)]) await repeat(step)
   return { ...endpoint, pid: child.pid }
 }
