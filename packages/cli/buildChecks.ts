@@ -43,10 +43,13 @@ function loadedBy(name: string, chunks: ReadonlyArray<OutputChunk>): ReadonlyArr
 const ARCHIVE =
   /\/src\/(client\/)?(archive|objects|restore)\/(?!(Archive|Location|Names|Status)\.ts$)|\/node_modules\/aws4/
 
+/** The schemas of the calls between nodes, which every cluster node has to decode. */
+const PEER_SCHEMAS = /\/core\/src\/archive\/(Calls|Format|ClusterState)\.ts$/
+
 /** A node without an archive may load any of these chunks. */
 function checkArchive(chunks: ReadonlyArray<OutputChunk>): void {
   for (const name of ["line", "node", "embedded", "testing", "Cluster", "AdminServer"]) {
-    const found = loadedBy(name, chunks).find((id) => ARCHIVE.test(id))
+    const found = loadedBy(name, chunks).find((id) => ARCHIVE.test(id) && !PEER_SCHEMAS.test(id))
     if (found !== undefined)
       throw new Error(`The chunk "${name}" would load ${found} without --archive. Import its user dynamically.`)
   }
