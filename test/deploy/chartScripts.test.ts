@@ -7,7 +7,12 @@ import { runInNewContext } from "node:vm"
 import { expect, it } from "vitest"
 
 const FILES = join(import.meta.dirname, "../../deploy/chart/files")
-const DEFAULTS = ["log.cleanup.policy=delete", "log.retention.hours=168", "log.retention.bytes=-1"]
+const DEFAULTS = [
+  "log.cleanup.policy=delete",
+  "log.retention.hours=168",
+  "log.retention.bytes=-1",
+  "archive.retention.ms=604800000"
+]
 
 it.each([undefined, false, true])("a pod sets its directory aside only after a removal (removed: %s)", (removed) => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-pod-"))
@@ -91,6 +96,7 @@ it.each([
   [{ factor: 4 }, "orders has more than 3 replicas"],
   [{ replicas: 1 }, "cannot shrink to one"],
   [{ storage: "20Gi" }, "storage cannot change from 10Gi to 20Gi"],
+  [{ from: { "archive.retention.ms": -1 } }, "no longer sets archive.retention.ms"],
   [{ from: { "log.retention.ms": -1 } }, "no longer sets log.retention.ms"],
   [{ auth: false }, "auth cannot change from true to false"]
 ])("an upgrade with %j removes no node", async (change, reason) => {

@@ -80,6 +80,7 @@ async function repeat(step) {
 
 function printConfig(config, ...flags) {
   const settings = Object.entries(config).map(([key, value]) => `--set=${key}=${value}`)
+  if (Object.keys(config).some((key) => key.startsWith("archive."))) settings.push("--archive=off")
   return spawnSync("chronik-effect", ["config", "print", ...flags, ...settings], { encoding: "utf8" })
 }
 
@@ -102,6 +103,7 @@ function effectiveRetention(config) {
   const limits = {
     "log.retention.ms": time("ms", 1) ?? time("minutes", 60_000) ?? limit("log.retention.hours", 3_600_000),
     "log.retention.bytes": limit("log.retention.bytes"),
+    "archive.retention.ms": limit("archive.retention.ms"),
     "offsets.retention.minutes": limit("offsets.retention.minutes")
   }
   return { limits, policies: values.get("log.cleanup.policy").match(/\w+/g) ?? [] }

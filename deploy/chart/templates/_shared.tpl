@@ -59,7 +59,7 @@ fixed:
   existingSecret: {{ include "chronik.secret" . | quote }}
 {{- $retention := dict }}
 {{- range $key, $value := include "chronik.config" . | fromYaml }}
-{{- if regexMatch "^((log|offsets)\\.retention\\.(ms|minutes|hours|bytes)|log\\.cleanup\\.policy)$" $key }}
+{{- if regexMatch "^((log|offsets|archive)\\.retention\\.(ms|minutes|hours|bytes)|log\\.cleanup\\.policy)$" $key }}
 {{- $_ := set $retention $key $value }}
 {{- end }}
 {{- end }}

@@ -22,6 +22,9 @@ import { sizeText } from "../render/units.ts"
 import { readLocation, readPointTime, readTimeline } from "../settings/ArchiveSettings.ts"
 import { isSet } from "./Flags.ts"
 
+const OLD_TIMELINES =
+  "A timeline never expires once its cluster is gone. To delete one, remove the folder ID/, and then timelines/ID."
+
 function withArchive<A>(
   parsed: Parsed,
   use: (store: ObjectStore, request: PointRequest) => Effect.Effect<A, { readonly message: string }>
@@ -69,6 +72,7 @@ export async function status(parsed: Parsed): Promise<number> {
   else {
     const rows = timelines.map((one) => Object.values(one).map((cell) => cell ?? "-"))
     print([...renderTable(titled("TIMELINE", "CLUSTER", "PARENT", "OLDEST", "NEWEST"), rows), ""])
+    if (timelines.length > 1) print([OLD_TIMELINES, ""])
     if (point === null) throw new CliFailure(problems)
     const topics = point.topics.map(({ name, partitions, bytes }) => [name, String(partitions), sizeText(bytes)])
     print(`The point of ${point.time} in timeline ${point.timeline} has ${plural(topics.length, "topic")}.`)
