@@ -50,7 +50,8 @@ const callers = (): string => {
   return own.slice(0, 3).join(" < ")
 }
 
-const here = (): SimProcess => {
+/** Returns the process whose callback is running. */
+export const here = (): SimProcess => {
   assert(running !== undefined, "the clock, the event loop and randomness must be used from a simulated process")
   return running
 }
