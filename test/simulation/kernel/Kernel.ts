@@ -71,6 +71,10 @@ export class Kernel implements World {
     return this.#heap.size
   }
 
+  get history(): Trace | undefined {
+    return this.#trace
+  }
+
   get tracing(): boolean {
     return this.#trace !== undefined
   }

@@ -192,6 +192,20 @@ export interface Options {
   readonly hostFsyncMs: number
   /** The throttle for copying replicas, or 0 for none. */
   readonly copyBytesPerSecond: number
+  /** The nodes have an archive. No seed draws this. It and the next ten are for the server simulator only. */
+  readonly archives: boolean
+  readonly archiveLagMs: number
+  readonly archiveRetentionMs: number
+  readonly packBytes: number
+  readonly progressMs: number
+  readonly mergeInterval: number
+  readonly compactionWaitMs: number
+  readonly storeDelayMs: number
+  readonly storePageKeys: number
+  /** The mean time between faults of the object store, or 0 for none. */
+  readonly storeFaultEveryMs: number
+  /** The size of the cluster that is restored after the run, or 0 for none. */
+  readonly restoredNodes: number
   // duration
   readonly safetyMs: number
   readonly livenessMs: number
@@ -242,6 +256,7 @@ export const drawOptions = (seed: number): Options => {
     ...drawNetwork(from),
     ...drawFaults(from),
     ...drawOperator(from),
+    ...drawArchive(from),
     safetyMs: from.pick("safetyMs", [1_000, 2_000, 2_000, 3_000, 6_000]),
     livenessMs: 20_000,
     eventsMax: 400_000
@@ -428,6 +443,20 @@ const drawOperator = (from: Sources) => ({
   wallSkewDays: from.pick("wallSkewDays", [0, 1, 4_000]),
   hostFsyncMs: from.pick("hostFsyncMs", [0, 0, 0, 0, 30, 100, 300]),
   copyBytesPerSecond: from.pick("copyBytesPerSecond", [0, 30_000])
+})
+
+const drawArchive = (from: Sources) => ({
+  archives: false,
+  archiveLagMs: from.pick("archiveLagMs", [100, 100, 300]),
+  archiveRetentionMs: from.pick("archiveRetentionMs", [0, 200, 1_000, 3_600_000]),
+  packBytes: from.pick("packBytes", [2_000, 30_000, 500_000]),
+  progressMs: from.pick("progressMs", [5, 100, 10_000]),
+  mergeInterval: from.pick("mergeInterval", [2, 5, 32]),
+  compactionWaitMs: from.pick("compactionWaitMs", [150, 500, 600_000]),
+  storeDelayMs: from.pick("storeDelayMs", [0.2, 1, 5]),
+  storePageKeys: from.pick("storePageKeys", [4, 1_000]),
+  storeFaultEveryMs: from.some("storeFaultEveryMs", 0.8, 200, 1_500),
+  restoredNodes: from.pick("restoredNodes", [0, 0, 0, 1, 3])
 })
 
 /** Applies `key=value` overrides in order. Returns a problem for an unknown key or a value of the wrong type. */

@@ -21,6 +21,7 @@ interface Transfer {
 export class BankHistory {
   readonly #transfers = new Map<string, Transfer>()
   committed = 0
+  onCommit: (id: string) => void = () => {}
 
   begins(id: string, partitions: ReadonlyArray<number>, transactionalId = "", offset = -1): void {
     this.#transfers.set(id, { partitions, transactionalId, offset, fate: "open", seen: new Set() })
@@ -29,6 +30,7 @@ export class BankHistory {
   ends(id: string, fate: "committed" | "aborted"): void {
     const transfer = this.#transfers.get(id)!
     transfer.fate = fate
+    if (fate === "committed") this.onCommit(id)
     if (fate === "committed") this.committed++
     else if (transfer.seen.size > 0) this.#broken("aborted-seen", id, "was aborted, but a consumer has read it")
   }

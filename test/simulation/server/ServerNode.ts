@@ -6,6 +6,8 @@
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ClusterTiming } from "@chronik-effect/server/actor/ClusterTiming.ts"
+import * as archiveCode from "@chronik-effect/server/archive/ArchiveLayer.ts"
+import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import {
@@ -82,8 +84,11 @@ export class ServerNode {
   settings: Partial<NodeConfigValues> = {}
   /** The storage sizes and the object store for the next start. */
   sizes: Pick<Platform, "wal" | "directBytesMin" | "objectStore"> = { wal: WAL, directBytesMin: PLACED_BYTES_MIN }
+  archiveTuning: Tuning = Tuning.defaultValue()
   /** The amount by which the host's wall clock is off at the next start. */
   wallOffsetMs = 0
+  /** Otherwise each start adds up to 17 minutes to that amount. */
+  hasTimeServer = false
   readonly #parts: NodeParts
   readonly #random: Prng
   #scope: Scope.Closeable | undefined
@@ -110,6 +115,7 @@ export class ServerNode {
     const { kernel, network, clockRate } = this.#parts
     const process = new SimProcess(kernel, { machine: this.node, random: this.#random.fork(), clockRate })
     process.wallOffsetMs = this.wallOffsetMs
+    if (this.hasTimeServer) process.wallOffsetMs += Math.round(kernel.nowMs() - process.nowMicros() / 1_000)
     const life = makeLifecycle()
     const scope = Scope.makeUnsafe()
     this.lives++
@@ -152,6 +158,7 @@ export class ServerNode {
       memoryBytes: 1024 * KIB * KIB,
       descriptors: undefined,
       restoreCode,
+      archiveCode,
       ...this.sizes
     }
     const lines = Logger.make<unknown, void>(({ logLevel, message }) => {
@@ -170,7 +177,7 @@ export class ServerNode {
       peers === undefined ? layerStandaloneNode(config, ground) : layerClusterNode(config, life, ground)
     return Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
       Layer.provideMerge(NodeConfig.layer(values)),
-      Layer.provide(Layer.succeed(ClusterTiming, timing)),
+      Layer.provide(Layer.succeedContext(Context.add(Context.make(ClusterTiming, timing), Tuning, this.archiveTuning))),
       Layer.provide(Layer.mergeAll(Logger.layer([lines]), Layer.succeed(LogLevels, makeLogLevels("info"))))
     )
   }

@@ -7,7 +7,7 @@
  * `livenessMs` the nodes must converge on byte-identical logs that contain every acknowledged record. Finally, a
  * graceful stop must leak nothing.
  *
- * With `operatorFaults`, the run is an `OperatorRun` instead.
+ * With `archives`, an `ArchiveRun` adds to each phase. Otherwise, with `operatorFaults`, the run is an `OperatorRun`.
  */
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Cause, Context, Effect, Exit, type Scope } from "effect"
@@ -17,6 +17,7 @@ import { Faults } from "../kernel/Faults.ts"
 import { Kernel } from "../kernel/Kernel.ts"
 import type { RunResult, RunSimulation } from "../kernel/RunResult.ts"
 import { slowRecoveryMs, startSlowDisks } from "../kernel/SlowDisks.ts"
+import { ArchiveRun, archiveBroker } from "./archive/ArchiveRun.ts"
 import { BankHistory } from "./BankHistory.ts"
 import { audit } from "./clients/Bank.ts"
 import { ClientWorld } from "./clients/ClientWorld.ts"
@@ -52,6 +53,8 @@ const REST_CHECK_MS = 50
 const FORMATION_MS_MAX = 3_000
 const READ_MS = 20_000
 const STOP_MS = 5_000
+/** How long a node that stops waits for its archive. */
+const LAST_POINT_MS = 5_000
 /**
  * A node with an empty disk is treated as a duplicate of its id until the connections of the host that lost power time
  * out.
@@ -62,8 +65,9 @@ const REMOVAL_MS = 3_000
 
 export const runSimulation: RunSimulation = (seed, options, { trace }) =>
   ServerCluster.simulated(() => {
-    const kernel = new Kernel(seed, options.operatorFaults ? operatorOptions(options) : options, trace)
-    const run = options.operatorFaults ? new OperatorRun(kernel) : new Run(kernel)
+    const hasOperator = options.operatorFaults && !options.archives
+    const kernel = new Kernel(seed, hasOperator ? operatorOptions(options) : options, trace)
+    const run = hasOperator ? new OperatorRun(kernel) : new Run(kernel)
     let violation: RunResult["violation"]
     try {
       run.play()
@@ -95,6 +99,7 @@ class Run {
   readonly #removal: Removal
   readonly #status: StatusWatch
   readonly #workload: RunningWorkload
+  readonly #archive: ArchiveRun | undefined
   #broken: unknown
   #endSlowDisks: () => void = () => {}
 
@@ -105,6 +110,7 @@ class Run {
     if (kernel.options.stallsDisk && kernel.options.slowFsyncMs === 0)
       broker.set("disk.stall.timeout.ms", String(STALL_MS))
     if (kernel.options.shareWorkers > 0) for (const entry of Object.entries(SHARE_BROKER)) broker.set(...entry)
+    if (kernel.options.archives) for (const entry of Object.entries(archiveBroker(kernel.options))) broker.set(...entry)
     const cluster = new ServerCluster(kernel, count, broker)
     this.#cluster = cluster
     const safety = new ElectionSafety()
@@ -134,18 +140,26 @@ class Run {
     this.#status = new StatusWatch(this.#clients)
     this.#status.start(broken)
     this.#removal = new Removal(this.#clients, this.#faults, this.#wiping, broken)
+    this.#archive = kernel.options.archives ? new ArchiveRun(this.#clients, this.#faults) : undefined
   }
 
   play(): void {
-    this.#safety()
-    this.#liveness()
-    this.#stop()
+    const phases = (): void => {
+      this.#safety()
+      this.#archive?.saveStore()
+      this.#liveness()
+      this.#archive?.watch.finish((missing) => this.#until(this.#kernel.nowMs() + READ_MS, missing))
+      this.#stop()
+    }
+    if (this.#archive === undefined) phases()
+    else this.#archive.play(phases)
   }
 
   #safety(): void {
     this.#cluster.start()
     this.#faults.start()
     this.#serverFaults.start()
+    this.#archive?.startFaults()
     // With severe faults the topics may never be created, which is a valid run too.
     while (!this.#workload.topicsMade() && this.#kernel.nowMs() < FORMATION_MS_MAX) {
       this.#run(this.#kernel.nowMs() + REST_CHECK_MS)
@@ -271,7 +285,7 @@ class Run {
         left = found
       })
       const { fibers: running } = node.process!
-      this.#until(this.#kernel.nowMs() + STOP_MS, () =>
+      this.#until(this.#kernel.nowMs() + STOP_MS + (this.#archive ? LAST_POINT_MS : 0), () =>
         left === undefined ? `node ${node.node} does not stop: ${[...running.values()].join("; ")}` : undefined
       )
       const { fibers, owed, sockets } = left!

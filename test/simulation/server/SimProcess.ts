@@ -108,6 +108,10 @@ export class SimProcess {
     return this.#clock.paused
   }
 
+  wallMs(): number {
+    return EPOCH_MS + this.wallOffsetMs + Math.floor(this.#clock.nowMs())
+  }
+
   nowMicros(): number {
     return Math.trunc(this.#clock.nowMs() * 1_000)
   }
@@ -215,7 +219,7 @@ export class SimProcess {
   )
 
   #effectClock(): Clock.Clock {
-    const wallMs = () => EPOCH_MS + this.wallOffsetMs + Math.floor(this.#clock.nowMs())
+    const wallMs = () => this.wallMs()
     const nanos = () => BigInt(Math.round(this.#clock.nowMs() * 1_000)) * 1_000n
     const wallNanos = () => BigInt(EPOCH_MS + this.wallOffsetMs) * 1_000_000n + nanos()
     return {

@@ -6,14 +6,12 @@ import type { ArchivedLog } from "./Catalog.ts"
 import type { Extent } from "./Format.ts"
 import { sequenceOfPack } from "./Names.ts"
 
-/** The number of entries between two plans. */
-export const MERGE_INTERVAL = 32
 /** Extents of this size are not merged, so a bulk load is uploaded only once. */
 const LARGE_BYTES = 1024 * 1024
 const TINY_BYTES = 1024
 const MERGED_MIN = 4
 /** A pack's other extents get this many entries to expire or to be merged. */
-const PACK_AGE_MIN = 16 * MERGE_INTERVAL
+const PACK_AGE_MIN = 512
 
 export interface OffsetRange {
   readonly baseOffset: number

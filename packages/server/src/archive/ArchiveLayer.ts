@@ -26,6 +26,7 @@ import { ownershipsOf } from "./Ownership.ts"
 import { Participant } from "./Participant.ts"
 import type { ArchiverParts } from "./Rounds.ts"
 import { sweep } from "./Sweeper.ts"
+import { Tuning } from "./Tuning.ts"
 import { Uploader } from "./Uploader.ts"
 
 const SWEEP_INTERVAL_MS_MAX = 3_600_000
@@ -136,6 +137,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   const { store, totals } = counted(replacement ?? (yield* openStore(location, processEnvironment.env)))
   const retentionMs = broker.integer("archive.retention.ms")
   const parts: ArchiverParts = {
+    ...(yield* Tuning),
     store,
     metadata,
     lagMaxMs: broker.integer("archive.lag.max.ms"),
@@ -146,6 +148,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   const { markerHold: markers } = yield* TransactionCoordinator
   const participant = new Participant({
     nodeId,
+    compactionWaitMs: parts.compactionWaitMs,
     markers,
     partitions: yield* Partitions,
     deadlines: yield* Deadlines,

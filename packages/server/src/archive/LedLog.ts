@@ -5,8 +5,8 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { Partition } from "../replication/Partition.ts"
 import type { Read } from "../storage/log/LogReader.ts"
-import { BUFFER_BYTES } from "../storage/segment/SegmentFileBuffers.ts"
 import { attempt } from "../storage/segment/StorageError.ts"
+import { Tuning } from "./Tuning.ts"
 
 /** Returns whether this node leads the log in that epoch, and knows what earlier leaders have committed. */
 export const isServing = (log: Partition, leaderEpoch: number): boolean =>
@@ -39,9 +39,10 @@ const obstacleAt = (log: Partition, { leaderEpoch, baseOffset, previous }: Uploa
 export const readRange = Effect.fnUntraced(
   function* (log: Partition, range: UploadRange, use: (read: Read) => void) {
     const { baseOffset, endOffset, source } = range
+    const { readBytes } = yield* Tuning
     const before = obstacleAt(log, range)
     if (before !== undefined) return before
-    const warm = yield* attempt(() => log.store.read(baseOffset, endOffset, BUFFER_BYTES, true))
+    const warm = yield* attempt(() => log.store.read(baseOffset, endOffset, readBytes, true))
     const read = warm.cold === undefined ? warm : yield* log.store.readCold(warm.cold)
     const isUsable =
       source === undefined || source === sourceOf(log) || isUncompacted(log, baseOffset) || read.slices.every(isDense)

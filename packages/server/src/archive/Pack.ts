@@ -5,12 +5,8 @@ import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { Effect } from "effect"
 import type { Partition } from "../replication/Partition.ts"
-import { BUFFER_BYTES } from "../storage/segment/SegmentFileBuffers.ts"
 import { readRange } from "./LedLog.ts"
 
-const PACK_BYTES = 8 * 1024 * 1024
-/** A pack ends with the read that fills it. */
-export const PACK_BUFFER_BYTES: number = PACK_BYTES + BUFFER_BYTES
 /** Other work gets a turn after this many bytes. Each read counts as at least 1/64 of them. */
 const TURN_BYTES = 512 * 1024
 
@@ -19,17 +15,19 @@ export class Pack {
   crc32c = 0
   /** The extents, by the index of their range in the request. */
   readonly #extents = new Map<number, Omit<Extent, "pack" | "packBytes">>()
+  readonly #fullBytes: number
   #buffer: Uint8Array
   #length = 0
   #turnBytes = 0
 
-  constructor(name: string, buffer: Uint8Array) {
+  constructor(name: string, buffer: Uint8Array, fullBytes: number) {
     this.name = name
     this.#buffer = buffer
+    this.#fullBytes = fullBytes
   }
 
   get isFull(): boolean {
-    return this.#length >= PACK_BYTES
+    return this.#length >= this.#fullBytes
   }
   get bytes(): Uint8Array {
     return this.#buffer.subarray(0, this.#length)

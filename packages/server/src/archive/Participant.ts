@@ -14,8 +14,6 @@ import { isCompacted, isServing, sourceOf } from "./LedLog.ts"
 
 /** Transactions continue after this time, even if the archiver has not released them. */
 const HOLD_MS = 1_000
-/** Compaction continues after this time without progress, so that a store that is down cannot fill the disk. */
-const COMPACTION_WAIT_MS = 600_000
 
 const STEP_OF_TOPIC: ReadonlyMap<string, CutStep> = new Map([
   [TRANSACTIONS_TOPIC, "hold"],
@@ -33,6 +31,7 @@ interface OpenCut {
 export interface ParticipantParts {
   readonly nodeId: number
   readonly partitions: Partitions["Service"]
+  readonly compactionWaitMs: number
   readonly markers: MarkerHold
   readonly deadlines: Deadlines["Service"]
   /** The monotonic clock. */
@@ -109,7 +108,7 @@ export class Participant {
 
   /** Returns the offset that compaction should not pass. Passing it costs a new copy of the log, but loses nothing. */
   readonly compactionLimit = ({ logId, identity }: PartitionStore): number => {
-    if (this.#parts.nowMs() - this.#progressMs > COMPACTION_WAIT_MS) return Number.POSITIVE_INFINITY
+    if (this.#parts.nowMs() - this.#progressMs > this.#parts.compactionWaitMs) return Number.POSITIVE_INFINITY
     return this.lastReport?.copying.includes(logKey(identity)) ? 0 : (this.#archivedEnds.get(logId) ?? 0)
   }
 

@@ -3,19 +3,15 @@ import type { Obstacle, RoundReport } from "@chronik-effect/core/archive/Calls.t
 import { type LogName, logKey } from "@chronik-effect/core/archive/Catalog.ts"
 import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import type { UploadTask } from "@chronik-effect/core/archive/Draft.ts"
-import { MERGE_INTERVAL } from "@chronik-effect/core/archive/MergePlan.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"
 import type { JournalError, JournalParts, JournalWriter, NewEntry } from "./JournalWriter.ts"
 import type { Cut, Nodes } from "./Nodes.ts"
 import { currentImage, isInImage, Unconfirmed } from "./Ownership.ts"
+import type { Tuning } from "./Tuning.ts"
 
-/** A long upload saves its progress this often. */
-const PROGRESS_MS = 10_000
 /** A restore reads at most about this many entries. */
 const CHECKPOINT_INTERVAL = 256
-/** A log gets at least this long to find a leader before a point is made without it. */
-const PATIENCE_MS_MIN = 2_000
 
 const OBSTACLES: Record<Obstacle, string> = {
   moved: "has no leader that responds",
@@ -25,7 +21,7 @@ const OBSTACLES: Record<Obstacle, string> = {
   compacted: "was compacted before its upload, and is uploaded again"
 }
 
-export interface ArchiverParts extends JournalParts {
+export interface ArchiverParts extends JournalParts, Tuning {
   readonly lagMaxMs: number
   /** Infinity keeps all points. */
   readonly retentionMs: number
@@ -65,7 +61,7 @@ export class Rounds {
   constructor(parts: ArchiverParts, journal: JournalWriter) {
     this.#parts = parts
     this.journal = journal
-    this.#mergeAt = Math.ceil(journal.nextSequence / MERGE_INTERVAL) * MERGE_INTERVAL
+    this.#mergeAt = Math.ceil(journal.nextSequence / parts.mergeInterval) * parts.mergeInterval
   }
 
   *run(round: Round): Effect.fn.Return<RoundResult, JournalError> {
@@ -130,7 +126,7 @@ export class Rounds {
         yield* journal.append(progress)
         yield* onProgress
       }
-      yield* this.#upload(nodes, tasks, PROGRESS_MS)
+      yield* this.#upload(nodes, tasks, this.#parts.progressMs)
     }
   }
 
@@ -138,7 +134,7 @@ export class Rounds {
     const { draft, nextSequence } = this.journal
     if (nextSequence >= this.#mergeAt && draft.hasChanges) {
       draft.planRewrites(nextSequence)
-      this.#mergeAt = nextSequence + MERGE_INTERVAL
+      this.#mergeAt = nextSequence + this.#parts.mergeInterval
     }
     const tasks = draft.optionalTasks().filter(({ cut }) => !nodes.failures.has(cut.leader))
     return this.#upload(nodes, tasks, this.#parts.lagMaxMs / 8)
@@ -158,9 +154,9 @@ export class Rounds {
 
   /** Returns whether to take another cut, instead of making a point in which some logs are behind. */
   #shouldRetry(problem: string | null): boolean {
-    const { nowMs, lagMaxMs } = this.#parts
+    const { nowMs, lagMaxMs, patienceMsMin } = this.#parts
     this.#incompleteSinceMs = problem === null ? undefined : (this.#incompleteSinceMs ?? nowMs())
-    return problem !== null && nowMs() - this.#incompleteSinceMs! < Math.max(2 * lagMaxMs, PATIENCE_MS_MIN)
+    return problem !== null && nowMs() - this.#incompleteSinceMs! < Math.max(2 * lagMaxMs, patienceMsMin)
   }
 
   #problemOf({ names, image, transactionSteps }: Cut, { failures }: Nodes): string | null {

@@ -11,8 +11,9 @@ import { withBackoff } from "../actor/Supervisor.ts"
 import { type ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
 import type { Partitions } from "../replication/Partitions.ts"
-import { PACK_BUFFER_BYTES, Pack } from "./Pack.ts"
+import { Pack } from "./Pack.ts"
 import { randomId } from "./RandomId.ts"
+import { Tuning } from "./Tuning.ts"
 
 export interface UploadMessage {
   readonly upload: Upload
@@ -84,13 +85,15 @@ export class Uploader implements Behavior<UploadMessage> {
   *#upload({ timeline, sequence, budgetMs, ranges }: Upload, results: Results) {
     if (timeline !== this.#timeline) yield* this.#findTimeline(timeline)
     this.#timeline = timeline
+    const { packBytes, readBytes } = yield* Tuning
     const endMs = this.#nowMs() + budgetMs
     const remaining = [...ranges]
     const storing: Array<Effect.Effect<void, StoreError>> = []
     for (let index = 0, count = 0; index < ranges.length; count++) {
       if (storing.length === MEMORY.archivePacks) yield* storing.shift()!
       if (count > 0 && this.#nowMs() >= endMs) break
-      const pack = new Pack(packName(sequence, randomId()), this.#buffer(count % MEMORY.archivePacks))
+      const buffer = this.#buffer(count % MEMORY.archivePacks, packBytes + readBytes)
+      const pack = new Pack(packName(sequence, randomId()), buffer, packBytes)
       while (index < ranges.length && !pack.isFull) {
         const range = remaining[index]!
         const log = this.#partitions.findById(range.topicId, range.partition)
@@ -123,8 +126,8 @@ export class Uploader implements Behavior<UploadMessage> {
     )
   }
 
-  #buffer(index: number): Uint8Array {
-    const buffer = this.#buffers[index]?.deref() ?? new Uint8Array(PACK_BUFFER_BYTES)
+  #buffer(index: number, bytes: number): Uint8Array {
+    const buffer = this.#buffers[index]?.deref() ?? new Uint8Array(bytes)
     this.#buffers[index] = new WeakRef(buffer)
     return buffer
   }

@@ -38,7 +38,12 @@ export const put = Effect.fnUntraced(function* (
   return (yield* producer.send(topic, 0, [{ ...record, timestamp: yield* Clock.currentTimeMillis }])).baseOffset + 1
 })
 
-export const commit = (kafka: KafkaClient, groupId: string, name: string, committedOffset: number): Effect.Effect<void, ClientError> =>
+export const commit = (
+  kafka: KafkaClient,
+  groupId: string,
+  name: string,
+  committedOffset: number
+): Effect.Effect<void, ClientError> =>
   kafka.atCoordinator(groupId, (connection) => {
     const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: "" }] }]
     return Effect.flatMap(connection.requestIn(OffsetCommitApi, BY_NAME_MAX, { groupId, topics }), (response) => {
@@ -59,7 +64,9 @@ export const tableWriter = Effect.fnUntraced(function* (
     recordOf(`k${random.below(KEYS)}`, random.chance(0.4) ? null : `v${values++} ${"x".repeat(random.below(400))}`)
   const life = Effect.gen(function* () {
     if (values === 0)
-      yield* Effect.ignore(createTopic(kafka, { name: TABLE, partitions: 1, replicationFactor, configs: TABLE_CONFIGS }))
+      yield* Effect.ignore(
+        createTopic(kafka, { name: TABLE, partitions: 1, replicationFactor, configs: TABLE_CONFIGS })
+      )
     yield* kafka.topic(TABLE, true)
     const writer = new Writer(TABLE, random.pick([1, 2] as const))
     if (tellers > 0) yield* writer.initialize(kafka, 500)

@@ -58,7 +58,8 @@ export class ArchiveReader {
         .sort((a, b) => a.baseOffset - b.baseOffset)
       logs.set(log, { ...change, extents })
     }
-    for (const [log, { topicId }] of logs) if (!state.topics.some((topic) => topic.topicId === topicId)) logs.delete(log)
+    for (const [log, { topicId }] of logs)
+      if (!state.topics.some((topic) => topic.topicId === topicId)) logs.delete(log)
     const point = { key, timeline, sequence: Number(sequence), timeMs: Number(timeMs), kind, parent, state, logs }
     if (folder === "journal") this.#byId.set(id, point)
     return point
@@ -79,7 +80,9 @@ export class ArchiveReader {
       .flatMap((extent) => extent.aborted ?? [])
       .concat(undecided.map((open) => ({ ...open, lastOffset: Number.POSITIVE_INFINITY })))
     const isAborted = ({ producerId, baseOffset }: Batch): boolean =>
-      aborted.some((one) => one.producerId === producerId && one.firstOffset <= baseOffset && baseOffset < one.lastOffset)
+      aborted.some(
+        (one) => one.producerId === producerId && one.firstOffset <= baseOffset && baseOffset < one.lastOffset
+      )
     return extents.flatMap((extent) =>
       this.#batchesOf(timeline, extent)
         .flatMap((batch) => (isAborted(batch) ? [] : batch.records))

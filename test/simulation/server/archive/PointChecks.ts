@@ -5,7 +5,15 @@ import { decodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import { Violation } from "../../check/Checker.ts"
 import { BANK } from "../clients/ClientWorld.ts"
 import { type ArchiveReader, endOf, type Point } from "./ArchiveReader.ts"
-import { type Batch, chainOf, committedOf, type PlainRecord, type WrittenBatch, type WrittenLog, type WrittenLogs } from "./WrittenLogs.ts"
+import {
+  type Batch,
+  chainOf,
+  committedOf,
+  type PlainRecord,
+  type WrittenBatch,
+  type WrittenLog,
+  type WrittenLogs
+} from "./WrittenLogs.ts"
 
 export const OFFSETS = "__consumer_offsets"
 
@@ -53,7 +61,10 @@ export class PointChecks {
 
   #records(point: Point, log: LogChange, written: WrittenLog): void {
     const broken = (rule: string, what: string): Violation =>
-      new Violation(rule, `${written.topic}/${log.partition} [${log.startOffset}, ${endOf(log)}) of ${point.key} ${what}`)
+      new Violation(
+        rule,
+        `${written.topic}/${log.partition} [${log.startOffset}, ${endOf(log)}) of ${point.key} ${what}`
+      )
     if (log.startOffset > written.startOffset) throw broken("archive-record-lost", "starts after the log")
     if (log.extents.length === 0) return
     const follows = (offset: number, i: number): boolean =>
@@ -75,7 +86,8 @@ export class PointChecks {
     const needed = new Set((written.compacts ? tableOf(expected) : expected).map(({ offset }) => offset))
     for (const offset of needed) if (lacking.has(offset)) throw broken("archive-record-lost", `lacks offset ${offset}`)
     const deleted = tableOf(found).find(({ offset }) => !needed.has(offset))
-    if (deleted !== undefined) throw broken("archive-key-resurrected", `lacks the tombstone for offset ${deleted.offset}`)
+    if (deleted !== undefined)
+      throw broken("archive-key-resurrected", `lacks the tombstone for offset ${deleted.offset}`)
   }
 
   #offsets(point: Point, groups: LogChange): void {

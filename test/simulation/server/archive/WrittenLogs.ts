@@ -59,7 +59,10 @@ export const chainOf = (last: WrittenBatch | undefined): ReadonlyArray<WrittenBa
 }
 
 /** Returns the batches that count as committed, if the open transactions of `committing` do. */
-export const committedOf = (chain: ReadonlyArray<Batch>, committing: ReadonlyArray<number> = []): ReadonlyArray<Batch> => {
+export const committedOf = (
+  chain: ReadonlyArray<Batch>,
+  committing: ReadonlyArray<number> = []
+): ReadonlyArray<Batch> => {
   const commits = new Map(committing.map((producerId) => [producerId, true]))
   const isCommitted = ({ producerId, marker }: Batch): boolean => {
     if (producerId === undefined) return true
@@ -80,6 +83,8 @@ export interface WrittenLog {
   /** The highest start offset of any replica. */
   startOffset: number
   compacts: boolean
+  /** Whether a replica was deleted, with its topic or by a reassignment. */
+  isDropped?: boolean
 }
 
 const batchBefore = ({ batches, last }: WrittenLog, store: PartitionStore, offset: number): WrittenBatch | undefined =>
@@ -125,6 +130,7 @@ export class WrittenLogs {
       const { process, log } = seen
       if (!process.alive || store.deleted) this.#stores.delete(store)
       log.startOffset = Math.max(log.startOffset, store.logStartOffset)
+      log.isDropped ||= store.deleted
       this.isUnclean ||= store.epochs.uncleanEpoch >= 0
       const highWatermark = Math.min(store.listener.highWatermark(), store.logEndOffset)
       if (highWatermark === seen.highWatermark) continue
@@ -138,7 +144,15 @@ export class WrittenLogs {
   #logOf({ identity: { topic, topicId, partition } }: PartitionStore): WrittenLog {
     const key = `${topicId}/${partition}`
     if (!this.logs.has(key))
-      this.logs.set(key, { topic, topicId, partition, batches: new Map(), last: undefined, startOffset: 0, compacts: false })
+      this.logs.set(key, {
+        topic,
+        topicId,
+        partition,
+        batches: new Map(),
+        last: undefined,
+        startOffset: 0,
+        compacts: false
+      })
     return this.logs.get(key)!
   }
 

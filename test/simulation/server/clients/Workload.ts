@@ -5,6 +5,7 @@
 import { createTopic } from "@chronik-effect/client/Admin.ts"
 import type { Acks } from "@chronik-effect/client/Produce.ts"
 import { Effect, type Scope } from "effect"
+import { tableWriter } from "../archive/ArchiveClients.ts"
 import type { Client } from "../ServerCluster.ts"
 import { auditor, BANK_PARTITIONS, teller } from "./Bank.ts"
 import { BANK, type ClientWorld } from "./ClientWorld.ts"
@@ -72,6 +73,7 @@ export const startWorkload = (world: ClientWorld, broken: (cause: unknown) => vo
     if (options.tellers > 0) begin(auditor(world, random.fork()))
     for (const operator of operatorsOf(world)) begin(operator(world, random.fork()))
     for (let i = 0; i < options.shareWorkers; i++) begin(shareWorker(world, random.fork(), `worker-${i}`))
+    if (options.archives) begin(tableWriter(world, random.fork()))
   })
   return {
     stop: () => {
