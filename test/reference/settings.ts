@@ -15,6 +15,15 @@ import { block, code, codes, message, page, prose, table } from "./markdown.ts"
 const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: string]> = [
   ["CHRONIK_BROKER_*", "A [broker config](#broker-configs), in upper case and with underscores instead of dots."],
   ["CHRONIK_ADMIN_KEY", "The admin key itself, for the admin client and for commands that connect to the admin port."],
+  [
+    "AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN",
+    "The credentials for an `s3://` location. They are read once, at startup."
+  ],
+  ["AWS_REGION AWS_DEFAULT_REGION", "The bucket's region, unless its URL has `?region=`. The default is `us-east-1`."],
+  [
+    "AWS_ENDPOINT_URL_S3 AWS_ENDPOINT_URL",
+    "The URL of a store other than Amazon S3, unless the bucket's URL has `?endpoint=`."
+  ],
   ["CHRONIK_SAVE_ON_FAILURE", "A directory in which the test kit's fixtures save the broker of each failed test."],
   [
     "KAFKA_* KAFKA_CFG_*",

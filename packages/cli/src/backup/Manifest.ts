@@ -2,8 +2,8 @@
  * `manifest.json` describes the contents of a backup. It is written when the backup starts, and again with the files'
  * checksums when the backup is complete.
  *
- * **Format** `{ format, sha256, backup }`, where `sha256` covers `JSON.stringify(backup)`. `docs/backup.md` describes
- * the fields.
+ * **Format** `{ format, sha256, backup }`, where `sha256` covers `JSON.stringify(backup)`.
+ * `docs/internals/backup-format.md` describes the fields.
  */
 
 import { createHash } from "node:crypto"

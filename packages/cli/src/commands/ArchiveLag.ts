@@ -1,4 +1,5 @@
 /** The `archive` commands that ask a running node. */
+import { isAdminError } from "../admin/NodeClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { lagText, pointText } from "../render/archive.ts"
@@ -33,7 +34,12 @@ export function sync(parsed: Parsed): Promise<number> {
   return withAdmin(
     parsed,
     async ({ admin }) => {
-      const status = await admin.syncArchive()
+      const status = await admin.syncArchive().catch((cause: unknown) => {
+        if (!isAdminError(cause, "Unavailable") || !/^The node at .* did not respond in time/.test(cause.message))
+          throw cause
+        const message = `The node has not confirmed the upload within ${seconds} s. Check "archive status", or raise --timeout.`
+        throw new CliFailure(message, EXIT_FAILED, { cause })
+      })
       if (isSet(parsed, "json")) print(JSON.stringify(status))
       else print(`The archive ${status.location} is up to date.${pointText(status)}`)
     },
