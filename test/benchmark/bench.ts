@@ -4,6 +4,7 @@ import { join } from "node:path"
 
 export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["accepting", "accepting.ts"],
+  ["archive", "archive.ts"],
   ["assignor", "assignor.ts"],
   ["backup", "backup.ts"],
   ["budgets", "budgets.ts"],

@@ -3,6 +3,7 @@
  */
 import { mkdirSync, rmSync } from "node:fs"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { eventually } from "../../support/Until.ts"
 import { Link } from "./Link.ts"
 
 export const NODES = 3
@@ -80,6 +81,16 @@ export class Nodes {
 
   async start(): Promise<void> {
     await Promise.all(this.processes.map((node) => node.start()))
+  }
+
+  /** Waits for each node's ready line, which needs the log level `info`. The Kafka port also responds during a restore. */
+  ready(): Promise<void> {
+    return eventually("the ready lines", () =>
+      this.processes.every(({ running, output }) => {
+        if (!running) throw new Error(`a node has exited:\n${output}`)
+        return output.includes(" ready in ")
+      })
+    )
   }
 
   /** Empties a node's data directory, as if its disk were lost. */

@@ -1,0 +1,222 @@
+/**
+ * Measures the cost of `--archive` on a local SeaweedFS, with two clusters that take turns.
+ *
+ *   npm run bench -- archive [cpu requests transactions restore] [--nodes 1] [--megabytes 300] [--rounds 4]
+ *     [--record-bytes 100] [--batch-records 100]
+ */
+import assert from "node:assert/strict"
+import { randomBytes } from "node:crypto"
+import { readFileSync } from "node:fs"
+import { setTimeout as pause } from "node:timers/promises"
+import { parseArgs } from "node:util"
+import { produceLane } from "@chronik-effect/client/Produce.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { forEachObject } from "@chronik-effect/server/client/archive/Journal.ts"
+import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
+import { Effect } from "effect"
+import { type AdminApi, connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { startFailingProxy } from "../archive/stores/FailingProxy.ts"
+import { startRealServer } from "../archive/stores/RealServers.ts"
+import { ask } from "../durability/cluster/Cluster.ts"
+import { Nodes } from "../durability/cluster/Nodes.ts"
+import { quantile } from "../durability/cluster/Outages.ts"
+import { TransactionalProcessor } from "../durability/cluster/TransactionalProcessor.ts"
+import useBundle from "../support/bundleSetup.ts"
+import { cpuMs, untilIdle } from "./Host.ts"
+import { median } from "./Rows.ts"
+
+const TOPIC = "orders"
+const PARTITIONS = 12
+const IN_FLIGHT = 5
+/** Ten times as many rounds as by default, so that a short run has enough of them. */
+const SHORT_LAG = ["--set", "archive.lag.max.ms=1000"]
+const REQUEST_SECONDS = 5
+const TRANSACTION_SECONDS = 15
+
+const option = (value: string) => ({ type: "string", default: value }) as const
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    nodes: option("1"),
+    megabytes: option("300"),
+    rounds: option("4"),
+    "record-bytes": option("100"),
+    "batch-records": option("100")
+  }
+})
+for (const [name, value] of Object.entries(values))
+  assert(/^[1-9]\d*$/.test(value), `--${name} must be a positive integer.`)
+const count = Number(values.nodes)
+assert(count === 1 || count === 3, "--nodes must be 1 or 3.")
+const megabytes = Number(values.megabytes)
+
+const running: Array<Nodes> = []
+const stopAll = (): Promise<unknown> => Promise.all(running.splice(0).map((nodes) => nodes.dispose()))
+const adminOf = ({ adminAddresses }: Nodes): AdminApi =>
+  connectAdmin({ address: adminAddresses[0], timeoutMs: 600_000 })
+const pidsOf = ({ processes }: Nodes): ReadonlyArray<number> => processes.map(({ pid }) => pid)
+const usedMs = (nodes: Nodes): number => pidsOf(nodes).reduce((sum, pid) => sum + cpuMs(pid)!, 0)
+const peakMb = (nodes: Nodes): number => {
+  const peaks = pidsOf(nodes).map((pid) =>
+    Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1])
+  )
+  return Math.round((Math.max(...peaks) * 1_024) / 1e6)
+}
+
+const start = async (args: ReadonlyArray<string>, partitions: number = PARTITIONS): Promise<Nodes> => {
+  const nodes = await Nodes.make({
+    count,
+    args,
+    links: false,
+    admin: true,
+    logLevel: "info",
+    entry: process.env.TEST_LAUNCHER
+  })
+  running.push(nodes)
+  await nodes.start()
+  await nodes.ready()
+  if (partitions > 0) await adminOf(nodes).createTopic({ topic: TOPIC, partitions })
+  return nodes
+}
+
+const batchOf = (records: number): Uint8Array =>
+  buildBatch(
+    Array.from({ length: records }, () => ({
+      timestamp: Date.now(),
+      value: randomBytes(Number(values["record-bytes"]))
+    }))
+  )
+
+/** Sends the batch `times` times to every partition. */
+const write = ({ bootstrap }: Nodes, batch: Uint8Array, times: number): Promise<unknown> =>
+  ask(
+    bootstrap,
+    (client) =>
+      Effect.flatMap(client.topic(TOPIC), ({ topicId, partitions }) =>
+        Effect.forEach(
+          partitions,
+          (_, partition) =>
+            client.atLeader(TOPIC, partition, (connection) =>
+              Effect.flatMap(produceLane(connection, { topic: TOPIC, topicId, partition }, -1, 30_000), (lane) =>
+                Effect.forEach(Array.from({ length: times }), () => lane.produce(batch), {
+                  concurrency: IN_FLIGHT,
+                  discard: true
+                })
+              )
+            ),
+          { concurrency: "unbounded" }
+        )
+      ),
+    600_000
+  )
+
+const fill = (nodes: Nodes): Promise<unknown> => {
+  const batch = batchOf(Number(values["batch-records"]))
+  return write(nodes, batch, Math.round((megabytes * 1e6) / batch.length / PARTITIONS))
+}
+
+/** A round lasts until the archive has caught up and the nodes are idle. Round 0 is a warm-up. */
+async function cpu(): Promise<void> {
+  const [plain, archived] = await Promise.all([start([]), start(["--archive", store.location("cpu")])])
+  const ratios: Array<number> = []
+  for (let round = 0; round <= Number(values.rounds); round++) {
+    const costs = new Map<Nodes, number>()
+    for (const nodes of round % 2 === 0 ? [plain, archived] : [archived, plain]) {
+      const beforeMs = usedMs(nodes)
+      await fill(nodes)
+      if (nodes === archived) await adminOf(nodes).syncArchive()
+      await untilIdle(pidsOf(nodes))
+      costs.set(nodes, usedMs(nodes) - beforeMs)
+    }
+    if (round === 0) continue
+    ratios.push(costs.get(archived)! / costs.get(plain)!)
+    console.log(
+      `CPU time for ${megabytes} MB: ${costs.get(plain)} ms without, ${costs.get(archived)} ms with the archive`
+    )
+  }
+  console.log(
+    `median ratio ${median(ratios).toFixed(2)}; peak memory of a node: ${peakMb(plain)} MB without, ${peakMb(archived)} MB with`
+  )
+}
+
+async function requests(): Promise<void> {
+  for (const partitions of [10, 1_000]) {
+    const proxy = await startFailingProxy(store, { seed: 1, rate: 0 })
+    const nodes = await start(["--archive", proxy.location(`requests-${partitions}`), ...SHORT_LAG], partitions)
+    const counted = async (step?: () => Promise<unknown>): Promise<number> => {
+      await adminOf(nodes).syncArchive()
+      const [before, endMs] = [proxy.counts.none!, performance.now() + REQUEST_SECONDS * 1_000]
+      while (performance.now() < endMs) await Promise.all([step?.(), pause(200)])
+      return proxy.counts.none! - before
+    }
+    const busy = await counted(() => write(nodes, batchOf(1), 1))
+    console.log(
+      `requests in ${2 * REQUEST_SECONDS} rounds with ${partitions} partitions: ${busy} with writes to all, ${await counted()} when idle`
+    )
+    await stopAll()
+    await proxy.close()
+  }
+}
+
+/** Both clusters run at once, so that the store's CPU time delays them alike. */
+async function transactions(): Promise<void> {
+  const both = await Promise.all([start([]), start(["--archive", store.location("transactions"), ...SHORT_LAG])])
+  const entries = [0, 1, 2].map((partition) => ({ partition, value: "booking" }))
+  const account = { group: "bank", input: { topic: TOPIC, partition: 0 }, output: TOPIC }
+  const measure = Effect.fnUntraced(function* ({ bootstrap }: Nodes, i: number) {
+    const teller = yield* TransactionalProcessor.begin(bootstrap, "teller", account)
+    const times: Array<number> = []
+    for (const endMs = performance.now() + TRANSACTION_SECONDS * 1_000; performance.now() < endMs; ) {
+      const beganMs = performance.now()
+      yield* teller.book(entries, 0, true)
+      times.push(performance.now() - beganMs)
+    }
+    const warm = times.slice(times.length >> 2)
+    const [p50, p99, max] = [0.5, 0.99, 1].map((part) => quantile(warm, part).toFixed(1))
+    console.log(
+      `${warm.length} transactions ${i === 0 ? "without" : "with"} the archive: p50 ${p50} ms, p99 ${p99} ms, max ${max} ms`
+    )
+  })
+  await Effect.runPromise(Effect.scoped(Effect.forEach(both, measure, { concurrency: 2 })))
+}
+
+/** Reads every object, one at a time, and discards it. */
+const download = Effect.fnUntraced(function* (location: string) {
+  const objects = yield* openStore(location, store.environment)
+  const keys: Array<string> = []
+  yield* forEachObject(objects, "", undefined, (key) => void keys.push(key))
+  for (const key of keys) yield* objects.get(key)
+}, Effect.scoped)
+
+async function restore(): Promise<void> {
+  const location = store.location("restore")
+  const source = await start(["--archive", location])
+  await fill(source)
+  await adminOf(source).syncArchive()
+  await stopAll()
+  await untilIdle([store.pid!])
+  const rateOf = async (work: () => Promise<unknown>): Promise<number> => {
+    const beganMs = performance.now()
+    await work()
+    return Math.round((megabytes * 1_000) / (performance.now() - beganMs))
+  }
+  for (let round = 0; round < Number(values.rounds); round++) {
+    const plain = await rateOf(() => Effect.runPromise(download(location)))
+    const restored = await rateOf(() => start(["--restore-from", location], 0))
+    console.log(`download ${plain} MB/s; start with a restore ${restored} MB/s, peak memory ${peakMb(running[0]!)} MB`)
+    await stopAll()
+  }
+}
+
+const PARTS: Readonly<Record<string, () => Promise<void>>> = { cpu, requests, transactions, restore }
+const parts = (positionals.length > 0 ? positionals : Object.keys(PARTS)).map(
+  (name) => PARTS[name] ?? assert.fail(`Unknown part "${name}". Choose from ${Object.keys(PARTS).join(", ")}.`)
+)
+process.on("exit", useBundle())
+const store = await startRealServer("seaweedfs")
+Object.assign(process.env, store.environment)
+try {
+  for (const part of parts) await part().finally(stopAll)
+} finally {
+  await store.close()
+}
