@@ -18,6 +18,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { makeDirectoryStore } from "@chronik-effect/server/client/objects/DirectoryStore.ts"
 import { importBatches, importedEnd } from "@chronik-effect/server/client/restore/Importer.ts"
+import { restoreLogs, sourceOf } from "@chronik-effect/server/client/restore/RestoreLogs.ts"
 import { Effect, type Scope } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it, vi } from "vitest"
@@ -211,6 +212,18 @@ it("reopens an empty topic that gets a record just before it is closed", async (
   gate.open()
   expect(await result).toEqual(failure("has held records"))
   expect(await send("raced")).toMatchObject({ baseOffset: 1 })
+})
+
+it("leaves a topic unfinished that was unfinished in the archive", async () => {
+  const archive = archiveOf("nested")
+  const topic = topicOf("nested", { configs: { "import.source": "earlier" } })
+  const { name } = topic
+  const point = await archive.add([topic])
+  await on((client) =>
+    Admin.createTopic(client, { name, configs: new Map([["import.source", sourceOf(point, topic)]]) })
+  )
+  await on((client) => restoreLogs(client, archive.store, point, [{ topic, name }]))
+  await expect(send(name)).rejects.toThrow("being restored")
 })
 
 it("accepts only valid batches from the topic's source, and each only once", async () => {

@@ -2,7 +2,7 @@
  * Reads the extents of many logs with few requests and bounded memory. A pack has extents of many logs, so the logs are
  * read together, in windows that follow the order of the packs.
  */
-import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
+import { type ArchivedLog, bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { Effect, Stream } from "effect"
@@ -78,9 +78,11 @@ const readWindow = Effect.fnUntraced(function* (
     const { pack, position } = extents[0]!
     const range = { position, bytes: endOf(extents.at(-1)!) - position }
     const all = yield* getExisting(store, keyOf(timeline, "packs", pack), range)
+    const hasGaps = bytesOf(extents) < range.bytes
     for (const extent of extents) {
+      const view = all.subarray(extent.position - position, endOf(extent) - position)
       // A view would keep the gaps in memory.
-      const bytes = new Uint8Array(all.subarray(extent.position - position, endOf(extent) - position))
+      const bytes = hasGaps ? new Uint8Array(view) : view
       found.set(extent, yield* checkExtent(store, timeline, extent, bytes))
     }
   })
