@@ -57,16 +57,14 @@ export const restoreGroups = Effect.fnUntraced(function* (client: KafkaClient, s
   const image = (yield* MetadataStore).image()
   const topic = image.topic(OFFSETS_TOPIC)!
   const nowMs = yield* Clock.currentTimeMillis
-  const byPartition = Arrays.groupBy(positions, ({ group }) =>
-    String(coordinatorPartition(group, topic.partitions.length))
+  // A running consumer of the new protocol stops for good if it finds that its group is a classic one.
+  const groups = [...new Map(positions.map(({ group, groupEpoch }) => [group, groupEpoch]))].flatMap(
+    ([groupId, epoch]): ReadonlyArray<GroupRecord> =>
+      epoch === undefined ? [] : [{ _tag: "ConsumerGroupMetadata", groupId, value: { epoch, metadataHash: 0 } }]
   )
-  for (const [partition, own] of Object.entries(byPartition))
-    yield* append(
-      client,
-      topic,
-      Number(partition),
-      own.map((position) => encodeGroupRecord(recordOf(position, image, nowMs)))
-    )
+  const records = [...groups, ...positions.map((position) => recordOf(position, image, nowMs))]
+  const byPartition = Map.groupBy(records, ({ groupId }) => coordinatorPartition(groupId, topic.partitions.length))
+  for (const [partition, own] of byPartition) yield* append(client, topic, partition, own.map(encodeGroupRecord))
 })
 
 /** Without this, the job queue would offer dead letters again that were already redriven. */

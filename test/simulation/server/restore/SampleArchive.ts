@@ -112,19 +112,20 @@ export const sampleArchive = (): MemoryStore => {
     commit("deleted", 101),
     commit("deleted", null),
     commit("stale", 101, idOf(9)),
-    SHARE
+    SHARE,
+    encodeGroupRecord({ _tag: "ConsumerGroupMetadata", groupId: "app", value: { epoch: 4, metadataHash: 1 } })
   ]
-  const open = [6, 7].map((producerId) => ({ producerId, firstOffset: producerId }))
+  const open = [7, 8].map((producerId) => ({ producerId, firstOffset: producerId }))
   const commits = [
     extent(packName(1, "b"), 0, plain),
-    { ...extent(packName(1, "c"), 6, [commit("app", 101)], 6), open: open.slice(0, 1) },
-    { ...extent(packName(1, "d"), 7, [commit("app", 102)], 7), open }
+    { ...extent(packName(1, "c"), 7, [commit("app", 101)], 7), open: open.slice(0, 1) },
+    { ...extent(packName(1, "d"), 8, [commit("app", 102)], 8), open }
   ]
   const redrive = extent(packName(1, "e"), 0, [{ key: Buffer.from(`${ORDERS} 0 100`), value: Buffer.from("102") }])
   Effect.runSync(putDocument(store, TIMELINES + TIMELINE, { id: TIMELINE, clusterId: "old" }))
   point(1, { ...STATE, brokerConfigs: {} }, [
     orders(packName(1, "a"), 100, "abc"),
-    { topicId: OFFSETS, partition: 0, startOffset: 0, extents: commits, committing: [6] },
+    { topicId: OFFSETS, partition: 0, startOffset: 0, extents: commits, committing: [7] },
     { topicId: REDRIVEN, partition: 0, startOffset: 0, extents: [redrive] }
   ])
   point(2, STATE, [orders(packName(2, "a"), 103, "de")])

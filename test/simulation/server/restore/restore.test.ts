@@ -94,9 +94,9 @@ it("restores a node whose records, groups and jobs outlast their old retention",
     expect(
       scene
         .ask("the groups", listGroups)
-        .map(({ groupId }) => groupId)
+        .map(({ groupId, groupType }) => `${groupId} ${groupType}`)
         .sort()
-    ).toEqual(["ahead", "app", "workers"])
+    ).toEqual(["ahead classic", "app consumer", "workers share"])
     scene.pass(2_000)
     scene.expectNewest()
     const { configs, topicId } = scene.metadata.image().topic("orders")!

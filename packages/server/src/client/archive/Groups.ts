@@ -31,6 +31,8 @@ export type GroupPosition = {
   /** For a share group, its first unfinished offset, or -1 if it has not chosen where to start. */
   readonly offset: number
   readonly metadata: string
+  /** Set if the group uses the consumer protocol (KIP-848). */
+  readonly groupEpoch?: number | undefined
 } & (
   | { readonly isShare: false }
   | { readonly isShare: true; readonly state: DeliveryState; readonly initialPartitions: number }
@@ -92,17 +94,19 @@ export const readGroups = Effect.fnUntraced(function* (
   const offsets = byName.get(OFFSETS_TOPIC)
   if (offsets === undefined) return []
   const positions = new Map<string, GroupPosition>()
+  const epochs = new Map<string, number | undefined>()
   yield* forEachKeyedRecord(store, timeline, catalog, offsets, (key, value, log) => {
     const record = decodeGroupRecord(key, value)
-    if (record?._tag !== "Offset" && record?._tag !== "SharePartition") return
-    const topic = record._tag === "Offset" ? byName.get(record.topic) : byId.get(record.topicId)
     // A group that has moved leaves records in its former partition, which no coordinator uses.
-    if (topic === undefined || topic.internal || coordinatorPartition(record.groupId, offsets.partitions) !== log)
-      return
+    if (record === undefined || coordinatorPartition(record.groupId, offsets.partitions) !== log) return
+    if (record._tag === "ConsumerGroupMetadata") epochs.set(record.groupId, record.value?.epoch)
+    if (record._tag !== "Offset" && record._tag !== "SharePartition") return
+    const topic = record._tag === "Offset" ? byName.get(record.topic) : byId.get(record.topicId)
+    if (topic === undefined || topic.internal) return
     const name = `${record._tag}/${topic.name}/${record.partition}/${record.groupId}`
     const position = positionOf(record, topic, catalog)
     if (position === undefined) positions.delete(name)
     else positions.set(name, position)
   })
-  return [...positions.values()]
+  return Array.from(positions.values(), (position) => ({ ...position, groupEpoch: epochs.get(position.group) }))
 })
