@@ -16,6 +16,7 @@ import {
   type NodeConfigValues,
   type PeerSetting
 } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { type Platform, Started } from "@chronik-effect/server/Layers.ts"
 import type { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
@@ -61,7 +62,15 @@ export interface NodeParts {
 }
 
 /** The services of a node that the checkers inspect. */
-export type Services = Started | MetadataLog | MetadataStore | Partitions | Wal | KafkaListener | ShareGroups
+export type Services =
+  | Started
+  | MetadataLog
+  | MetadataStore
+  | Partitions
+  | Wal
+  | KafkaListener
+  | ShareGroups
+  | TransactionCoordinator
 
 export class ServerNode {
   readonly node: number

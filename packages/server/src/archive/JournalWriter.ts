@@ -21,6 +21,7 @@ import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import {
   commitOwnership,
+  confirmSince,
   currentImage,
   inspectJournal,
   type Ownership,
@@ -72,8 +73,22 @@ export class JournalWriter {
   get nextSequence(): number {
     return (this.head?.sequence ?? 0) + 1
   }
+  /** Whether an earlier archiver may have written an entry with the next sequence number. */
+  get mayHaveRival(): boolean {
+    const { writers } = this.ownership
+    return writers.length > 1 && this.head?.writer !== writers.at(-1)
+  }
   get hasLosses(): boolean {
     return this.lost.entries || this.lost.packs.size > 0
+  }
+
+  /** Returns whether no later archiver has registered. */
+  get isCurrent(): Effect.Effect<boolean> {
+    const isOwn = ({ writers }: Ownership): boolean => writers.at(-1) === this.ownership.writers.at(-1)
+    return Effect.match(currentImage(this.#parts.metadata), {
+      onSuccess: (image) => ownershipsOf(image).some(isOwn),
+      onFailure: () => false
+    })
   }
 
   hasState(state: ClusterState): boolean {
@@ -140,6 +155,7 @@ const create = Effect.fnUntraced(function* (parts: JournalParts, image: Metadata
   const id = unused?.timeline ?? randomId()
   const writers = [...(unused?.writers.slice(-RECENT_WRITERS) ?? []), randomId()]
   const ownership = yield* commitOwnership(metadata, unused, { timeline: id, location, writers })
+  yield* confirmSince(metadata, image, id)
   const timeline = { id, clusterId: image.clusterId, ...(parent !== undefined && { parent }) }
   yield* putDocument(store, TIMELINES + id, timeline)
   yield* Effect.logInfo(`Started timeline ${id} in the archive ${location}.`)
@@ -160,13 +176,14 @@ export const openJournal = Effect.fnUntraced(function* (
   if (newest !== undefined) {
     return yield* Effect.catchTag(resume(parts, newest, ownerships.get(newest.id)!), "ArchiveError", (error) =>
       error.reason === "damaged"
-        ? Effect.andThen(
-            Effect.logError(`${error.message} Everything is uploaded again.`),
-            create(parts, image, newest.id)
+        ? confirmSince(metadata, image).pipe(
+            Effect.andThen(Effect.logError(`${error.message} Everything is uploaded again.`)),
+            Effect.andThen(create(parts, image, newest.id))
           )
         : Effect.fail(error)
     )
   }
+  yield* confirmSince(metadata, image)
   if (timelines.length === 0 || source !== undefined) return yield* create(parts, image, source?.id)
   const message =
     `${store.location} is the archive of another cluster, so this cluster has no backup. To get that cluster's data, ` +

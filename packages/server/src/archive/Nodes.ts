@@ -1,6 +1,6 @@
 /** The archiver's calls to the nodes of its cluster, including its own. */
 
-import type { LogCut, RoundReport, Upload, Uploaded } from "@chronik-effect/core/archive/Calls.ts"
+import type { LogCut, RoundReport, Upload, Uploaded, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -75,14 +75,30 @@ export class Nodes {
   }
 
   upload(node: number, upload: Upload): Effect.Effect<Uploaded["ranges"]> {
-    return Effect.map(this.#ask(node, "ArchiveUpload", upload, UPLOAD_TIMEOUT_MS), (result) => {
-      if (result?.problem) this.failures.set(node, `Node ${node} cannot upload. ${result.problem}`)
-      return result?.ranges ?? []
-    })
+    const response = this.#ask(node, "ArchiveUpload", upload, UPLOAD_TIMEOUT_MS)
+    return Effect.map(
+      Effect.raceFirst(
+        response,
+        Effect.gen(() => this.#untilMoved(upload))
+      ),
+      (result) => {
+        if (result?.problem) this.failures.set(node, `Node ${node} cannot upload. ${result.problem}`)
+        return result?.ranges ?? []
+      }
+    )
   }
 
   report(report: Omit<RoundReport, "round">): Effect.Effect<unknown> {
     return this.#askAll(this.#polled, "ArchiveReport", { ...report, round: this.round })
+  }
+
+  /** A node whose disk hangs loses its partitions, but keeps its connections and never responds. */
+  *#untilMoved({ ranges }: Upload): Effect.fn.Return<Uploaded> {
+    const { image, awaitOffset } = this.#metadata
+    const isLed = ({ topicId, partition, leaderEpoch }: UploadRange): boolean =>
+      image().topicById(topicId)?.partitions[partition]?.leaderEpoch === leaderEpoch
+    while (ranges.some(isLed)) yield* awaitOffset(image().offset + 1)
+    return { ranges: ranges.map(() => ({ extents: [], obstacle: "moved" })), problem: null }
   }
 
   #askAll<Tag extends ArchiveTag>(nodes: ReadonlyArray<number>, tag: Tag, payload: PayloadOf<Tag>) {

@@ -46,6 +46,18 @@ export const currentImage = ({ shared, image }: MetadataStore["Service"]): Effec
 export const isInImage = (ownership: Ownership, { variables }: MetadataImage): boolean =>
   variables.get(PREFIX + ownership.timeline) === JSON.stringify(ownership)
 
+/** Fails if another archiver may have acted since `image`, which would explain whatever this one has found in the store. */
+export const confirmSince = (
+  metadata: MetadataStore["Service"],
+  image: MetadataImage,
+  own?: string
+): Effect.Effect<void, Unconfirmed> =>
+  Effect.flatMap(currentImage(metadata), (current) =>
+    ownershipsOf(current).every((one) => one.timeline === own || isInImage(one, image))
+      ? Effect.void
+      : Effect.fail(new Unconfirmed())
+  )
+
 export const commitOwnership = Effect.fnUntraced(function* (
   metadata: MetadataStore["Service"],
   before: Ownership | undefined,

@@ -58,13 +58,15 @@ export const sweep = Effect.fnUntraced(function* (
   const checkpoints = yield* listEntries(store, timeline.id, "checkpoints", 0, head.sequence)
   const first = Math.min(head.sequence, (checkpoints.at(-1)?.sequence ?? 0) + 1)
   const entries = yield* listEntries(store, timeline.id, "journal", first, head.sequence)
-  if (new Set(entries.map(({ sequence }) => sequence)).size <= head.sequence - first) lost.entries = true
   yield* forEachObject(
     store,
     keyOf(timeline.id, "packs"),
     undefined,
     (name, { bytes }) => missing.get(name) === bytes && missing.delete(name)
   )
+  // A later archiver's sweeper deletes what this catalog still uses.
+  if (!(yield* journal.isCurrent)) return
+  if (new Set(entries.map(({ sequence }) => sequence)).size <= head.sequence - first) lost.entries = true
   for (const pack of missing.keys()) lost.packs.add(pack)
   if (journal.hasLosses) {
     return yield* Effect.logError(

@@ -13,7 +13,7 @@ export const archiveBroker = (
 ): Record<string, string> => ({
   "archive.lag.max.ms": String(options.archiveLagMs),
   "archive.retention.ms": String(options.archiveRetentionMs),
-  "log.cleaner.backoff.ms": "60"
+  "log.cleaner.backoff.ms": String(options.archiveLagMs / 2)
 })
 
 export class ArchiveRun {
@@ -33,7 +33,10 @@ export class ArchiveRun {
     const { kernel } = this.#cluster
     const { restoredNodes } = kernel.options
     this.watch.written.during(phases)
-    const hasPoint = this.watch.points.some(({ key, kind }) => kind === "point" && this.#saved.has(key))
+    const saved = this.watch.points.filter(({ key }) => this.#saved.has(key))
+    const newest = saved.filter(({ sequence }) => sequence === saved.at(-1)!.sequence)
+    // A partial point needs an operator's consent.
+    const hasPoint = newest.length > 0 && newest.every(({ kind }) => kind === "point")
     if (restoredNodes > 0 && hasPoint) checkRestore(kernel, this.watch, this.#saved, restoredNodes)
   }
 

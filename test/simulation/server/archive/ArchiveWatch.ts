@@ -16,7 +16,7 @@ import { LOCATION, SimObjectStore, type StoreRequest } from "./SimObjectStore.ts
 import { chainOf, WrittenLogs } from "./WrittenLogs.ts"
 
 export const TRANSACTIONS = "__transaction_state"
-const LOOK_MS = 2
+const LOOKS_PER_LAG = 20
 /** The wall clock has whole milliseconds. */
 const ROUNDING_MS = 3
 
@@ -45,6 +45,7 @@ export class ArchiveWatch {
   readonly #firstClaims = new WeakMap<SimProcess, number>()
   /** The newest point that was older than the retention, by the clock of a node that was using the store. */
   #expiredSequence = 0
+  #timeline: string | undefined
   #lastPutMs = 0
 
   constructor(cluster: ServerCluster) {
@@ -74,7 +75,7 @@ export class ArchiveWatch {
 
   /** Waits until every node reports that the archive has all that is committed now. */
   catchUp(until: Until): void {
-    const fromMs = this.#kernel.nowMs() + LOOK_MS
+    const fromMs = this.#kernel.nowMs()
     until(() => {
       const late = this.#cluster.nodes.find((node) => node.up && this.#claimOf(node) < fromMs)
       return late && `the archive is behind on node ${late.node}: ${JSON.stringify(statusAt(late))}`
@@ -131,12 +132,13 @@ export class ArchiveWatch {
       const [saved, entry] = [this.reader.read(key), this.#entries.get(key)]
       if (!isDeepStrictEqual([saved.state, saved.logs], [entry?.state, entry?.logs]))
         throw new Violation("archive-checkpoint", `${key} differs from the journal`)
+    } else if (key.startsWith("timelines/")) {
+      this.#timeline ??= key
+      if (key !== this.#timeline) throw new Violation("archive-restarted", `${key} is the cluster's second timeline`)
     }
   }
 
   #added(point: Point): void {
-    const [first = point] = this.#entries.values()
-    if (point.timeline !== first.timeline) throw new Violation("archive-restarted", `${point.key} has a new timeline`)
     this.#entries.set(checkpointOf(point), point)
     this.#kernel.cover(`archive.${point.kind}`)
     for (const [key, { committing, behindSinceMs, extents }] of point.logs) {
@@ -166,7 +168,7 @@ export class ArchiveWatch {
   #look(): void {
     this.written.look(this.#kernel.nowMs())
     this.#checkLag()
-    this.#kernel.after(LOOK_MS, "archive watch", () => this.#look())
+    this.#kernel.after(this.#kernel.options.archiveLagMs / LOOKS_PER_LAG, "archive watch", () => this.#look())
   }
 
   /** Returns the time before which the archive has everything, according to a node. */

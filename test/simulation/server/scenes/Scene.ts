@@ -155,15 +155,17 @@ export interface Play {
   readonly sets?: ReadonlyArray<string>
   /** Configs of every node. */
   readonly broker?: Readonly<Record<string, string>>
+  /** Whether `play` calls `begin` itself. */
+  readonly startsNodes?: boolean
   readonly play: (scene: Scene) => void
 }
 
-export const playScene = ({ nodes, sets, broker, play }: Play, trace?: Trace): Scene =>
+export const playScene = ({ nodes, sets, broker, startsNodes, play }: Play, trace?: Trace): Scene =>
   ServerCluster.simulated(() => {
     // No scenario reads this list, which would keep the clusters of all earlier ones in memory.
     takeRan()
     const scene = new Scene(nodes, trace, sets, broker)
-    scene.begin()
+    if (!startsNodes) scene.begin()
     play(scene)
     // A node may recover from a failed assertion, which would hide the bug from the scene.
     for (const { errors } of scene.cluster.nodes) {

@@ -3,6 +3,7 @@
  * run against its scenario.
  */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
+import { ARCHIVE_SCENES } from "./archives.ts"
 import { BOOTSTRAP_SCENES } from "./bootstrap.ts"
 import { CATCH_UP_SCENES } from "./catchUp.ts"
 import { CHANGED_DIRECTORY_SCENES } from "./changedDirectories.ts"
@@ -69,7 +70,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...CHANGED_DIRECTORY_SCENES,
   ...CATCH_UP_SCENES,
   ...SLOW_HOST_SCENES,
-  ...CONTROLLER_DEFECT_SCENES
+  ...CONTROLLER_DEFECT_SCENES,
+  ...ARCHIVE_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

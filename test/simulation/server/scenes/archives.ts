@@ -1,0 +1,288 @@
+/** The archive through failovers and outages of its store. */
+import { deleteRecords } from "@chronik-effect/client/Admin.ts"
+import { Effect } from "effect"
+import { commit, recordOf, TABLE, TABLE_CONFIGS } from "../archive/ArchiveClients.ts"
+import { type ArchiveScene, archiveScene } from "../archive/ArchiveScene.ts"
+import { statusAt, TRANSACTIONS } from "../archive/ArchiveWatch.ts"
+import { OFFSETS } from "../archive/PointChecks.ts"
+import { checkRestore } from "../archive/RestoreCheck.ts"
+import { BANK } from "../clients/ClientWorld.ts"
+import type { Play, Scene } from "./Scene.ts"
+
+type Steps = (scene: Scene, archive: ArchiveScene) => void
+
+const TOPIC = "t"
+const LARGE = "x".repeat(1_500)
+
+/** Writes enough points for the extents to be merged, and for everything older to be swept. */
+const moveOn: Steps = (scene, archive) => {
+  for (let i = 0; i < 8; i++) {
+    archive.put(TOPIC, `later-${i}`)
+    scene.until("a point has the record", () => archive.values(TOPIC).endsWith(`later-${i}`))
+  }
+  scene.pass(300)
+}
+
+const depose = (scene: Scene, controller: number): void => {
+  scene.part(controller, scene.othersThan(controller))
+  scene.pass(2_000)
+  scene.part(controller, scene.othersThan(controller), false)
+  scene.pass(1_000)
+}
+
+const deposedArchiver: Steps = (scene, archive) => {
+  const { controller } = scene
+  archive.create(TOPIC, [[controller, ...scene.othersThan(controller)]])
+  archive.put(TOPIC, "a")
+  archive.sync()
+  archive.hold(controller, "list", "/packs/")
+  archive.hold(controller, "put", "/journal/", () => archive.put(TOPIC, "b"))
+  depose(scene, controller)
+  moveOn(scene, archive)
+}
+
+const deposedWhileOpening: Steps = (scene, archive) => {
+  const first = scene.controller
+  archive.create(TOPIC, [[1, 2, 3]])
+  archive.put(TOPIC, "a")
+  archive.sync()
+  const others = scene.othersThan(first)
+  archive.store.faults.add(({ call, key, process }) =>
+    call === "list" && key.includes("/checkpoints/") && others.includes(process.machine) ? "held" : undefined
+  )
+  depose(scene, first)
+  scene.must("the next archiver reads the journal", archive.store.held.length > 0)
+  archive.store.faults.clear()
+  depose(scene, scene.controller)
+  moveOn(scene, archive)
+}
+
+const deposedAtFirstStart: Steps = (scene, archive) => {
+  const { controller } = scene
+  scene.until("the archiver lists the timelines", () => archive.store.requests > 0)
+  // The listing is empty, and the node gets it only after the next archiver has started a timeline.
+  scene.cluster.node(controller).process!.pause()
+  scene.until("there is a point", () => archive.newest !== undefined)
+  scene.cluster.node(controller).process!.resume()
+}
+
+const deposedWithFastClock: Steps = (scene, archive) => {
+  const controller = scene.cluster.node(scene.controller)
+  archive.create(TOPIC, [[scene.othersThan(controller.node)[0]!]])
+  archive.sync()
+  controller.process!.wallOffsetMs += 5_000
+  archive.hold(controller.node, "put", "/journal/", () => archive.put(TOPIC, "a"))
+  archive.put(TOPIC, "b")
+  controller.crash("killed")
+  archive.store.release()
+  archive.sync()
+}
+
+const deposedLeader: Steps = (scene, archive) => {
+  const [leader, other] = scene.othersThan(scene.controller) as [number, number]
+  archive.create(TOPIC, [[leader, other, scene.controller]])
+  archive.hold(leader, "put", "/packs/", () => archive.put(TOPIC, "a"))
+  scene.cluster.node(leader).process!.pause()
+  scene.leaderOf(TOPIC, 0, leader)
+  scene.cluster.node(leader).process!.resume()
+  scene.until("the next leader uploads the record", () => archive.values(TOPIC) === "a")
+  moveOn(scene, archive)
+}
+
+const uncleanElection =
+  (later: ReadonlyArray<string>): Steps =>
+  (scene, archive) => {
+    const { cluster } = scene
+    const [first, second, behind] = scene.othersThan(scene.controller) as [number, number, number]
+    archive.create(TOPIC, [[first, second, behind]], new Map([["unclean.leader.election.enable", "true"]]))
+    archive.put(TOPIC, "kept")
+    archive.sync()
+    cluster.node(behind).crash("killed")
+    archive.put(TOPIC, "lost")
+    archive.sync()
+    archive.hold(scene.controller, "put", "/journal/", () => archive.create("other", [[scene.controller]]))
+    for (const node of [first, second]) cluster.node(node).crash("killed")
+    cluster.node(behind).start()
+    scene.until("the lagging replica leads", () => scene.partition(behind, TOPIC)?.leads === true, 60_000)
+    cluster.node(first).start()
+    for (const value of later) archive.put(TOPIC, value)
+    archive.store.release()
+    archive.sync()
+    scene.must(`the archive follows, but has ${archive.values(TOPIC)}`, archive.values(TOPIC) === `kept,${later}`)
+  }
+
+/** Creates both coordinators, and returns a node that is neither of them nor the controller. */
+const bystander = (scene: Scene, archive: ArchiveScene): number => {
+  archive.create(TOPIC, [[scene.controller]])
+  scene.ask("an offset", (kafka) => commit(kafka, "group", TOPIC, 0))
+  archive.writer(1)
+  const busy = [scene.leaderOf(TRANSACTIONS), scene.leaderOf(OFFSETS)]
+  return scene.othersThan(scene.controller).find((node) => !busy.includes(node))!
+}
+
+const offlinePartition: Steps = (scene, archive) => {
+  const lone = bystander(scene, archive)
+  archive.create(BANK, [[scene.controller], [lone]])
+  const writer = archive.writer(2)
+  archive.sync()
+  archive.store.faults.add(({ process }) => (process.machine === lone ? "down" : undefined))
+  archive.transfer(writer)(true)
+  scene.cluster.node(lone).crash("killed")
+  archive.put(TOPIC, "a")
+  scene.until("the other logs are archived", () => archive.values(TOPIC) === "a")
+  scene.pass(500)
+  const { problem, lagMs } = statusAt(scene.cluster.node(scene.controller))!
+  scene.must(`the status names the partition: ${problem}`, problem?.includes("bank-1") === true && lagMs! > 500)
+}
+
+const coordinatorFailover: Steps = (scene, archive) => {
+  bystander(scene, archive)
+  const far = scene.cluster.nodes.find(({ node }) => scene.partition(node, TRANSACTIONS) === undefined)!.node
+  archive.create(BANK, [[scene.othersThan(far).find((node) => node !== scene.leaderOf(TRANSACTIONS))!], [far]])
+  for (const generation of [1, 2] as const) {
+    const writer = archive.writer(generation)
+    const end = archive.transfer(writer)
+    const coordinator = scene.cluster.node(scene.leaderOf(TRANSACTIONS))
+    archive.sync()
+    scene.cluster.disk(far).stall()
+    end(true)
+    scene.until("a point counts the open transaction", () =>
+      [...archive.newest!.logs.values()].some((log) => log.committing)
+    )
+    archive.put(BANK, "plain")
+    archive.untilCut(coordinator.node)
+    coordinator.crash("killed")
+    scene.pass(1_500)
+    coordinator.start()
+    scene.cluster.disk(far).cure()
+    archive.sync()
+    const abort = archive.transfer(writer)
+    archive.sync()
+    abort(false)
+  }
+}
+
+const stalledCut: Steps = (scene, archive) => {
+  const slow = scene.cluster.node(bystander(scene, archive))
+  archive.create(BANK, [[scene.controller], [scene.controller]])
+  const writer = archive.writer(1)
+  // The longer stall outlasts the hold.
+  for (const stallMs of [100, 1_200]) {
+    const end = archive.transfer(writer)
+    archive.untilCut(slow.node)
+    slow.process!.pause()
+    end(true)
+    scene.pass(stallMs)
+    slow.process!.resume()
+    archive.sync()
+  }
+}
+
+const longOutage: Steps = (scene, archive) => {
+  archive.create(TABLE, [[1]], TABLE_CONFIGS)
+  const writer = archive.writer(2)
+  for (const key of ["kept", "deleted"]) archive.put(TABLE, key, key)
+  archive.sync()
+  archive.store.faults.add(() => "down")
+  scene.ask("an abort", (kafka) =>
+    Effect.andThen(writer.send(kafka, TABLE, recordOf("kept", "aborted")), writer.end(kafka, false))
+  )
+  const end = archive.put(TABLE, null, "deleted")
+  scene.pass(1_000)
+  archive.put(TABLE, "last")
+  const isCompacted = (): boolean => scene.partition(1, TABLE)!.store.manifest.state.cleanedOffset >= end
+  scene.pass(590_000)
+  scene.must("compaction waits for the archive", !isCompacted())
+  scene.pass(40_000)
+  scene.must("compaction continues after ten minutes", isCompacted())
+}
+
+const hangingStore: Steps = (scene, archive) => {
+  archive.create(BANK, [
+    [1, 2, 3],
+    [2, 3, 1]
+  ])
+  const writer = archive.writer(2)
+  const slowestMs = (): number =>
+    Math.max(
+      ...Array.from({ length: 4 }, () => {
+        const startMs = scene.kernel.nowMs()
+        archive.transfer(writer)(true)
+        return scene.kernel.nowMs() - startMs
+      })
+    )
+  archive.transfer(writer)(true)
+  const usualMs = slowestMs()
+  archive.hold(1, "put", "/packs/", () => archive.put(BANK, "plain"))
+  const hangingMs = slowestMs()
+  scene.must(`a transaction takes ${usualMs} ms, and now ${hangingMs} ms`, hangingMs < 1.5 * usualMs)
+  archive.store.release()
+  archive.sync()
+  scene.pass(300)
+  const { requests } = archive.store
+  scene.pass(2_000)
+  scene.must("an idle cluster sends no requests", archive.store.requests === requests)
+}
+
+const deletedDuringUpload: Steps = (scene, archive) => {
+  archive.create(TOPIC, [[1]])
+  archive.sync()
+  archive.store.faults.add(() => "full")
+  for (let i = 0; i < 16; i++) archive.put(TOPIC, LARGE)
+  archive.store.release()
+  archive.hold(1, "put", "/packs/")
+  scene.ask("a deletion", (kafka) => deleteRecords(kafka, TOPIC, 0, 14))
+}
+
+const restoreWithCrashes: Steps = (scene, archive) => {
+  archive.create(BANK, [[1], [1]])
+  const writer = archive.writer(1)
+  for (const commits of [true, false, true]) {
+    const end = archive.transfer(writer)
+    for (let i = 0; i < 3; i++) archive.put(BANK, LARGE)
+    end(commits)
+  }
+  archive.transfer(writer)
+  archive.sync()
+  archive.afterward = () => {
+    checkRestore(scene.kernel, archive, archive.store.objects, 3)
+    scene.must("a node crashes during the restore", "archive.crash in restore" in scene.kernel.coverage.counts)
+  }
+}
+
+export const ARCHIVE_SCENES: ReadonlyArray<Play> = [
+  archiveScene("a deposed archiver and its sweeper do no harm", 3, deposedArchiver),
+  archiveScene("an archiver that is deposed while it reads the journal starts no timeline", 3, deposedWhileOpening),
+  archiveScene("an archiver that is deposed at the first start adds no second timeline", 3, deposedAtFirstStart, {
+    storeDelayMs: 8
+  }),
+  archiveScene("the last entry of a deposed archiver with a fast clock hides no newer point", 3, deposedWithFastClock, {
+    archiveRetentionMs: 3_600_000
+  }),
+  archiveScene("the archiver does not wait for the upload of a deposed leader", 3, deposedLeader),
+  archiveScene(
+    "the archive follows a log that has grown again after an unclean election",
+    5,
+    uncleanElection(["a", "b"])
+  ),
+  archiveScene(
+    "the archive follows a log that has its old length after an unclean election",
+    5,
+    uncleanElection(["a"])
+  ),
+  archiveScene("an offline partition does not stop the archive", 4, offlinePartition),
+  archiveScene(
+    "a point has whole transactions although their coordinator fails inside the cut",
+    4,
+    coordinatorFailover
+  ),
+  archiveScene("a point has whole transactions although a node stalls inside the cut", 4, stalledCut, {
+    nodeSessionMs: 5_000
+  }),
+  archiveScene("no deleted key returns after a long outage of the store", 1, longOutage, { archiveLagMs: 20_000 }),
+  archiveScene("a store that hangs delays no transaction, and an idle cluster does not use it", 3, hangingStore, {
+    archiveRetentionMs: 3_600_000
+  }),
+  archiveScene("records that are deleted during their upload leave no gap", 1, deletedDuringUpload),
+  archiveScene("a restore is exact although its nodes crash", 1, restoreWithCrashes)
+]
