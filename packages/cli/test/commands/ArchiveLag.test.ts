@@ -46,7 +46,7 @@ it("shows an archive that works, fails, is forgotten, is turned off and is damag
     await node.kafka("topic create later")
     expect(await node.archive("sync")).toMatchObject(failsWith("stderr", "Use the path of a directory"))
     await expect.poll(() => node.kafka("doctor")).toMatchObject(failsWith("stdout", "Use the path of a directory"))
-    expect((await node.archive("status")).code).toBe(1)
+    expect(await node.archive("status")).toMatchObject(failsWith("stdout", "Use the path of a directory"))
     const lag = await node.metric("lag_seconds")
     await expect.poll(() => node.metric("lag_seconds")).toBeGreaterThan(lag)
     expect(await node.metric("problems")).toBe(1)

@@ -36,6 +36,8 @@ export interface ProcessUsage {
   readonly openFiles: number | undefined
 }
 
+export const uptimeMs = (): number => process.uptime() * 1_000
+
 export const processUsage = (): ProcessUsage => {
   const { rss, heapUsed, external } = process.memoryUsage()
   const { user, system } = process.cpuUsage()

@@ -1,6 +1,7 @@
 /** The metrics of the archive. A node without one exports no series, unless its cluster has had one. */
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import type { ArchiveService } from "../../archive/Archive.ts"
+import { uptimeMs } from "../../io/Host.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 
 const series = (value: number | undefined): ReadonlyArray<readonly [Record<string, string>, number]> =>
@@ -9,8 +10,7 @@ const series = (value: number | undefined): ReadonlyArray<readonly [Record<strin
 export function archiveMetrics(
   page: MetricPage,
   report: ReadonlyArray<HealthItem>,
-  totals: ArchiveService["totals"] | undefined,
-  uptimeMs: number
+  totals: ArchiveService["totals"] | undefined
 ): void {
   const item = report.find((one) => one.item === "archive")
   const status = item?.status ?? undefined
@@ -30,7 +30,7 @@ export function archiveMetrics(
     "chronik_archive_lag_seconds",
     "gauge",
     "The archive has everything that was committed longer ago than this. Until it is complete, the process's uptime.",
-    series(status && (status.lagMs ?? uptimeMs) / 1_000)
+    series(status && (status.lagMs ?? uptimeMs()) / 1_000)
   )
   page.labelled(
     "chronik_archive_lag_max_seconds",

@@ -2,7 +2,7 @@
 import type { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, keyOf, sequenceOfPack, sequenceText, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
-import { Clock, Effect } from "effect"
+import { Clock, DateTime, Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { ArchiveError, damaged } from "./Documents.ts"
 import { type History, readHistory } from "./History.ts"
@@ -32,7 +32,7 @@ const TIMELINE_FLAG = "--timeline (for serve, --restore-timeline)"
 const WARNINGS_MAX = 20
 const NEWEST = Number.POSITIVE_INFINITY
 
-const timeText = (ms: number): string => new Date(ms).toISOString()
+const timeText = (ms: number): string => DateTime.formatIso(DateTime.makeUnsafe(ms))
 
 const rejected = (store: ObjectStore, problem: string): ArchiveError =>
   new ArchiveError({ reason: "rejected", message: `The archive ${store.location} ${problem}` })
