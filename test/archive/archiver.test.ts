@@ -3,7 +3,7 @@
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { MERGE_INTERVAL } from "@chronik-effect/core/archive/MergePlan.ts"
 import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
-import { sweep } from "@chronik-effect/server/archive/Sweeper.ts"
+import { oldestNeeded, sweep } from "@chronik-effect/server/archive/Sweeper.ts"
 import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
@@ -260,6 +260,22 @@ describe("a failing store", () => {
 })
 
 describe("the sweeper", () => {
+  test.each([
+    ["a steady clock", [-9, -8, -6], 1],
+    ["a clock that was behind", [-9, -6, -365, -5], 0],
+    ["a clock that was ahead", [-9, 365, -8, -6], 2]
+  ])("keeps seven days with %s", (_, days, expected) => {
+    const names = days.map((day, sequence) => ({
+      sequence,
+      timeMs: day * 86_400_000,
+      kind: "point" as const,
+      writer: "a",
+      id: "a",
+      parent: "a"
+    }))
+    expect(oldestNeeded(names, (timeMs) => timeMs < -7 * 86_400_000, 0)?.sequence).toBe(expected)
+  })
+
   test("deletes unfinished uploads and deleted topics, and nothing else (KAFKA-17062, Redpanda 9072)", async () => {
     await using node = await setUp({}, 1, { "archive.lag.max.ms": "100" })
     const gone = await createTopic(node.peer, "gone")

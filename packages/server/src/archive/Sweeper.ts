@@ -1,4 +1,5 @@
 /** Deletes what only expired points need, and finds the objects that something else has deleted. */
+
 import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
 import {
   type EntryName,
@@ -8,7 +9,8 @@ import {
   sequenceOfPack,
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
-import { Effect } from "effect"
+import { JUMP_MS_MIN } from "@chronik-effect/core/log/ClockJumps.ts"
+import { Array as Arrays, Clock, Effect } from "effect"
 import { putDocument } from "../client/archive/Documents.ts"
 import { forEachObject, listEntries, readEntry, readTimelines } from "../client/archive/Journal.ts"
 import type { ObjectStore } from "../client/objects/ObjectStore.ts"
@@ -46,6 +48,16 @@ const expireBefore = Effect.fnUntraced(function* (store: ObjectStore, timeline: 
   yield* removeBelow(store, timeline, "packs", packsFrom, packsOf(logs))
 })
 
+/** A clock that was once behind must not expire the points before that moment, and one that was ahead must not keep all. */
+export const oldestNeeded = (
+  checkpoints: ReadonlyArray<EntryName>,
+  isExpired: (timeMs: number) => boolean,
+  nowMs: number
+): EntryName | undefined => {
+  const past = checkpoints.filter(({ timeMs }) => timeMs < nowMs + JUMP_MS_MIN)
+  return Arrays.takeWhile(past, ({ timeMs }) => isExpired(timeMs)).findLast(({ kind }) => kind === "point")
+}
+
 /** `isExpired` gets the time of a point. */
 export const sweep = Effect.fnUntraced(function* (
   store: ObjectStore,
@@ -76,8 +88,6 @@ export const sweep = Effect.fnUntraced(function* (
   }
   if (!(yield* readTimelines(store)).some(({ id }) => id === timeline.id))
     yield* putDocument(store, TIMELINES + timeline.id, timeline)
-  // A clock that was set back once must not expire the points before that moment.
-  const firstKept = checkpoints.findIndex(({ timeMs }) => !isExpired(timeMs))
-  const oldest = checkpoints.slice(0, firstKept < 0 ? undefined : firstKept).findLast(({ kind }) => kind === "point")
+  const oldest = oldestNeeded(checkpoints, isExpired, yield* Clock.currentTimeMillis)
   if (oldest !== undefined) yield* expireBefore(store, timeline.id, oldest)
 }, Effect.withSpan("archive sweep"))
