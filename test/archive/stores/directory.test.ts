@@ -43,6 +43,14 @@ it("removes what killed and interrupted writes leave, but not the file of a runn
   expect(await files.list("", "", 10)).toEqual([])
 })
 
+it("pages in the order of the keys, not of the file names", async () => {
+  const files = new ObjectFiles(root)
+  const keys = ["a-b", "a.c/1", "a/1", "a0"]
+  for (const key of keys) await files.write(key, [], new AbortController().signal)
+  for (const [index, key] of keys.entries())
+    expect(await files.list("", keys[index - 1] ?? "", 1)).toEqual([{ key, bytes: 0 }])
+})
+
 it("sees its own changes and those of others in a large folder", async () => {
   const store = await open(root)
   await run(store.put("j/1000", []))

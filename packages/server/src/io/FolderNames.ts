@@ -2,8 +2,8 @@
  * Sorted listings of folders. A file system can only list a whole folder, so the end of a large listing is kept while no
  * other process changes the folder's modification time.
  *
- * **Gotchas** Another process's file can go unnoticed if it appears in the same instant as the previous change. A listing
- * therefore expires, after the time for which NFS caches one too.
+ * **Gotchas** Another process's file is missed if it appears in the same instant as a change that is already known. It is
+ * found with that process's next change, or a minute after this process has stopped writing to the folder.
  */
 import * as fs from "node:fs/promises"
 import { basename, dirname } from "node:path"
@@ -34,7 +34,7 @@ const versionOf = async (folder: string): Promise<string | undefined> => {
 export class FolderNames {
   readonly #listings = new Map<string, Listing>()
 
-  /** Returns the names from `first` on. A folder's name ends with a slash. */
+  /** Returns the names from `first` on. */
   async from(folder: string, first: string): Promise<ReadonlyArray<string>> {
     const version = await versionOf(folder)
     for (const [path, { expiresMs }] of this.#listings) if (expiresMs < performance.now()) this.#listings.delete(path)
@@ -44,11 +44,9 @@ export class FolderNames {
       this.#listings.set(folder, { ...kept, first, names })
       return names
     }
-    const entries = (await ifPresent(fs.readdir(folder, { withFileTypes: true }))) ?? []
-    const names = entries
-      .map((entry) => (entry.isDirectory() ? `${entry.name}/` : entry.name))
-      .filter((name) => name >= first)
-      .sort()
+    // On some network mounts, `withFileTypes` would start a `stat` for every file at once.
+    const entries = (await ifPresent(fs.readdir(folder))) ?? []
+    const names = entries.filter((name) => name >= first).sort()
     if (entries.length >= LARGE_FOLDER_NAMES) {
       this.#listings.set(folder, { first, names, version, expiresMs: performance.now() + KEPT_MS })
     }
@@ -63,7 +61,8 @@ export class FolderNames {
     await create()
     const version = isCurrent ? await versionOf(folder) : undefined
     if (isCurrent && this.#listings.get(folder) === kept && kept.names.length < LARGE_FOLDER_NAMES) {
-      this.#listings.set(folder, { ...kept, version, names: [...new Set(kept.names).add(basename(path))].sort() })
+      const names = [...new Set(kept.names).add(basename(path))].sort()
+      this.#listings.set(folder, { ...kept, version, names, expiresMs: performance.now() + KEPT_MS })
     } else this.#listings.delete(folder)
   }
 }

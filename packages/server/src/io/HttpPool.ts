@@ -7,8 +7,6 @@ import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Data, Effect, type Scope } from "effect"
 import { countGarbage } from "./HeapGarbage.ts"
 
-/** The unit of progress. It also limits what TLS encrypts at once. */
-const SLICE_BYTES = 256 * 1024
 /** Amazon S3 closes an idle connection after about 20 s. */
 const IDLE_MS = 15_000
 /** Some proxies never send `100 Continue`. */
@@ -23,6 +21,8 @@ export interface Transfer {
   readonly headers: OutgoingHttpHeaders
   /** Not used after the effect has ended. */
   readonly body: ReadonlyArray<Uint8Array>
+  /** The unit of progress. It also limits what TLS encrypts at once. */
+  readonly sliceBytes: number
   /** The time for each step: a slice in either direction, or the wait for the response. */
   readonly stallMs: number
   readonly responseBytesMax: (status: number) => number
@@ -72,7 +72,7 @@ const run = (
   }
   const onError = (error: unknown): void => fail(codeOf(error) ?? reasonOf(error))
   const deadline = setTimeout(() => fail("timeout"), transfer.stallMs)
-  const slices = slicesOf(transfer.body)
+  const slices = slicesOf(transfer)
   const send = (error?: Error | null): void => {
     if (hasEnded || error) return
     deadline.refresh()
@@ -94,7 +94,7 @@ const run = (
     let bytes = 0
     deadline.refresh()
     response.on("error", onError).on("data", (chunk: Buffer) => {
-      if ((bytes % SLICE_BYTES) + chunk.length >= SLICE_BYTES) deadline.refresh()
+      if ((bytes % transfer.sliceBytes) + chunk.length >= transfer.sliceBytes) deadline.refresh()
       bytes += chunk.length
       if (bytes > bytesMax) fail("oversized")
       else chunks.push(chunk)
@@ -112,10 +112,10 @@ const run = (
   return () => end()
 }
 
-function* slicesOf(chunks: ReadonlyArray<Uint8Array>): Generator<ReadonlyArray<Uint8Array>, undefined> {
+function* slicesOf({ body, sliceBytes }: Transfer): Generator<ReadonlyArray<Uint8Array>, undefined> {
   let parts: Array<Uint8Array> = []
-  let room = SLICE_BYTES
-  for (const chunk of chunks) {
+  let room = sliceBytes
+  for (const chunk of body) {
     for (let position = 0; position < chunk.length; ) {
       const part = chunk.subarray(position, position + room)
       parts.push(part)
@@ -124,7 +124,7 @@ function* slicesOf(chunks: ReadonlyArray<Uint8Array>): Generator<ReadonlyArray<U
       if (room > 0) continue
       yield parts
       parts = []
-      room = SLICE_BYTES
+      room = sliceBytes
     }
   }
   if (parts.length > 0) yield parts

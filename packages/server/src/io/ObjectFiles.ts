@@ -11,7 +11,7 @@ import { countGarbage } from "./HeapGarbage.ts"
 
 /** Files are written in this folder, and renamed when they are durable. */
 const INCOMPLETE = ".incomplete"
-const UNLISTED: ReadonlySet<string> = new Set([`${INCOMPLETE}/`, "lost+found/"])
+const UNLISTED: ReadonlySet<string> = new Set([INCOMPLETE, "lost+found"])
 /** An incomplete file of this age belongs to no running write, on any node. */
 const ABANDONED_MS = 3_600_000
 
@@ -105,19 +105,18 @@ export class ObjectFiles {
   async list(prefix: string, after: string, count: number): Promise<Array<{ key: string; bytes: number }>> {
     const isInside = after.startsWith(prefix)
     if (!isInside && after > prefix) return []
-    const first = isInside ? after.slice(prefix.length).replace(/\/.*/s, "/") : ""
+    // The folder `a` precedes the file `a-b`, but its keys follow it.
+    const first = isInside ? after.slice(prefix.length).replace(/[ -/].*/s, "") : ""
     const found: Array<{ key: string; bytes: number }> = []
+    const sorted = (): typeof found => found.sort((a, b) => (a.key < b.key ? -1 : 1))
     for (const name of await this.#names.from(resolve(this.root, prefix), first)) {
-      if (found.length === count) break
       const key = prefix + name
-      if (UNLISTED.has(name)) continue
-      if (name.endsWith("/")) found.push(...(await this.list(key, after, count - found.length)))
-      else if (key > after) {
-        const stats = await ifPresent(fs.stat(join(this.root, key)))
-        if (stats?.isFile()) found.push({ key, bytes: stats.size })
-      }
+      if (found.length >= count && sorted()[count - 1]!.key < key) break
+      const stats = UNLISTED.has(name) ? undefined : await ifPresent(fs.stat(join(this.root, key)))
+      if (stats?.isDirectory()) found.push(...(await this.list(`${key}/`, after, count)))
+      else if (stats?.isFile() && key > after) found.push({ key, bytes: stats.size })
     }
-    return found
+    return sorted().slice(0, count)
   }
 
   /** The deletions are durable on return, so that a power loss keeps the order of two calls. */

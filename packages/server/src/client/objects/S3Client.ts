@@ -105,8 +105,10 @@ export class S3Client {
       )
       const responseBytesMax = (status: number): number =>
         method === "GET" && key !== undefined && status < 300 ? OBJECT_BYTES_MAX : XML_BYTES_MAX
+      // Large slices save CPU time, and small ones show the progress of a slow link.
+      const sliceBytes = (isRetry || bytes === 0 ? 256 : 1024) * 1024
       const response = yield* Effect.mapError(
-        this.#pool({ origin, path, method, headers, body, stallMs, responseBytesMax }),
+        this.#pool({ origin, path, method, headers, body, sliceBytes, stallMs, responseBytesMax }),
         ({ code }) => transferFailure(code)
       )
       if (response.status >= 300 && response.status <= 403) this.#learn(response, yield* Clock.currentTimeMillis)
