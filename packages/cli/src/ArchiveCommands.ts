@@ -51,7 +51,10 @@ export const archive: Command = {
     {
       name: "sync",
       doc: "Wait until the archive has everything that is committed now",
-      flags: [{ name: "timeout", value: "SECONDS", doc: "How long to wait", fallback: "3600" }, ...ADMIN],
+      flags: [
+        { name: "timeout", value: "SECONDS", doc: "How long to wait", fallback: "3600", connection: true },
+        ...ADMIN
+      ],
       examples: [["Make a restore point before a risky change", "chronik-effect archive sync"]],
       run: (parsed) => live("sync", parsed)
     }
