@@ -15,6 +15,7 @@ import { logAssertion } from "../actor/Assertions.ts"
 import type { CodecResult } from "../io/CodecJobs.ts"
 import { type CodecRunner, CodecThreadFailed } from "../io/CodecThread.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { countGarbage } from "../io/HeapGarbage.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import type { MeasureSet } from "../observe/Measures.ts"
 import type { Recorder } from "../observe/Recorder.ts"
@@ -82,6 +83,7 @@ const start = ({ access, partitions, codecs }: ImportServices, request: Request,
   if (partition.lacksReplicas) return rejected(ErrorCode.NOT_ENOUGH_REPLICAS)
   // The copy stays valid for appends that outlive the request's timeout.
   const bytes = new Uint8Array(records)
+  countGarbage(bytes.length)
   // The codec pool takes one job per connection.
   connection.hold()
   return Effect.callback<CodecResult | CodecThreadFailed>((resume) =>

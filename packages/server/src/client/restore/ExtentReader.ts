@@ -6,6 +6,7 @@ import { type ArchivedLog, bytesOf } from "@chronik-effect/core/archive/Catalog.
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { Effect, Stream } from "effect"
+import { countGarbage } from "../../io/HeapGarbage.ts"
 import { type ArchiveError, checkExtent, getExisting } from "../archive/Documents.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 
@@ -78,6 +79,7 @@ const readWindow = Effect.fnUntraced(function* (
     const { pack, position } = extents[0]!
     const range = { position, bytes: endOf(extents.at(-1)!) - position }
     const all = yield* getExisting(store, keyOf(timeline, "packs", pack), range)
+    countGarbage(all.length)
     const hasGaps = bytesOf(extents) < range.bytes
     for (const extent of extents) {
       const view = all.subarray(extent.position - position, endOf(extent) - position)
