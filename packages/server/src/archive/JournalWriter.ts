@@ -57,11 +57,14 @@ export class JournalWriter {
   /** What the sweeper has found missing, until it is written again. */
   readonly lost = { packs: new Set<string>(), entries: false }
   readonly #parts: JournalParts
+  /** Whether an earlier archiver or a failed write may have left an entry with the next sequence number. */
+  #mayHaveRival: boolean
 
   constructor(parts: JournalParts, timeline: Timeline, ownership: Ownership, { catalog, checkpoint }: LoadedCatalog) {
     this.#parts = parts
     this.timeline = timeline
     this.ownership = ownership
+    this.#mayHaveRival = ownership.writers.length > 1
     this.catalog = catalog
     this.checkpoint = checkpoint
     this.draft = new Draft(catalog)
@@ -72,11 +75,6 @@ export class JournalWriter {
   }
   get nextSequence(): number {
     return (this.head?.sequence ?? 0) + 1
-  }
-  /** Whether an earlier archiver may have written an entry with the next sequence number. */
-  get mayHaveRival(): boolean {
-    const { writers } = this.ownership
-    return writers.length > 1 && this.head?.writer !== writers.at(-1)
   }
   get hasLosses(): boolean {
     return this.lost.entries || this.lost.packs.size > 0
@@ -106,12 +104,15 @@ export class JournalWriter {
   }
 
   *append({ kind, timeMs, state, completeMs }: NewEntry): Effect.fn.Return<void, JournalError> {
+    // A reader could tell two points with one number apart only by their times, and clocks differ.
+    if (this.#mayHaveRival && kind !== "progress") yield* this.append({ kind: "progress", timeMs, state })
     const { store, metadata } = this.#parts
     const { ownership, nextSequence: sequence } = this
     yield* this.check()
     const [writer, parent] = [ownership.writers.at(-1)!, this.head?.id ?? NO_PARENT]
     const name = formatEntryName({ sequence, timeMs, kind, writer, id: randomId(), parent })
     const entry = { name, ...(!this.hasState(state) && { state }), ...this.draft.entry(sequence) }
+    this.#mayHaveRival = true
     yield* writeEntry(store, this.timeline.id, "journal", entry)
     this.ownership = yield* commitOwnership(metadata, ownership, {
       ...ownership,
@@ -119,6 +120,7 @@ export class JournalWriter {
       ...(kind !== "progress" && { pointTimeMs: timeMs }),
       ...(completeMs !== undefined && { completeMs })
     })
+    this.#mayHaveRival = false
     this.catalog.apply(entry)
     this.draft.committed()
   }

@@ -76,8 +76,6 @@ export class Rounds {
     const topicIds = new Set(cut.names.map(({ topicId }) => topicId))
     const state = withTopics(this.#stateOf(cut.image), topicIds)
     const progress: NewEntry = { kind: "progress", timeMs: this.#parts.wallMs(), state }
-    // A deposed archiver's last entry has the next number, and could hide a point with the same one.
-    if (this.#parts.metadata.shared && journal.mayHaveRival) yield* journal.append(progress)
     const lostPacks = new Set(lost.packs)
     draft.begin(cut.logs, topicIds, lostPacks)
     yield* this.#uploadRequired(round, progress)

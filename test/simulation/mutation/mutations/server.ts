@@ -4,6 +4,7 @@
  */
 
 import type { Mutation } from "../Mutation.ts"
+import { ARCHIVE_MUTATIONS } from "./archives.ts"
 import { DAMAGE_MUTATIONS } from "./damage.ts"
 import { DAMAGED_DIRECTORY_MUTATIONS } from "./damagedDirectories.ts"
 import { DEFAULT_MUTATIONS } from "./defaults.ts"
@@ -297,6 +298,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     sets: [],
     scene: "a node whose removal is hidden by a snapshot resets its log"
   },
+  ...ARCHIVE_MUTATIONS,
   ...DAMAGE_MUTATIONS,
   ...DAMAGED_DIRECTORY_MUTATIONS,
   ...DISK_MUTATIONS,

@@ -152,7 +152,7 @@ const coordinatorFailover: Steps = (scene, archive) => {
     archive.put(BANK, "plain")
     archive.untilCut(coordinator.node)
     coordinator.crash("killed")
-    scene.pass(1_500)
+    scene.pass(600)
     coordinator.start()
     scene.cluster.disk(far).cure()
     archive.sync()
@@ -176,6 +176,35 @@ const stalledCut: Steps = (scene, archive) => {
     slow.process!.resume()
     archive.sync()
   }
+}
+
+const commitsInStalledCut: Steps = (scene, archive) => {
+  const slow = scene.cluster.node(bystander(scene, archive))
+  const consume = (): void => {
+    const end = archive.put(TOPIC, "a")
+    scene.ask("an offset", (kafka) => commit(kafka, "group", TOPIC, end))
+  }
+  consume()
+  archive.untilCut(slow.node)
+  // The node runs just long enough to respond to one step.
+  for (let step = 0; step < 3; step++) {
+    slow.process!.pause()
+    consume()
+    slow.process!.resume()
+    scene.pass(0.5)
+  }
+}
+
+const clockSetBack: Steps = (scene, archive) => {
+  archive.create(TOPIC, [[1]])
+  archive.sync()
+  archive.store.faults.add(({ call, key }) => (call === "put" && key.includes("/journal/") ? "lost" : undefined))
+  archive.put(TOPIC, "a")
+  scene.until("the store has an entry whose response is lost", () => archive.values(TOPIC) === "a")
+  archive.store.release()
+  scene.cluster.node(1).process!.wallOffsetMs -= 5_000
+  archive.put(TOPIC, "b")
+  archive.sync()
 }
 
 const longOutage: Steps = (scene, archive) => {
@@ -279,6 +308,8 @@ export const ARCHIVE_SCENES: ReadonlyArray<Play> = [
   archiveScene("a point has whole transactions although a node stalls inside the cut", 4, stalledCut, {
     nodeSessionMs: 5_000
   }),
+  archiveScene("no group is ahead of its log although a node stalls inside the cut", 4, commitsInStalledCut),
+  archiveScene("an uncommitted entry hides no newer point after the clock is set back", 1, clockSetBack),
   archiveScene("no deleted key returns after a long outage of the store", 1, longOutage, { archiveLagMs: 20_000 }),
   archiveScene("a store that hangs delays no transaction, and an idle cluster does not use it", 3, hangingStore, {
     archiveRetentionMs: 3_600_000

@@ -1,0 +1,136 @@
+/** Mutations of the archive: the cut, the uploads, the journal, the sweeper and the restore. */
+import type { Mutation } from "../Mutation.ts"
+import { defineMutation, mutationsByScene } from "./define.ts"
+
+const RULE = "archive"
+const server = (name: string): string => `server/src/archive/${name}.ts`
+const DRAFT = "core/src/archive/Draft.ts"
+/** One busy node, whose store often fails. */
+const ALONE = (
+  "archives=true voters=1 observers=0 faultEveryMs=0 bias=none delayMs=0.5 jitterMs=0.1 lossChance=0 tailChance=0 " +
+  "fsyncMs=3 fsyncJitterMs=0.1 tellers=2 produceEveryMs=15 safetyMs=1500 archiveLagMs=100 archiveRetentionMs=200 " +
+  "packBytes=2000 mergeInterval=2 storePageKeys=8 storeDelayMs=1 storeFaultEveryMs=300 faultMs=100 restoredNodes=0"
+).split(" ")
+
+const bySeeds = (name: string, file: string, find: string, replace: string): Mutation =>
+  defineMutation(name, RULE, file, find, replace, { sets: ALONE, seedsMax: 20 })
+const inScene = mutationsByScene(RULE)
+const inOutage = inScene("no deleted key returns after a long outage of the store")
+const inStall = inScene("a point has whole transactions although a node stalls inside the cut")
+const whileOffline = inScene("an offline partition does not stop the archive")
+const inRestore = inScene("a restore is exact although its nodes crash")
+
+export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
+  inStall(
+    "a cut counts although its hold has expired",
+    server("Participant"),
+    "markers.passes === cut.passes",
+    "markers !== undefined"
+  ),
+  inScene("a point has whole transactions although their coordinator fails inside the cut")(
+    "a point counts every open transaction as committed",
+    DRAFT,
+    ".filter((id) => committingProducers.has(id))",
+    ""
+  ),
+  bySeeds(
+    "a cut omits the transactions whose markers are being written",
+    server("Participant"),
+    "committing: markers.committing()",
+    "committing: []"
+  ),
+  inScene("no group is ahead of its log although a node stalls inside the cut")(
+    "a cut reads the group offsets after the records",
+    server("Participant"),
+    '[OFFSETS_TOPIC, "groups"]',
+    '[OFFSETS_TOPIC, "release"]'
+  ),
+  bySeeds(
+    "a cut includes uncommitted records",
+    server("Participant"),
+    "highWatermark: endOffset",
+    "logEndOffset: endOffset"
+  ),
+  whileOffline(
+    "a point with part of a transaction is called consistent",
+    server("Rounds"),
+    'isConsistent ? "point" : "partial"',
+    '"point"'
+  ),
+  whileOffline(
+    "the lag ignores a log that is behind",
+    server("Participant"),
+    'if (outcome === "complete") this.completeMs',
+    'if (outcome !== "failed") this.completeMs'
+  ),
+  bySeeds(
+    "the lag counts from the end of a round",
+    server("Participant"),
+    "this.#poll.atMs - report.pollMs",
+    "this.#parts.nowMs()"
+  ),
+  bySeeds("an upload that failed counts as stored", server("Uploader"), "Fiber.join(put)", "Fiber.await(put)"),
+  bySeeds("a pack's buffer is reused during its upload", server("Uploader"), "count % MEMORY.archivePacks", "0"),
+  bySeeds(
+    "a retry reuses the name of a pack",
+    server("Uploader"),
+    "packName(sequence, randomId())",
+    "packName(sequence, String(count))"
+  ),
+  inRestore(
+    "an extent forgets the transactions that began before it",
+    server("Pack"),
+    "new ExtentScan(range.previous?.open)",
+    "new ExtentScan()"
+  ),
+  inOutage(
+    "a copy continues although compaction has overtaken it",
+    server("LedLog"),
+    "isUsable && read.bytes > 0",
+    "read.bytes > 0"
+  ),
+  inScene("the archive follows a log that has grown again after an unclean election")(
+    "an uploader continues a copy that has diverged",
+    server("LedLog"),
+    '? "diverged" : undefined',
+    "? undefined : undefined"
+  ),
+  inScene("the archive follows a log that has its old length after an unclean election")(
+    "the archiver compares offsets without their epochs",
+    DRAFT,
+    "(log.extents.at(-1)?.epoch ?? epoch) !== epoch",
+    "false"
+  ),
+  bySeeds(
+    "the sweeper deletes the packs of an unfinished merge",
+    DRAFT,
+    "if (copy.extents.length > 0) packsFrom",
+    "if (false) packsFrom"
+  ),
+  bySeeds("the sweeper ignores the retention", server("Sweeper"), "!isExpired(timeMs)", "false"),
+  bySeeds("the sweeper reads only the first page of a listing", server("Sweeper"), "if (!hasMore || ", "if (true || "),
+  inScene("a deposed archiver and its sweeper do no harm")(
+    "a deposed sweeper reports losses",
+    server("Sweeper"),
+    "if (!(yield* journal.isCurrent)) return",
+    ""
+  ),
+  inScene("an archiver that is deposed at the first start adds no second timeline")(
+    "a deposed archiver starts a timeline",
+    server("Ownership"),
+    "Effect.flatMap(currentImage(metadata), (current)",
+    "Effect.flatMap(Effect.succeed(image), (current)"
+  ),
+  inScene("the last entry of a deposed archiver with a fast clock hides no newer point")(
+    "a point shares its number with an uncommitted entry",
+    server("JournalWriter"),
+    "= ownership.writers.length > 1",
+    "= false"
+  ),
+  inScene("an uncommitted entry hides no newer point after the clock is set back")(
+    "a point shares its number with a failed write",
+    server("JournalWriter"),
+    "this.#mayHaveRival = true",
+    ""
+  )
+]
