@@ -1,9 +1,9 @@
 /** The archiver on one node. The names cite the reports of other brokers' faults that a test guards against. */
 
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
-import { MERGE_INTERVAL } from "@chronik-effect/core/archive/MergePlan.ts"
 import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
 import { oldestNeeded, sweep } from "@chronik-effect/server/archive/Sweeper.ts"
+import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
 import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
@@ -124,7 +124,7 @@ describe("a round", () => {
     await using node = await setUp()
     const client = new TransactionClient(node.peer, "teller", 2)
     await client.initialize()
-    for (let i = 0; i < 2 * MERGE_INTERVAL + 5; i++) {
+    for (let i = 0; i < 2 * Tuning.defaultValue().mergeInterval + 5; i++) {
       await client.send(node.topic, `v${i}`.padEnd(i < 20 ? 20_000 : 0))
       if (i % 23 === 22) await client.end(i !== 45)
       await node.sync()
@@ -187,7 +187,7 @@ describe("a compacted log", () => {
     await node.sync()
     expect(await run(round)).toBe(1)
     const other = await createTopic(node.peer, "other")
-    for (let i = 0; i < MERGE_INTERVAL; i++) await node.write(other, "x").then(node.sync)
+    for (let i = 0; i < Tuning.defaultValue().mergeInterval; i++) await node.write(other, "x").then(node.sync)
     expect(await node.read()).toEqual(["4 e", "5 f"])
     expect(bytesOf((await node.log()).extents)).toBeLessThan(2_000_000)
   })

@@ -107,7 +107,12 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (copy.extents.length > 0) packsFrom",
     "if (false) packsFrom"
   ),
-  bySeeds("the sweeper ignores the retention", server("Sweeper"), "!isExpired(timeMs)", "false"),
+  bySeeds(
+    "the sweeper ignores the retention",
+    server("Sweeper"),
+    "oldestNeeded(checkpoints, isExpired,",
+    "oldestNeeded(checkpoints, () => true,"
+  ),
   bySeeds("the sweeper reads only the first page of a listing", server("Sweeper"), "if (!hasMore || ", "if (true || "),
   inScene("a deposed archiver and its sweeper do no harm")(
     "a deposed sweeper reports losses",
