@@ -5,12 +5,12 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { RESTORE_PLAN } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Effect, HashMap } from "effect"
 import { readTimelines } from "../client/archive/Journal.ts"
-import { choosePoint } from "../client/archive/Points.ts"
+import { choosePoint, timeText } from "../client/archive/Points.ts"
 import type { RestoreSetting } from "../config/NodeConfig.ts"
 import { type Metadata, type OpenStore, type Plan, planOf, propose, RestoreFailed, setVariable } from "./Plan.ts"
 
 const describe = ({ from, atMs, timeline }: Plan): string =>
-  `${from} (timeline ${timeline}) ${atMs === null ? "without --restore-at" : `with --restore-at ${new Date(atMs).toISOString()}`}`
+  `${from} (timeline ${timeline}) ${atMs === null ? "without --restore-at" : `with --restore-at ${timeText(atMs)}`}`
 
 const asksFor = ({ atMs, timeline }: RestoreSetting, plan: Plan): boolean =>
   (atMs ?? null) === plan.atMs && (timeline ?? plan.timeline) === plan.timeline

@@ -19,6 +19,7 @@ import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/Resto
 import { Clock, Effect, Random, Result } from "effect"
 import { unenforceable } from "../access/OpenPeerPort.ts"
 import { loadCatalog } from "../client/archive/Journal.ts"
+import { timeText } from "../client/archive/Points.ts"
 import type { ObjectStore } from "../client/objects/ObjectStore.ts"
 import { type Point, restoreLogs, sourceOf } from "../client/restore/RestoreLogs.ts"
 import { usesSasl } from "../config/Listeners.ts"
@@ -169,7 +170,7 @@ export const restoreCluster = Effect.fnUntraced(function* (store: ObjectStore) {
   const plan = planOf(metadata.image())!
   const reach = (stage: Plan["stage"]) => setVariable(metadata, RESTORE_PLAN, JSON.stringify({ ...plan, stage }))
   const [{ timeline }, name] = [plan, parseEntryName(plan.entry)!]
-  const what = `the point of ${new Date(name.timeMs).toISOString()} from ${store.location}`
+  const what = `the point of ${timeText(name.timeMs)} from ${store.location}`
   yield* Effect.logInfo(`Restoring ${what}. Clients cannot connect until it is complete.`)
   const { catalog } = yield* loadCatalog(store, timeline, name)
   const point = { timeline, name, catalog }

@@ -32,7 +32,7 @@ const TIMELINE_FLAG = "--timeline (for serve, --restore-timeline)"
 const WARNINGS_MAX = 20
 const NEWEST = Number.POSITIVE_INFINITY
 
-const timeText = (ms: number): string => DateTime.formatIso(DateTime.makeUnsafe(ms))
+export const timeText = (ms: number): string => DateTime.formatIso(DateTime.makeUnsafe(ms))
 
 const rejected = (store: ObjectStore, problem: string): ArchiveError =>
   new ArchiveError({ reason: "rejected", message: `The archive ${store.location} ${problem}` })
