@@ -91,6 +91,7 @@ const ADDED: Readonly<Record<string, string>> = {
   "errors.deadletterqueue.group.enable": "added in Kafka 4.4",
   "errors.deadletterqueue.topic.name": "added in Kafka 4.4",
   "errors.deadletterqueue.topic.name.prefix": "added in Kafka 4.4",
+  "import.source": "Kafka cannot write records at chosen offsets",
   ...Object.fromEntries(REGISTRY_CONFIGS.map(({ name }) => [name, "Kafka has no schema registry"])),
   ...Object.fromEntries(VALIDATION_CONFIGS.map((name) => [name, "Kafka has no schema registry"]))
 }

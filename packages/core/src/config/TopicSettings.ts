@@ -6,7 +6,7 @@
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { booleanOf, integerOf, listElements } from "./ConfigDefinition.ts"
-import { IMPORT_SOURCE, topicConfigValue } from "./TopicConfig.ts"
+import { topicConfigValue } from "./TopicConfig.ts"
 
 export type CompressionType = "uncompressed" | "zstd" | "lz4" | "snappy" | "gzip" | "producer"
 export type TimestampType = "CreateTime" | "LogAppendTime"
@@ -90,10 +90,9 @@ const inheritedSettings = (broker: BrokerConfig): TopicSettings => {
 const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig): TopicSettings => {
   const text = (name: string): string => topicConfigValue(overrides, broker, name) ?? ""
   const integer = (name: string): number => integerOf(text(name))
-  const importSource = text(IMPORT_SOURCE)
-  const policy = importSource === "" ? listElements(text("cleanup.policy")) : []
+  const policy = text("import.source") === "" ? listElements(text("cleanup.policy")) : []
   return {
-    importSource,
+    importSource: text("import.source"),
     deletes: policy.includes("delete"),
     compacts: policy.includes("compact"),
     retentionMs: integer("retention.ms"),

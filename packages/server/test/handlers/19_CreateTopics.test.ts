@@ -11,7 +11,9 @@ import { creation, registration } from "../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "./ClusterHarness.ts"
 
 /** The broker lists its own topic configs only if they are set. */
-const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()].filter((name) => !name.startsWith("confluent.")).sort()
+const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()]
+  .filter((name) => !name.startsWith("confluent.") && name !== "import.source")
+  .sort()
 
 type Topic = Partially<CreateTopicsRequest["topics"][number]>
 const topic = (name: string, more: Topic = {}): Topic => ({ name, numPartitions: 1, replicationFactor: 1, ...more })

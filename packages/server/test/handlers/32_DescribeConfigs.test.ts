@@ -9,7 +9,9 @@ import { creation, registration } from "../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "./ClusterHarness.ts"
 
 /** The broker lists its own topic configs only if they are set. */
-const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()].filter((name) => !name.startsWith("confluent.")).sort()
+const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()]
+  .filter((name) => !name.startsWith("confluent.") && name !== "import.source")
+  .sort()
 
 const TOPIC = { ...creation("t", 1), configs: [["retention.ms", "7"]] as const }
 const BASE = [registration(1), TOPIC]
