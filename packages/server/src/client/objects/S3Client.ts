@@ -3,7 +3,7 @@
  * learns the bucket's region and the store's time from a rejection.
  */
 import aws4 from "aws4"
-import { Clock, Effect, Random, Redacted, Result } from "effect"
+import { Clock, DateTime, Effect, Random, Redacted, Result } from "effect"
 import type { HttpPool, Transferred } from "../../io/HttpPool.ts"
 import { regionProblem } from "./Location.ts"
 import { responseFailure, type S3Failure, transferFailure } from "./S3Failure.ts"
@@ -89,11 +89,10 @@ export class S3Client {
       const query = Object.entries(request.query ?? {}).map(([name, value]) => `${name}=${encode(value)}`)
       const path = query.length === 0 ? resource : `${resource}?${query.join("&")}`
       const bytes = body.reduce((sum, { length }) => sum + length, 0)
+      const now = DateTime.makeUnsafe((yield* Clock.currentTimeMillis) + this.#skewMs)
       const unsigned = {
         ...request.headers,
-        "x-amz-date": new Date((yield* Clock.currentTimeMillis) + this.#skewMs)
-          .toISOString()
-          .replace(/[:-]|\.\d+/g, ""),
+        "x-amz-date": DateTime.formatIso(now).replace(/[:-]|\.\d+/g, ""),
         // The signature covers the body's checksum instead.
         ...(request.body && { "content-length": bytes, "x-amz-content-sha256": "UNSIGNED-PAYLOAD" }),
         // A store that rejects an upload may reset the connection, which hides its reason.
