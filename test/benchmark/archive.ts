@@ -27,6 +27,8 @@ import { median } from "./Rows.ts"
 
 const TOPIC = "orders"
 const PARTITIONS = 12
+/** Short turns expose both clusters to the same changes in the speed of the host. */
+const TURNS = 4
 const IN_FLIGHT = 5
 /** Ten times as many rounds as by default, so that a short run has enough of them. */
 const SHORT_LAG = ["--set", "archive.lag.max.ms=1000"]
@@ -110,9 +112,9 @@ const write = ({ bootstrap }: Nodes, batch: Uint8Array, times: number): Promise<
     600_000
   )
 
-const fill = (nodes: Nodes): Promise<unknown> => {
+const fill = (nodes: Nodes, sizeMb: number): Promise<unknown> => {
   const batch = batchOf(Number(values["batch-records"]))
-  return write(nodes, batch, Math.round((megabytes * 1e6) / batch.length / PARTITIONS))
+  return write(nodes, batch, Math.round((sizeMb * 1e6) / batch.length / PARTITIONS))
 }
 
 /** A round lasts until the archive has caught up and the nodes are idle. Round 0 is a warm-up. */
@@ -120,14 +122,12 @@ async function cpu(): Promise<void> {
   const [plain, archived] = await Promise.all([start([]), start(["--archive", store.location("cpu")])])
   const ratios: Array<number> = []
   for (let round = 0; round <= Number(values.rounds); round++) {
-    const costs = new Map<Nodes, number>()
-    for (const nodes of round % 2 === 0 ? [plain, archived] : [archived, plain]) {
-      const beforeMs = usedMs(nodes)
-      await fill(nodes)
-      if (nodes === archived) await adminOf(nodes).syncArchive()
-      await untilIdle(pidsOf(nodes))
-      costs.set(nodes, usedMs(nodes) - beforeMs)
-    }
+    const both = round % 2 === 0 ? [plain, archived] : [archived, plain]
+    const beforeMs = both.map(usedMs)
+    for (let turn = 0; turn < TURNS; turn++) for (const nodes of both) await fill(nodes, megabytes / TURNS)
+    await adminOf(archived).syncArchive()
+    await untilIdle(both.flatMap(pidsOf))
+    const costs = new Map(both.map((nodes, i) => [nodes, usedMs(nodes) - beforeMs[i]!]))
     if (round === 0) continue
     ratios.push(costs.get(archived)! / costs.get(plain)!)
     console.log(
@@ -191,7 +191,7 @@ const download = Effect.fnUntraced(function* (location: string) {
 async function restore(): Promise<void> {
   const location = store.location("restore")
   const source = await start(["--archive", location])
-  await fill(source)
+  await fill(source, megabytes)
   await adminOf(source).syncArchive()
   await stopAll()
   await untilIdle([store.pid!])

@@ -124,11 +124,13 @@ export class TransactionalProcessor {
       timeoutMs: CALL_MS_MAX,
       topicData: [{ name, partitionData: [{ index: partition, records: batch }] }]
     }
-    return this.#client.atLeader(name, partition, (connection) =>
-      Effect.flatMap(connection.requestIn(ProduceApi, PRODUCE_VERSION, request), ({ responses }) =>
-        must(responses[0]!.partitionResponses[0]!.errorCode, `Produce to ${name}-${partition}`)
+    return this.#client
+      .atLeader(name, partition, (connection) =>
+        Effect.flatMap(connection.requestIn(ProduceApi, PRODUCE_VERSION, request), ({ responses }) =>
+          must(responses[0]!.partitionResponses[0]!.errorCode, `Produce to ${name}-${partition}`)
+        )
       )
-    )
+      .pipe(Effect.retry({ while: ({ code }) => code === ErrorCode.CONCURRENT_TRANSACTIONS, times: 20 }))
   }
 
   #commitPosition(next: number): Effect.Effect<void, ClientError> {
