@@ -4,9 +4,10 @@ import { nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { RESTORE_PLAN } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Effect, HashMap } from "effect"
+import { readHistory } from "../client/archive/History.ts"
 import { readTimelines } from "../client/archive/Journal.ts"
-import { choosePoint, timeText } from "../client/archive/Points.ts"
-import type { RestoreSetting } from "../config/NodeConfig.ts"
+import { type ChosenPoint, choosePoint, timeText } from "../client/archive/Points.ts"
+import { NodeConfig, type RestoreSetting } from "../config/NodeConfig.ts"
 import { type Metadata, type OpenStore, type Plan, planOf, propose, RestoreFailed, setVariable } from "./Plan.ts"
 
 const describe = ({ from, atMs, timeline }: Plan): string =>
@@ -44,9 +45,36 @@ const otherData = (image: MetadataImage): RestoreFailed | undefined => {
   return notNew(topic === undefined ? "ACLs" : `the topic ${topic.name}`)
 }
 
+/**
+ * The settings of an earlier restore may still be in place when the disks are lost again. A new `--archive` is the way to
+ * insist, because it is the only confirmation that does not also apply to the next loss.
+ */
+const checkNewerTimelines = Effect.fnUntraced(function* (point: ChosenPoint, from: string, open: OpenStore) {
+  const { archive } = yield* NodeConfig
+  const store = yield* open(archive ?? from)
+  for (const { id } of yield* readTimelines(store)) {
+    if (id === point.timeline) continue
+    const { newest } = yield* readHistory(store, id, Number.POSITIVE_INFINITY)
+    if (newest === undefined || newest.timeMs <= point.name.timeMs) continue
+    const problem = `The restore settings choose the point of ${timeText(point.name.timeMs)}, but the archive ${store.location} has the timeline ${id}, with data until ${timeText(newest.timeMs)}. For the newest data, set --restore-from to that archive, without --restore-at and --restore-timeline.`
+    if (archive === undefined) return yield* Effect.logWarning(problem)
+    return yield* new RestoreFailed({ message: `${problem} For the older point, give --archive an empty prefix.` })
+  }
+})
+
 const choose = Effect.fnUntraced(function* (node: number, setting: RestoreSetting, open: OpenStore) {
   const { from, atMs = null } = setting
-  const { timeline, name, warnings } = yield* choosePoint(yield* open(from), setting)
+  const { archive } = yield* NodeConfig
+  const point = yield* choosePoint(yield* open(from), setting)
+  const { timeline, name, warnings } = point
+  const isElsewhere = (archive ?? from) !== from
+  // The restore may use a copy because the store of --archive is lost.
+  if (isElsewhere || (atMs ?? setting.timeline) !== undefined)
+    yield* Effect.catch(checkNewerTimelines(point, from, open), (error) =>
+      error._tag === "RestoreFailed" || !isElsewhere
+        ? Effect.fail(error)
+        : Effect.logWarning(`Cannot check whether --archive has newer data. ${error.message}`)
+    )
   for (const warning of warnings) yield* Effect.logWarning(warning)
   return { node, from, atMs, timeline, entry: formatEntryName(name), stage: "topics" } satisfies Plan
 }, Effect.scoped)

@@ -28,13 +28,18 @@ const EMPTY = { from: "s3://empty" }
 class RestoreScene extends Scene {
   readonly store = sampleArchive()
   readonly exits: Array<string> = []
+  archive: MemoryStore | undefined
 
   restart(id: number, restore?: RestoreSetting): void {
     const node = this.cluster.node(id)
     this.cluster.onExit = (_, reason) => void this.exits.push(reason)
     if (node.up) node.crash("lost")
-    node.settings = restore ? { restore } : {}
-    node.sizes = { ...node.sizes, objectStore: (at) => (at === EMPTY.from ? new MemoryStore(at) : this.store) }
+    node.settings = { ...(restore && { restore }), ...(this.archive && { archive: this.archive.location }) }
+    node.sizes = {
+      ...node.sizes,
+      objectStore: (at) =>
+        at === this.archive?.location ? this.archive : at === EMPTY.from ? new MemoryStore(at) : this.store
+    }
     node.start()
   }
 
@@ -132,6 +137,22 @@ it("fails on a wrong or damaged archive, and then accepts only the corrected set
     for (const other of [NEWEST, { ...FIRST, ...EMPTY }, { ...FIRST, timeline: "f".repeat(16) }])
       expect(scene.failureOf(other)).toMatch(/already restored from s3:..memory .* --restore-at 2029-12-02T/)
   }))
+
+it.each(["the same", "another"])("does not repeat an earlier restore over the newer data in %s archive", (which) =>
+  play(1, (scene) => {
+    scene.archive = which === "another" ? new MemoryStore("s3://next") : scene.store
+    const setting = which === "another" ? NEWEST : FIRST
+    scene.restart(1, setting)
+    scene.ready()
+    scene.pass(6_000)
+    scene.cluster.node(1).crash("killed")
+    scene.cluster.node(1).wipe()
+    expect(scene.failureOf(setting)).toMatch(/with data until 2030.*give --archive an empty prefix/)
+    scene.archive = new MemoryStore("s3://unused")
+    scene.restart(1, setting)
+    scene.ready()
+  })
+)
 
 it("rejects a cluster that has other data, and leaves it usable", () =>
   play(1, (scene) => {
