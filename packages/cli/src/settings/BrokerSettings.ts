@@ -23,6 +23,9 @@ const REPLACED_BY_FLAG: ReadonlyMap<string, string> = new Map([
   ["broker.id", "--node-id"]
 ])
 
+/** A shorter archive retention needs a unit, because a mistake deletes the restore points seconds after the start. */
+const PLAIN_RETENTION_MS_MIN = 3_600_000
+
 /** Whether the name is a key of Kafka's `server.properties`, even if chronik-effect uses a flag for it. */
 export const isKafkaName = (name: string): boolean => BROKER_CONFIGS.has(name) || name.startsWith("listener.name.")
 
@@ -49,6 +52,10 @@ export function applyBrokerSetting(name: string, written: string, where: string,
   const definition = isAboutSecurity(name) || hasPlaceholder(text) ? undefined : BROKER_CONFIGS.get(name)
   const reason = definition === undefined ? undefined : invalidReason(definition, withinSizeLimit(name, text))
   if (reason !== undefined) throw usage(`${where}: ${reason}.`)
+  if (name === "archive.retention.ms" && Number(written) >= 0 && Number(written) < PLAIN_RETENTION_MS_MIN)
+    throw usage(
+      `${where}: ${name}=${text} is in milliseconds, and would delete nearly all restore points. Add a unit, as in 7d or ${text}ms, or use -1 for no limit.`
+    )
   broker.set(name, text.trim())
 }
 

@@ -30,10 +30,15 @@ it.each([
   ["--archive https://host/bucket", "must start with s3://"],
   ["--archive s3://id:hunter2@bucket", /^(?!.*hunter2).*must not contain credentials/],
   ["--set archive.retention.ms=-1", "nothing is archived without --archive"],
+  ["--archive a --set archive.retention.ms=604800", "is in milliseconds, and would delete"],
   ["--restore-at 2026-01-31", "need --restore-from"],
   ["--restore-from a --restore-at 5", "must be a time"],
   ["--restore-from a --restore-timeline 1", "must be a timeline's id"]
 ])("rejects %s", (line, reason) => expect(() => settings(line)).toThrow(reason))
+
+it.each(["10m", "3600000", "-1"])("accepts a retention of %s", (text) =>
+  expect(() => settings(`--archive a --set archive.retention.ms=${text}`)).not.toThrow()
+)
 
 it("warns about an ephemeral node, and about a directory for several hosts", () => {
   expect(settings("--ephemeral --archive a").warnings.join()).toContain("each start is a new cluster")
