@@ -73,6 +73,13 @@ describe("a round", () => {
     expect(await node.read()).toEqual(["0 a", "1 b"])
   })
 
+  test("runs before a topic is deleted", async () => {
+    await using node = await setUp()
+    await node.write(node.topic, "a")
+    await deleteTopic(node.peer, node.topic)
+    expect(await node.read()).toEqual(["0 a"])
+  })
+
   test("leaves no gap if a later pack is stored and an earlier one is not", async () => {
     await using node = await setUp()
     for (let i = 0; i < 25; i++) await node.write(node.topic, large(`v${i}`))
@@ -247,6 +254,22 @@ describe("a failing store", () => {
     await node.sync()
     node.store.objects.delete(keysIn(node.store, "packs")[0]!)
     await expect.poll(node.read).toEqual(["0 a"])
+  })
+
+  test("that is an unmounted directory gets nothing until it is back", async () => {
+    const store = new MemoryStore("/mnt/archive")
+    await using node = await startNode(store, { "archive.lag.max.ms": "100" })
+    const topic = await createTopic(node.peer, "orders")
+    await node.write(topic, "a").then(node.sync)
+    const mounted = [...store.objects]
+    store.objects.clear()
+    await node.write(topic, "b")
+    await expect.poll(() => node.archive.status().problem).toMatch(/mount/i)
+    await expect.poll(node.failedSync).toContain("Mount its disk")
+    expect(keysIn(store, "packs")).toEqual([])
+    for (const [key, bytes] of mounted) store.objects.set(key, bytes)
+    await node.sync()
+    expect(await archived(store, topic)).toEqual(["0 a", "1 b"])
   })
 
   test("that was emptied gets everything again before a sync succeeds", async () => {

@@ -17,6 +17,9 @@ const lagProblem = ({ lagMs, lagMaxMs, problem }: ArchiveStatus): string | null 
     ? problem
     : `The archive is further behind than archive.lag.max.ms (${lagMaxMs}). Check the speed of the store, and the controller's log.`
 
+const configsOf = ({ lagMaxMs, retentionMs }: ArchiveStatus): string =>
+  `archive.lag.max.ms=${lagMaxMs} and archive.retention.ms=${retentionMs}`
+
 /** `reports` has the nodes that have responded. Returns undefined for a cluster without an archive. */
 export const archiveHealth = (
   reports: ReadonlyMap<number, ReadonlyArray<HealthItem>>,
@@ -31,7 +34,10 @@ export const archiveHealth = (
   const status = nodes.find(({ node }) => node === controller)?.status ?? nodes.find(({ status }) => status)?.status
   if (!status) return { status: null, problems: [STOPPED] }
   const differences = nodes.flatMap(({ node, status: own }) => {
-    if (own?.location === status.location) return []
+    if (own?.location === status.location) {
+      if (configsOf(own) === configsOf(status)) return []
+      return `Node ${node} has ${configsOf(own)}, but the cluster uses ${configsOf(status)}. Give all nodes the same values, because a node's own apply once it is the controller.`
+    }
     const setting = own ? `archives to ${own.location}` : "runs without --archive"
     return `Node ${node} ${setting}, but the cluster's archive is ${status.location}. Give all nodes the same --archive.`
   })

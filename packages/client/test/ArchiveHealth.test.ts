@@ -8,6 +8,7 @@ const well: ArchiveStatus = {
   pointTimeMs: 1,
   lagMs: 10,
   lagMaxMs: 10,
+  retentionMs: -1,
   bytes: 0,
   problem: null
 }
@@ -30,4 +31,5 @@ it("names the nodes whose setting differs", () => {
   expect(problemsOf(null, null)).toContain("no node runs with --archive")
   expect(problemsOf(well, null, undefined)).toMatch(/^Node 1 runs without --archive.*Node 2 runs without/)
   expect(problemsOf({ ...well, location: "s3://b" }, well)).toContain("Node 0 archives to s3://b")
+  expect(problemsOf({ ...well, retentionMs: 7 }, well)).toMatch(/^Node 0 has .*retention.ms=7, but .*retention.ms=-1/)
 })

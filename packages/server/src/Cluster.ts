@@ -274,7 +274,7 @@ const layerLastPoint = (lifecycle: Lifecycle) =>
       const { leave } = lifecycle
       if (archive !== undefined)
         lifecycle.leave = (timeoutMs) =>
-          Effect.andThen(Effect.provide(archive.beforeShutdown, context), () => leave(timeoutMs))
+          Effect.andThen(Effect.provide(archive.trySync(), context), () => leave(timeoutMs))
     })
   )
 

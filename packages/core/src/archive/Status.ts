@@ -11,6 +11,8 @@ export const ArchiveStatus = Struct({
   /** The archive has everything that was committed longer ago than this. Null if it has never been complete. */
   lagMs: NullOr(Finite),
   lagMaxMs: Finite,
+  /** -1 means no limit. */
+  retentionMs: Finite,
   /** The size of the records in the newest point. */
   bytes: Finite,
   /** Why the archive is not current, and what to do. */

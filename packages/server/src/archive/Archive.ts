@@ -10,8 +10,8 @@ export interface ArchiveService {
    * fails. It has no timeout.
    */
   readonly sync: Effect.Effect<ArchiveStatus, string>
-  /** Tries `sync` for a few seconds, and warns if it fails. */
-  readonly beforeShutdown: Effect.Effect<unknown>
+  /** Tries `sync` for a few seconds at most, and warns if it fails. */
+  readonly trySync: (timeoutMs?: number) => Effect.Effect<unknown>
   /** Returns the unfinished work of this node's archiver and uploader. */
   readonly inFlight: () => ReadonlyArray<{ readonly heldBy: string; readonly waitsFor: string; readonly ageMs: number }>
   /** This node's totals since its start. */

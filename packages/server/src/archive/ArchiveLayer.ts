@@ -30,8 +30,8 @@ import { Tuning } from "./Tuning.ts"
 import { Uploader } from "./Uploader.ts"
 
 const SWEEP_INTERVAL_MS_MAX = 3_600_000
-/** How long a shutdown waits for the last restore point. */
-const SHUTDOWN_MS = 5_000
+/** How long a shutdown or a topic's deletion waits for the last restore point. */
+const LAST_POINT_MS = 5_000
 
 type Handlers = { readonly [Tag in ArchiveTag]: (payload: PayloadOf<Tag>) => Effect.Effect<SuccessOf<Tag>> }
 
@@ -114,19 +114,20 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
 
 /** Until an archiver reports, the status comes from the metadata. */
 const statusOf = (
-  { store: { location }, metadata, lagMaxMs, nowMs, wallMs }: ArchiverParts,
+  { store: { location }, metadata, lagMaxMs, retentionMs: keptMs, nowMs, wallMs }: ArchiverParts,
   participant: Participant
 ) => {
   const stored = ownershipsOf(metadata.image())
     .filter((one) => one.location === location)
     .sort((a, b) => (b.completeMs ?? 0) - (a.completeMs ?? 0))[0]
   if (stored?.completeMs !== undefined) participant.completeMs = nowMs() - Math.max(0, wallMs() - stored.completeMs)
+  const retentionMs = Number.isFinite(keptMs) ? keptMs : -1
   return (): ArchiveStatus => {
     const { lastReport, completeMs } = participant
     const { timeline = null, pointTimeMs = null } = (lastReport?.timeline ? lastReport : stored) ?? {}
     const { bytes = 0, problem = null } = lastReport ?? {}
     const lagMs = completeMs === undefined ? null : nowMs() - completeMs
-    return { location, timeline, pointTimeMs, lagMs, lagMaxMs, bytes, problem }
+    return { location, timeline, pointTimeMs, lagMs, lagMaxMs, retentionMs, bytes, problem }
   }
 }
 
@@ -163,14 +164,18 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
     Effect.mapError(({ message }) => `The controller is unavailable or runs without --archive: ${message}.`),
     Effect.flatMap((problem) => (problem === null ? Effect.sync(status) : Effect.fail(problem)))
   )
-  const beforeShutdown = sync.pipe(
-    Effect.timeoutOrElse({ duration: SHUTDOWN_MS, orElse: () => Effect.fail("The upload did not finish in time.") }),
-    Effect.catch((problem) => Effect.logWarning(`The archive may lack the newest records. ${problem}`))
-  )
+  const trySync = (timeoutMs: number = LAST_POINT_MS) =>
+    sync.pipe(
+      Effect.timeoutOrElse({
+        duration: Math.min(timeoutMs, LAST_POINT_MS),
+        orElse: () => Effect.fail("The upload did not finish in time.")
+      }),
+      Effect.catch((problem) => Effect.logWarning(`The archive may lack the newest records. ${problem}`))
+    )
   // A cluster node does this earlier, while it still leads its partitions.
   if (metadata.shared === undefined)
-    yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? beforeShutdown : Effect.void))
-  return { status, sync, totals, beforeShutdown, inFlight } satisfies ArchiveService
+    yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? trySync() : Effect.void))
+  return { status, sync, totals, trySync, inFlight } satisfies ArchiveService
 })
 
 export const layerArchive = (location: string, replacement: ObjectStore | undefined) =>

@@ -17,6 +17,7 @@ import { RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts
 import { Effect, Equal } from "effect"
 import { ArchiveError, putDocument } from "../client/archive/Documents.ts"
 import { type LoadedCatalog, loadCatalog, readEntry, readTimelines, writeEntry } from "../client/archive/Journal.ts"
+import { isUrl } from "../client/objects/Location.ts"
 import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import {
@@ -186,6 +187,11 @@ export const openJournal = Effect.fnUntraced(function* (
     )
   }
   yield* confirmSince(metadata, image)
+  const wasUsed = [...ownerships.values()].some(({ location, head }) => location === store.location && head)
+  if (timelines.length === 0 && wasUsed && !isUrl(store.location)) {
+    const message = `${store.location} no longer has this cluster's archive. Mount its disk. If the archive is lost, give --archive another directory.`
+    return yield* new ArchiveError({ reason: "rejected", message })
+  }
   if (timelines.length === 0 || source !== undefined) return yield* create(parts, image, source?.id)
   const message =
     `${store.location} is the archive of another cluster, so this cluster has no backup. To get that cluster's data, ` +

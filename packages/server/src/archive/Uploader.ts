@@ -8,6 +8,7 @@ import { keyOf, packName, TIMELINES } from "@chronik-effect/core/archive/Names.t
 import { Deferred, Effect, Exit, Fiber } from "effect"
 import type { Behavior } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
+import { isUrl } from "../client/objects/Location.ts"
 import { type ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
 import type { Partitions } from "../replication/Partitions.ts"
@@ -83,7 +84,8 @@ export class Uploader implements Behavior<UploadMessage> {
 
   /** A pack's extents enter the results only after all earlier packs are stored, so a failure leaves no gap. */
   *#upload({ timeline, sequence, budgetMs, ranges }: Upload, results: Results) {
-    if (timeline !== this.#timeline) yield* this.#findTimeline(timeline)
+    // A directory can be unmounted at any time.
+    if (timeline !== this.#timeline || !isUrl(this.#store.location)) yield* this.#findTimeline(timeline)
     this.#timeline = timeline
     const { packBytes, readBytes } = yield* Tuning
     const endMs = this.#nowMs() + budgetMs
@@ -120,7 +122,7 @@ export class Uploader implements Behavior<UploadMessage> {
   #findTimeline(timeline: string): Effect.Effect<unknown, StoreError> {
     const message =
       `${this.#store.location} is not the archive that the controller uses. ` +
-      "Give all nodes the same --archive. A directory must be on a file system that they share."
+      "Give all nodes the same --archive. A directory must be on a shared file system that is mounted."
     return Effect.mapError(this.#store.get(TIMELINES + timeline), (error) =>
       error.reason === "missing" ? new StoreError({ reason: "rejected", message }) : error
     )

@@ -19,6 +19,7 @@ import {
   type DeleteTopicsResponse
 } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { Effect } from "effect"
+import { Archive } from "../archive/Archive.ts"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
 import { rejectionOf } from "../metadata/TopicCreation.ts"
 import { ClientQuotas, type MutationQuota } from "../quota/ClientQuotas.ts"
@@ -49,6 +50,7 @@ const HOLDS_SCHEMAS =
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const quotas = yield* ClientQuotas
+  const archive = yield* Archive
 
   const holdsSchemas = (topic: TopicImage): boolean =>
     topic.name === SCHEMAS_TOPIC &&
@@ -87,11 +89,14 @@ export const make = Effect.gen(function* () {
         const resolved: ReadonlyArray<Resolved> = store.brokerConfig().boolean("delete.topic.enable")
           ? resolve(requested, store.image())
           : requested.map((one) => ({ response: disabled(one, apiVersion) }))
-        return Effect.forEach(
+        const deletion = Effect.forEach(
           resolved,
           (one) => (one.topic === undefined ? Effect.succeed(one.response) : remove(one.topic, timeoutMs, quota)),
           { concurrency: DELETIONS_AT_ONCE }
         ).pipe(Effect.map((responses) => ({ throttleTimeMs: quota.throttleMs(), responses })))
+        // No later round could archive a topic's last records.
+        const isArchived = archive !== undefined && resolved.some(({ topic }) => topic !== undefined)
+        return isArchived ? Effect.andThen(archive.trySync(timeoutMs / 2), deletion) : deletion
       })
   }
   return handler
