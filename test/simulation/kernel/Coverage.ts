@@ -125,6 +125,14 @@ export const SERVER_STATES: ReadonlyArray<string> = [
   )
 ]
 
+/** The states that the server simulator is expected to reach with `archives`. */
+export const ARCHIVE_STATES: ReadonlyArray<string> = [
+  ...prefixed("store.", "slow down full forbidden lost late remove"),
+  "store.after death",
+  ...prefixed("archive.", "point partial progress committing behind rewritten restored"),
+  "archive.crash in restore"
+]
+
 /** Without a limit, names generated at run time could grow the table indefinitely. */
 const STATES_MAX = 1_000
 

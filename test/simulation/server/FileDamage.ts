@@ -17,6 +17,7 @@ const onDisk = ({ disk }: ServerNode, change: (service: Disk["Service"]) => void
 export const evict = (file: SegmentFile): void => {
   const { entry } = file
   // A file that shrinks forgets what it has verified.
+  file.follow({ ...entry, isClosed: false })
   file.follow({ ...entry, size: entry.size + 1 })
   file.follow(entry)
 }

@@ -116,5 +116,12 @@ describe("seeds", () => {
     for (const state of ["accept", "release", "reject", "renew", "redelivered", "deadLetter"])
       expect(coverage[`share.${state}`], state).toBeGreaterThan(0)
   })
+  it("a run passes in which a cluster archives to a failing store, and is restored", () => {
+    const quick = ["delayMs=0.5", "jitterMs=0.1", "fsyncMs=0.5", "fsyncJitterMs=0.1", "tailChance=0", "lossChance=0"]
+    const archive = ["archives=true", "storeFaultEveryMs=100", "faultMs=50", "restoredNodes=1", "tellers=1", "voters=3"]
+    const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, ...ADDED_LATER, ...quick, ...archive] })
+    for (const state of ["fault.store", "client.transactions", "archive.restored"])
+      expect(coverage[state], state).toBeGreaterThan(0)
+  })
   it.each(kept)("$seed passes: $why", ({ seed, sets }) => void pass({ seed, sets: [...ADDED_LATER, ...sets] }))
 })

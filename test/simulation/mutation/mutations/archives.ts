@@ -1,4 +1,4 @@
-/** Mutations of the archive: the cut, the uploads, the journal, the sweeper and the restore. */
+/** Mutations of the archive: the cut, the uploads, the journal and the sweeper. */
 import type { Mutation } from "../Mutation.ts"
 import { defineMutation, mutationsByScene } from "./define.ts"
 
@@ -17,6 +17,7 @@ const bySeeds = (name: string, file: string, find: string, replace: string): Mut
 const inScene = mutationsByScene(RULE)
 const inOutage = inScene("no deleted key returns after a long outage of the store")
 const inStall = inScene("a point has whole transactions although a node stalls inside the cut")
+const inFailover = inScene("a point has whole transactions although their coordinator fails inside the cut")
 const whileOffline = inScene("an offline partition does not stop the archive")
 const inRestore = inScene("a restore is exact although its nodes crash")
 
@@ -27,13 +28,13 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
     "markers.passes === cut.passes",
     "markers !== undefined"
   ),
-  inScene("a point has whole transactions although their coordinator fails inside the cut")(
+  inFailover(
     "a point counts every open transaction as committed",
     DRAFT,
     ".filter((id) => committingProducers.has(id))",
     ""
   ),
-  bySeeds(
+  inFailover(
     "a cut omits the transactions whose markers are being written",
     server("Participant"),
     "committing: markers.committing()",
