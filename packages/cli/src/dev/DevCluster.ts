@@ -97,6 +97,7 @@ export class DevCluster {
           states: () => this.nodes.map(({ node, state }) => ({ node, state }))
         },
         ended: (reason) => report(devNode, `exited unexpectedly: ${reason}`),
+        warned: (message) => report(devNode, `warning: ${message}`),
         changed: () => this.#updateListing?.()
       })
       return devNode

@@ -21,12 +21,15 @@ export interface DevNodeOptions {
   readonly terminal: DevSupervisor
   /** Called when the node exits unexpectedly. */
   readonly ended: (reason: string) => void
+  /** Called with each warning about the archive or a restore, which must not stay hidden in the log. */
+  readonly warned: (message: string) => void
   /** Called after every change of `state`. */
   readonly changed: () => void
 }
 
 const READY = /^chronik-effect \S+ ready in (.+)$/m
 const ADMIN = /^ {2}console +http:\/\/([^/\s]+)\//m
+const ARCHIVE_WARNING = /^\S+ (?:WARN|ERROR) \S+ (.*(?: archived?\b| restore\b| timeline | its retention\.ms).*)$/gm
 /** The amount of recent output that is kept to explain an exit. */
 const TAIL_CHARACTERS = 8_192
 /** How long to wait for a node's last output after it exits. Another process may be holding its pipes open. */
@@ -98,6 +101,7 @@ export class DevNode {
     return new Promise((ready, failed) => {
       const read = (text: string) => {
         appendFileSync(this.logFile, text)
+        for (const [, message] of text.matchAll(ARCHIVE_WARNING)) this.#options.warned(message!)
         this.#tail = (this.#tail + text).slice(-TAIL_CHARACTERS)
         if (this.state !== "starting") return
         const found = READY.exec(this.#tail)
