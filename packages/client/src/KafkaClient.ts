@@ -307,7 +307,12 @@ export class KafkaClient {
   leaderAddress(name: string, partition: number, fresh = false): Effect.Effect<BrokerAddress, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const topic = yield* this.placement(name, fresh)
-      const found = topic.partitions.find((candidate) => candidate.partitionIndex === partition)
+      // Some brokers list the partitions in another order.
+      const likely = topic.partitions[partition]
+      const found =
+        likely?.partitionIndex === partition
+          ? likely
+          : topic.partitions.find((candidate) => candidate.partitionIndex === partition)
       if (found === undefined) {
         return yield* brokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `Partition ${partition} of ${name}`)
       }

@@ -17,6 +17,16 @@ export const endOffsetOf = ({ startOffset, extents }: ArchivedLog): number => ex
 
 export const bytesOf = (extents: ReadonlyArray<Extent>): number => extents.reduce((sum, { bytes }) => sum + bytes, 0)
 
+/** Returns copies that take less memory than decoded objects, and that share the names in `packs`. */
+export const slimExtents = (extents: ReadonlyArray<Extent>, packs: Map<string, string>): ReadonlyArray<Extent> =>
+  extents.map((extent) => {
+    const { baseOffset, endOffset, epoch, maxTimestamp, packBytes, position, bytes, crc32c, aborted, open } = extent
+    if (!packs.has(extent.pack)) packs.set(extent.pack, extent.pack)
+    const pack = packs.get(extent.pack)!
+    const slim = { baseOffset, endOffset, epoch, maxTimestamp, pack, packBytes, position, bytes, crc32c }
+    return Object.assign(slim, aborted && { aborted }, open && { open })
+  })
+
 /** Returns whether the extents cover the log from its start, without a gap or an overlap. */
 export const isContiguous = ({ startOffset, extents }: ArchivedLog): boolean =>
   extents.every(({ baseOffset }, i) => (i === 0 ? baseOffset <= startOffset : baseOffset === extents[i - 1]!.endOffset))
@@ -54,13 +64,16 @@ export class Catalog {
   }
 
   /** A log that no entry has named is empty. */
-  log({ topicId, partition }: LogName): ArchivedLog {
-    return this.#logs.get(logKey({ topicId, partition })) ?? { topicId, partition, startOffset: 0, extents: [] }
+  log({ topicId, partition }: LogName, key: string = logKey({ topicId, partition })): ArchivedLog {
+    return this.#logs.get(key) ?? { topicId, partition, startOffset: 0, extents: [] }
   }
 
   apply({ state, logs, packsFrom }: Entry): void {
     this.packsFrom = packsFrom
-    for (const change of logs) this.#logs.set(logKey(change), applyChange(this.log(change), change))
+    for (const change of logs) {
+      const key = logKey(change)
+      this.#logs.set(key, applyChange(this.log(change, key), change))
+    }
     if (state === undefined) return
     this.#state = state
     const topicIds = new Set(state.topics.map(({ topicId }) => topicId))

@@ -84,28 +84,28 @@ export class Draft {
     for (const [key, { topicId }] of this.#changed) if (!topicIds.has(topicId)) this.#changed.delete(key)
     for (const key of this.#rewrites.keys()) if (!this.#cuts.has(key)) this.#rewrites.delete(key)
     for (const [key, cut] of this.#cuts) {
-      const log = startingAt(this.#log(cut), cut.startOffset)
-      if (log !== this.#log(cut)) this.#changed.set(key, log)
+      const before = this.#log(cut, key)
+      const log = startingAt(before, cut.startOffset)
+      if (log !== before) this.#changed.set(key, log)
       for (const rewrite of this.#rewrites.get(key) ?? []) {
         rewrite.copy = startingAt(rewrite.copy, cut.startOffset)
         if (hasDiverged(rewrite.copy, cut)) this.#rewrites.delete(key)
       }
       const isLost = lostPacks.size > 0 && log.extents.some(({ pack }) => lostPacks.has(pack))
       if (this.#required(key) === undefined && (isLost || hasDiverged(log, cut))) this.#copyAgain(cut, true)
-      this.#finishRewrites(cut)
+      if (this.#rewrites.has(key)) this.#finishRewrites(cut)
     }
   }
 
   /** Returns whether the archive will have the log up to the cut once this entry is written. */
-  isCurrent(name: LogName): boolean {
-    const key = logKey(name)
-    return this.#required(key) === undefined && endOffsetOf(this.#log(name)) === this.#cuts.get(key)?.endOffset
+  isCurrent(name: LogName, key: string = logKey(name)): boolean {
+    return this.#required(key) === undefined && endOffsetOf(this.#log(name, key)) === this.#cuts.get(key)?.endOffset
   }
 
   /** Returns the uploads that the point still needs. */
   requiredTasks(): ReadonlyArray<UploadTask> {
     return [...this.#cuts].flatMap(([key, cut]) =>
-      this.obstacles.has(key) || this.isCurrent(cut) ? [] : [this.#task(cut, this.#required(key))]
+      this.obstacles.has(key) || this.isCurrent(cut, key) ? [] : [this.#task(cut, this.#required(key))]
     )
   }
 
@@ -139,7 +139,7 @@ export class Draft {
     const key = logKey(cut)
     if (rewrite !== undefined && !this.#rewrites.get(key)?.includes(rewrite)) return
     if (extents.length > 0) {
-      const before = rewrite?.copy ?? this.#log(cut)
+      const before = rewrite?.copy ?? this.#log(cut, key)
       assert(extents[0]!.baseOffset === endOffsetOf(before), "an upload must continue its copy")
       const copy = extended(range.source ? { ...before, source: range.source } : before, extents)
       if (rewrite === undefined) this.#changed.set(key, copy)
@@ -149,27 +149,28 @@ export class Draft {
     if (obstacle !== undefined) this.obstacles.set(key, obstacle)
     if (obstacle === "diverged" || obstacle === "compacted") this.#copyAgain(cut, isRequired)
     else if (obstacle !== undefined && !isRequired) this.#rewrites.delete(key)
-    this.#finishRewrites(cut)
+    if (this.#rewrites.has(key)) this.#finishRewrites(cut)
   }
 
   /** Records what a point needs to know about a log. `completeMs` is the time of the last point without a log behind. */
   conclude(name: LogName, committingProducers: ReadonlySet<number>, completeMs: number): void {
-    const log = this.#log(name)
-    const { committing: before = [], behindSinceMs, ...rest } = log
-    if (!this.isCurrent(name)) {
-      if (behindSinceMs === undefined) this.#changed.set(logKey(name), { ...log, behindSinceMs: completeMs })
+    const key = logKey(name)
+    const log = this.#log(name, key)
+    if (!this.isCurrent(name, key)) {
+      if (log.behindSinceMs === undefined) this.#changed.set(key, { ...log, behindSinceMs: completeMs })
       return
     }
     const open = log.extents.at(-1)?.open ?? []
     const committing = open.map(({ producerId }) => producerId).filter((id) => committingProducers.has(id))
-    if (behindSinceMs !== undefined || committing.join() !== before.join())
-      this.#changed.set(logKey(name), committing.length > 0 ? { ...rest, committing } : rest)
+    if (log.behindSinceMs === undefined && committing.join() === (log.committing ?? []).join()) return
+    const { committing: _before, behindSinceMs: _since, ...rest } = log
+    this.#changed.set(key, committing.length > 0 ? { ...rest, committing } : rest)
   }
 
   entry(sequence: number): Pick<Entry, "logs" | "packsFrom"> {
-    const logs = Array.from(this.#changed.values(), (log): LogChange => {
+    const logs = Array.from(this.#changed, ([key, log]): LogChange => {
       assert(isContiguous(log), "an archived log must have no gaps")
-      const known = this.#catalog.log(log).extents
+      const known = this.#catalog.log(log, key).extents
       let at = 0
       const extents = log.extents.filter((extent) => {
         while (at < known.length && known[at]!.endOffset < extent.endOffset) at++
@@ -188,8 +189,9 @@ export class Draft {
     this.#changed.clear()
   }
 
-  #log(name: LogName): ArchivedLog {
-    return this.#changed.get(logKey(name)) ?? this.#catalog.log(name)
+  /** Building a key costs more than the rest of a round's work for an unchanged log. */
+  #log(name: LogName, key = logKey(name)): ArchivedLog {
+    return this.#changed.get(key) ?? this.#catalog.log(name, key)
   }
 
   #required(key: string): Rewrite | undefined {

@@ -29,6 +29,10 @@ export class Pack {
   get isFull(): boolean {
     return this.#length >= this.#fullBytes
   }
+  /** A large batch replaces the first buffer with a larger one. */
+  get buffer(): Uint8Array {
+    return this.#buffer
+  }
   get bytes(): Uint8Array {
     return this.#buffer.subarray(0, this.#length)
   }
@@ -70,7 +74,7 @@ export class Pack {
 
   #append(slices: ReadonlyArray<Uint8Array>, bytes: number): void {
     if (this.#length + bytes > this.#buffer.length) {
-      const larger = new Uint8Array(this.#length + bytes)
+      const larger = new Uint8Array(this.#fullBytes + bytes)
       larger.set(this.bytes)
       this.#buffer = larger
     }

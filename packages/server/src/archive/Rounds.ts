@@ -1,6 +1,6 @@
 /** The rounds of one archiver, from the moment that it has opened the journal (docs/internals/archive.md, "A round"). */
 import type { Obstacle, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
-import { type LogName, logKey } from "@chronik-effect/core/archive/Catalog.ts"
+import { type LogName, logKey, slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
 import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import type { UploadTask } from "@chronik-effect/core/archive/Draft.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -146,7 +146,9 @@ export class Rounds {
       const own = tasks.filter(({ cut }) => cut.leader === node)
       const upload = { timeline: timeline.id, sequence, budgetMs, ranges: own.map(({ range }) => range) }
       return Effect.map(nodes.upload(node, upload), (results) => {
-        for (const [i, result] of results.entries()) draft.accept(own[i]!, result)
+        const packs = new Map<string, string>()
+        for (const [i, result] of results.entries())
+          draft.accept(own[i]!, { ...result, extents: slimExtents(result.extents, packs) })
       })
     }
     return Effect.forEach(new Set(tasks.map(({ cut }) => cut.leader)), uploadOn, { concurrency: "unbounded" })

@@ -12,13 +12,15 @@ import {
 import { JUMP_MS_MIN } from "@chronik-effect/core/log/ClockJumps.ts"
 import { Array as Arrays, Clock, Effect } from "effect"
 import { putDocument } from "../client/archive/Documents.ts"
-import { forEachObject, listEntries, readEntry, readTimelines } from "../client/archive/Journal.ts"
+import { forEachObject, listEntries, readTimelines, scanEntry } from "../client/archive/Journal.ts"
 import type { ObjectStore } from "../client/objects/ObjectStore.ts"
 import type { JournalWriter } from "./JournalWriter.ts"
 
-/** The size of each pack that the logs use. */
-const packsOf = (logs: ReadonlyArray<ArchivedLog>): Map<string, number> =>
-  new Map(logs.flatMap(({ extents }) => extents.map(({ pack, packBytes }) => [pack, packBytes] as const)))
+/** Adds the size of each pack that the logs use. */
+const packsOf = (logs: ReadonlyArray<ArchivedLog>, packs = new Map<string, number>()): Map<string, number> => {
+  for (const { extents } of logs) for (const { pack, packBytes } of extents) packs.set(pack, packBytes)
+  return packs
+}
 
 /** Deletes a folder's objects with a sequence number below `end`. Names that the archive never writes are left alone. */
 const removeBelow = Effect.fnUntraced(function* (
@@ -42,10 +44,11 @@ const removeBelow = Effect.fnUntraced(function* (
 
 /** Packs go last, so that no point that can still be found lacks one. */
 const expireBefore = Effect.fnUntraced(function* (store: ObjectStore, timeline: string, oldest: EntryName) {
-  const { logs, packsFrom } = yield* readEntry(store, timeline, "checkpoints", oldest)
+  const used = new Map<string, number>()
+  const { logs, packsFrom } = yield* scanEntry(store, timeline, "checkpoints", oldest, (more) => packsOf(more, used))
   yield* removeBelow(store, timeline, "checkpoints", oldest.sequence)
   yield* removeBelow(store, timeline, "journal", oldest.sequence)
-  yield* removeBelow(store, timeline, "packs", packsFrom, packsOf(logs))
+  yield* removeBelow(store, timeline, "packs", packsFrom, packsOf(logs, used))
 })
 
 /** A clock that was once behind must not expire the points before that moment, and one that was ahead must not keep all. */

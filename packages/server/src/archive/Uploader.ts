@@ -94,7 +94,8 @@ export class Uploader implements Behavior<UploadMessage> {
     for (let index = 0, count = 0; index < ranges.length; count++) {
       if (storing.length === MEMORY.archivePacks) yield* storing.shift()!
       if (count > 0 && this.#nowMs() >= endMs) break
-      const buffer = this.#buffer(count % MEMORY.archivePacks, packBytes + readBytes)
+      const turn = count % MEMORY.archivePacks
+      const buffer = this.#buffers[turn]?.deref() ?? new Uint8Array(packBytes + readBytes)
       const pack = new Pack(packName(sequence, randomId()), buffer, packBytes)
       while (index < ranges.length && !pack.isFull) {
         const range = remaining[index]!
@@ -106,6 +107,7 @@ export class Uploader implements Behavior<UploadMessage> {
         else index++
       }
       if (pack.bytes.length === 0) break
+      this.#buffers[turn] = new WeakRef(pack.buffer)
       const put = yield* Effect.forkScoped(
         this.#store.put(keyOf(timeline, "packs", pack.name), [pack.bytes], pack.crc32c)
       )
@@ -126,11 +128,5 @@ export class Uploader implements Behavior<UploadMessage> {
     return Effect.mapError(this.#store.get(TIMELINES + timeline), (error) =>
       error.reason === "missing" ? new StoreError({ reason: "rejected", message }) : error
     )
-  }
-
-  #buffer(index: number, bytes: number): Uint8Array {
-    const buffer = this.#buffers[index]?.deref() ?? new Uint8Array(bytes)
-    this.#buffers[index] = new WeakRef(buffer)
-    return buffer
   }
 }

@@ -7,6 +7,7 @@ import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Data, Effect } from "effect"
 import * as Schema from "effect/Schema"
+import { countGarbage } from "../../io/HeapGarbage.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 
 export class ArchiveError extends Data.TaggedError("ArchiveError")<{
@@ -19,7 +20,8 @@ export class ArchiveError extends Data.TaggedError("ArchiveError")<{
 }> {}
 
 const NEWLINE = 10
-const DOCUMENT_BYTES_MAX = 500 * 1024 * 1024
+const GZIP_HEADER_BYTES = 10
+const LINE_BYTES_MAX = 500 * 1024 * 1024
 
 export const damaged = (store: ObjectStore, key: string, problem: string): ArchiveError =>
   new ArchiveError({ reason: "damaged", message: `The archive ${store.location} is damaged: ${key} ${problem}.` })
@@ -41,14 +43,13 @@ export const putDocument = Effect.fnUntraced(function* (
   rest: ReadonlyArray<object> = []
 ): Effect.fn.Return<void, StoreError> {
   const members: Array<Uint8Array> = []
-  let bytes = 0
   for (const line of [{ format: ARCHIVE_FORMAT, lines: 1 + rest.length, ...document }, ...rest]) {
     if (members.length > 0) yield* Effect.yieldNow
     const json = new TextEncoder().encode(`${JSON.stringify(line)}\n`)
-    bytes += json.length
+    assert(json.length <= LINE_BYTES_MAX, "an archive must contain only documents that can be read")
+    countGarbage(json.length)
     members.push(compress(Codec.GZIP, json, 1))
   }
-  assert(bytes <= DOCUMENT_BYTES_MAX, "an archive must contain only documents that can be read")
   yield* store.put(key, members)
 })
 
@@ -57,34 +58,55 @@ const decodeFormat = Schema.decodeUnknownEffect(
   Schema.Struct({ format: Schema.Int, lines: Schema.optionalKey(Schema.Int) })
 )
 
-const linesOf = (text: Uint8Array): ReadonlyArray<Uint8Array> => {
-  const lines: Array<Uint8Array> = []
-  for (let start = 0; start < text.length; start += lines.at(-1)!.length)
-    lines.push(text.subarray(start, text.indexOf(NEWLINE, start) + 1 || text.length))
-  return lines
+/**
+ * Decompresses one gzip member at a time. The members of a document have equal headers, so the next header marks the
+ * end of a member, unless its bytes occur by chance. Yields undefined for a damaged member.
+ */
+function* linesOf(document: Uint8Array): Generator<Uint8Array | undefined, undefined> {
+  const bytes = Buffer.from(document.buffer, document.byteOffset, document.length)
+  const header = bytes.subarray(0, GZIP_HEADER_BYTES)
+  for (let start = 0, end = 0; start < bytes.length; start = end) {
+    end = bytes.indexOf(header, start + 1)
+    let text = end < 0 ? undefined : decompress(Codec.GZIP, bytes.subarray(start, end), LINE_BYTES_MAX)
+    if (!(text instanceof Uint8Array)) {
+      end = bytes.length
+      text = decompress(Codec.GZIP, bytes.subarray(start), LINE_BYTES_MAX)
+    }
+    if (!(text instanceof Uint8Array)) return void (yield undefined)
+    countGarbage(text.length)
+    for (let from = 0, to = 0; from < text.length; from = to) {
+      to = text.indexOf(NEWLINE, from) + 1 || text.length
+      yield text.subarray(from, to)
+    }
+  }
 }
 
-/** `onLine` gets each line after the first. */
+/** `onLine` gets each line after the first, before the rest of the document is verified. */
 export const getDocument = Effect.fnUntraced(function* <A>(
   store: ObjectStore,
   key: string,
   schema: Schema.Codec<A, unknown>,
   onLine: (line: unknown) => Effect.Effect<unknown, unknown> = Effect.fail
 ): Effect.fn.Return<A, ArchiveError | StoreError> {
-  const text = decompress(Codec.GZIP, yield* getExisting(store, key), DOCUMENT_BYTES_MAX)
-  if (!(text instanceof Uint8Array)) return yield* damaged(store, key, "is truncated or has a wrong checksum")
+  const unread = linesOf(yield* getExisting(store, key))
   // The decoder's own message could quote a password hash.
   const checked = Effect.mapError(() => damaged(store, key, "does not have the expected fields"))
-  const parse = (line: Uint8Array | undefined) => checked(parseJson(new TextDecoder().decode(line)))
-  const [first, ...rest] = linesOf(text)
-  const value = yield* parse(first)
+  const parse = (line: Uint8Array | undefined): Effect.Effect<unknown, ArchiveError> =>
+    line === undefined
+      ? Effect.fail(damaged(store, key, "is truncated or has a wrong checksum"))
+      : checked(parseJson(new TextDecoder().decode(line)))
+  const value = yield* parse(unread.next().value)
   const { format, lines = 1 } = yield* checked(decodeFormat(value))
   if (format > ARCHIVE_FORMAT) {
     const message = `The archive ${store.location} has format ${format}, and this release reads only up to format ${ARCHIVE_FORMAT}. Use a newer release.`
     return yield* new ArchiveError({ reason: "rejected", message })
   }
-  if (lines !== 1 + rest.length) return yield* damaged(store, key, "is truncated")
-  for (const line of rest) yield* Effect.andThen(checked(onLine(yield* parse(line))), Effect.yieldNow)
+  let count = 1
+  for (const line of unread) {
+    yield* Effect.andThen(checked(onLine(yield* parse(line))), Effect.yieldNow)
+    count++
+  }
+  if (count !== lines) return yield* damaged(store, key, "is truncated")
   return yield* checked(Schema.decodeUnknownEffect(schema)(value))
 })
 

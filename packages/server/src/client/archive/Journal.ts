@@ -1,6 +1,6 @@
 /** Lists an archive's timelines and entries, and builds the catalog as of an entry. */
 
-import { Catalog, isContiguous, logKey } from "@chronik-effect/core/archive/Catalog.ts"
+import { Catalog, isContiguous, logKey, slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
 import { Entry, LogChange, Timeline } from "@chronik-effect/core/archive/Format.ts"
 import {
   type EntryName,
@@ -19,7 +19,8 @@ import { type ArchiveError, damaged, getDocument, putDocument } from "./Document
 type EntryFolder = "journal" | "checkpoints"
 
 const CONCURRENT_READS = 16
-const LINE_EXTENTS = 500
+/** The logs, extents and transactions after which a line ends. */
+const LINE_ITEMS = 500
 
 /** Visits the objects below `prefix` in order, by their names without it, until `visit` returns "stop". */
 export const forEachObject = Effect.fnUntraced(function* (
@@ -70,25 +71,40 @@ export const writeEntry = (
   folder: EntryFolder,
   entry: Entry
 ): Effect.Effect<void, StoreError> => {
-  const changes = entry.logs.flatMap((log) =>
-    log.extents.length === 0
-      ? [log]
-      : Arrays.chunksOf(log.extents, LINE_EXTENTS).map((extents) => ({ ...log, extents }))
-  )
   const lines: Array<Array<LogChange>> = [[]]
-  let size = 0
-  // The short line must be the first, because gzip's decoder takes its buffer size from the last member.
-  for (const change of changes.reverse()) {
-    lines[0]!.unshift(change)
-    size += 1 + change.extents.length
-    if (size < LINE_EXTENTS) continue
-    lines.unshift([])
-    size = 0
+  let items = 0
+  for (const log of entry.logs) {
+    const { extents } = log
+    let end = 0
+    do {
+      if (items >= LINE_ITEMS) {
+        lines.push([])
+        items = 0
+      }
+      const start = end
+      for (; end < extents.length && items < LINE_ITEMS; end++)
+        items += 1 + (extents[end]!.aborted?.length ?? 0) + (extents[end]!.open?.length ?? 0)
+      lines.at(-1)!.push(end - start === extents.length ? log : { ...log, extents: extents.slice(start, end) })
+      items++
+    } while (end < extents.length)
   }
   return putDocument(store, keyOf(timeline, folder, entry.name), { ...entry, logs: lines[0] }, lines.slice(1))
 }
 
 const decodeChanges = Schema.decodeUnknownEffect(Schema.Array(LogChange))
+
+/** Returns an entry's first line, and passes the logs of each further line to `visit` without keeping them. */
+export const scanEntry = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  folder: EntryFolder,
+  name: EntryName,
+  visit: (logs: ReadonlyArray<LogChange>) => void
+): Effect.fn.Return<Entry, ArchiveError | StoreError> {
+  const key = keyOf(timeline, folder, formatEntryName(name))
+  const entry = yield* getDocument(store, key, Entry, (line) => Effect.map(decodeChanges(line), visit))
+  return entry.name === formatEntryName(name) ? entry : yield* damaged(store, key, "has another object's contents")
+})
 
 export const readEntry = Effect.fnUntraced(function* (
   store: ObjectStore,
@@ -96,17 +112,17 @@ export const readEntry = Effect.fnUntraced(function* (
   folder: EntryFolder,
   name: EntryName
 ): Effect.fn.Return<Entry, ArchiveError | StoreError> {
-  const key = keyOf(timeline, folder, formatEntryName(name))
+  const packs = new Map<string, string>()
+  const slim = (log: LogChange): LogChange => ({ ...log, extents: slimExtents(log.extents, packs) })
   const rest: Array<ReadonlyArray<LogChange>> = []
-  const entry = yield* getDocument(store, key, Entry, (line) =>
-    Effect.map(decodeChanges(line), (logs) => rest.push(logs))
+  const entry = yield* scanEntry(store, timeline, folder, name, (logs) => rest.push(logs.map(slim)))
+  const byLog = Map.groupBy([...entry.logs.map(slim), ...rest.flat()], logKey)
+  const logs = Array.from(byLog.values(), ([first, ...others]) =>
+    others.length === 0
+      ? first!
+      : { ...first!, extents: first!.extents.concat(...others.map(({ extents }) => extents)) }
   )
-  if (entry.name !== formatEntryName(name)) return yield* damaged(store, key, "has another object's contents")
-  const byLog = Map.groupBy([...entry.logs, ...rest.flat()], logKey)
-  return {
-    ...entry,
-    logs: Array.from(byLog.values(), (all) => ({ ...all[0]!, extents: all.flatMap(({ extents }) => extents) }))
-  }
+  return { ...entry, logs }
 })
 
 export interface LoadedCatalog {
@@ -140,7 +156,10 @@ const loadFrom = Effect.fnUntraced(function* (
   }
   const read = (name: EntryName) => readEntry(store, timeline, "journal", name)
   for (const names of Arrays.chunksOf(chain.reverse(), CONCURRENT_READS))
-    for (const entry of yield* Effect.forEach(names, read, { concurrency: "unbounded" })) catalog.apply(entry)
+    for (const entry of yield* Effect.forEach(names, read, { concurrency: "unbounded" })) {
+      catalog.apply(entry)
+      if (entry.logs.length > LINE_ITEMS) yield* Effect.yieldNow
+    }
   if (catalog.isEmpty || !catalog.logs.every(isContiguous))
     return yield* damaged(store, journal, `describes an incomplete state in entry ${last.sequence}`)
   return { catalog, checkpoint }

@@ -5,12 +5,15 @@
 import { type ArchivedLog, bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
-import { Effect, Stream } from "effect"
+import { Effect, Fiber, Stream } from "effect"
 import { countGarbage } from "../../io/HeapGarbage.ts"
+import { MEMORY } from "../../io/MemoryBudgets.ts"
 import { type ArchiveError, checkExtent, getExisting } from "../archive/Documents.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 
 const WINDOW_BYTES = 8 * 1024 * 1024
+/** The window in use and those read ahead. A window exceeds its size only with a single extent. */
+const HELD_BYTES = Math.max(2, MEMORY.archivePacks) * 9 * 1024 * 1024
 const WINDOW_EXTENTS = 20_000
 /** A request reads across an unneeded range of up to this size, which costs less than another request. */
 const GAP_BYTES_MAX = 128 * 1024
@@ -99,6 +102,20 @@ export const readExtents = (
   timeline: string,
   logs: ReadonlyArray<ArchivedLog>
 ): Stream.Stream<ReadonlyArray<ReadExtent>, ArchiveError | StoreError> =>
-  Stream.mapEffect(Stream.fromIterable(windowsOf(logs)), (window) => readWindow(store, timeline, window), {
-    concurrency: 2
-  })
+  Stream.unwrap(
+    Effect.map(Effect.scope, (scope) => {
+      const windows = windowsOf(logs)
+      const sizes = windows.map(([first]) => Math.max(WINDOW_BYTES, first!.extent.bytes))
+      const reading: Array<Fiber.Fiber<ReadonlyArray<ReadExtent>, ArchiveError | StoreError>> = []
+      let [next, heldBytes] = [0, 0]
+      const take = Effect.fnUntraced(function* (size: number) {
+        while (next < windows.length && (reading.length === 0 || heldBytes + sizes[next]! <= HELD_BYTES)) {
+          heldBytes += sizes[next]!
+          reading.push(yield* Effect.forkIn(readWindow(store, timeline, windows[next++]!), scope))
+        }
+        heldBytes -= size
+        return yield* Fiber.join(reading.shift()!)
+      })
+      return Stream.mapEffect(Stream.fromIterable(sizes), take)
+    })
+  )
