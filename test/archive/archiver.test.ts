@@ -116,6 +116,16 @@ describe("a round", () => {
     expect([await node.read(), (await pointOf(node.store)).warnings]).toEqual([["1 b"], []])
   })
 
+  test("first uploads a log whose consumer deletes what it has read", async () => {
+    await using node = await setUp()
+    const purged = await createTopic(node.peer, "purged")
+    for (const topic of [node.topic, purged, purged]) await node.write(topic, "a")
+    await node.deleteBelow(purged, 1)
+    await node.sync()
+    const { catalog } = await pointOf(node.store)
+    expect(catalog.log({ ...purged, partition: 0 }).extents).toMatchObject([{ baseOffset: 1, position: 0 }])
+  })
+
   test("follows the log's own retention, and never adds to its size (KAFKA-20091, KAFKA-20732)", async () => {
     await using node = await setUp({ "retention.bytes": "2000000", "segment.bytes": "1048576" })
     await node.write(node.topic, large("expired"), { timestamp: 1 })

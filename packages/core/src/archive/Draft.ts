@@ -102,11 +102,14 @@ export class Draft {
     return this.#required(key) === undefined && endOffsetOf(this.#log(name, key)) === this.#cuts.get(key)?.endOffset
   }
 
-  /** Returns the uploads that the point still needs. */
+  /** Returns the uploads that the point still needs. Those that any further deletion would spoil come first. */
   requiredTasks(): ReadonlyArray<UploadTask> {
-    return [...this.#cuts].flatMap(([key, cut]) =>
+    const tasks = [...this.#cuts].flatMap(([key, cut]) =>
       this.obstacles.has(key) || this.isCurrent(cut, key) ? [] : [this.#task(cut, this.#required(key))]
     )
+    const rank = ({ cut, range }: UploadTask): number =>
+      range.baseOffset > cut.startOffset ? 2 : cut.startOffset === 0 ? 1 : 0
+    return tasks.sort((a, b) => rank(a) - rank(b))
   }
 
   /** Returns the uploads that only make the archive smaller. */

@@ -9,6 +9,8 @@ import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi, type ProduceRequest } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
+import { importProblem } from "@chronik-effect/core/record/Import.ts"
 import { baseOffset, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Cause, Effect } from "effect"
 import { logAssertion } from "../actor/Assertions.ts"
@@ -38,6 +40,9 @@ export interface ImportServices {
 }
 
 type Outcome = Effect.Effect<PartitionResponse>
+
+/** As in a Produce request, uncompressed batches are validated without the codec thread, which needs another copy. */
+const NO_CODECS = { decompress: () => new CompressionFault("corrupt", "It is compressed."), decompressedBytesMax: 0 }
 
 const rejected = (errorCode: ErrorCode, errorMessage: string | null = null): Outcome =>
   Effect.succeed({ errorCode, errorMessage, baseOffset: -1 })
@@ -84,6 +89,8 @@ const start = ({ access, partitions, codecs }: ImportServices, request: Request,
   // The copy stays valid for appends that outlive the request's timeout.
   const bytes = new Uint8Array(records)
   countGarbage(bytes.length)
+  const inTime = Effect.timeoutOrElse({ duration: body.timeoutMs, orElse: () => rejected(ErrorCode.REQUEST_TIMED_OUT) })
+  if (importProblem(bytes, NO_CODECS) === undefined) return inTime(appendAll(partition, source, bytes))
   // The codec pool takes one job per connection.
   connection.hold()
   return Effect.callback<CodecResult | CodecThreadFailed>((resume) =>
@@ -97,7 +104,7 @@ const start = ({ access, partitions, codecs }: ImportServices, request: Request,
       if (result.fault !== undefined) return rejected(ErrorCode.INVALID_RECORD, result.fault.message)
       return appendAll(partition, source, bytes)
     }),
-    Effect.timeoutOrElse({ duration: body.timeoutMs, orElse: () => rejected(ErrorCode.REQUEST_TIMED_OUT) })
+    inTime
   )
 }
 

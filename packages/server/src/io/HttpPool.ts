@@ -90,6 +90,9 @@ const run = (
   request.on("response", (response: IncomingMessage) => {
     const { statusCode: status = 0, headers } = response
     const bytesMax = transfer.responseBytesMax(status)
+    const length = Number(headers["content-length"])
+    // Joining the chunks at the end would hold a large object in memory twice.
+    const whole = length <= bytesMax ? Buffer.allocUnsafe(length) : undefined
     const chunks: Array<Buffer> = []
     let bytes = 0
     deadline.refresh()
@@ -97,16 +100,18 @@ const run = (
       if ((bytes % transfer.sliceBytes) + chunk.length >= transfer.sliceBytes) deadline.refresh()
       bytes += chunk.length
       if (bytes > bytesMax) fail("oversized")
-      else chunks.push(chunk)
+      else if (whole === undefined) chunks.push(chunk)
+      else whole.set(chunk, bytes - chunk.length)
+      countGarbage(chunk.length)
     })
     response.on("end", () => {
       // A server can respond before it has read the whole body.
       end(request.writableEnded)
-      countGarbage(2 * bytes)
+      const body = whole?.subarray(0, bytes) ?? Buffer.concat(chunks.splice(0))
       // The agent takes the connection back in the next tick.
-      process.nextTick(resume, Effect.succeed({ status, headers, body: Buffer.concat(chunks.splice(0)) }))
+      process.nextTick(resume, Effect.succeed({ status, headers, body }))
     })
-    if (Number(headers["content-length"]) > bytesMax) fail("oversized")
+    if (length > bytesMax) fail("oversized")
   })
   if (consent === undefined) start()
   return () => end()

@@ -13,7 +13,7 @@ import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 
 const WINDOW_BYTES = 8 * 1024 * 1024
 /** The window in use and those read ahead. A window exceeds its size only with a single extent. */
-const HELD_BYTES = Math.max(2, MEMORY.archivePacks) * 9 * 1024 * 1024
+const HELD_BYTES = Math.min(3, 1 + MEMORY.archivePacks) * 9 * 1024 * 1024
 const WINDOW_EXTENTS = 20_000
 /** A request reads across an unneeded range of up to this size, which costs less than another request. */
 const GAP_BYTES_MAX = 128 * 1024

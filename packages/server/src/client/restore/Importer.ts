@@ -35,12 +35,14 @@ export const withoutProducer = (batch: Uint8Array): Uint8Array => {
   return batch
 }
 
+const builder = new BatchBuilder()
+
 /**
  * Returns what replaces a marker or an aborted batch: a commit marker without a producer, over the same offsets. A
  * filler would not do, because KafkaJS does not move past a response that has only empty batches.
  */
 export const placeholderFor = (batch: Uint8Array): Uint8Array => {
-  const builder = new BatchBuilder()
+  builder.reset()
   const timestamp = RecordBatch.maxTimestamp(batch, 0)
   builder.appendAt(RecordBatch.lastOffsetDelta(batch, 0), { ...markerRecord(true, 0), timestamp })
   return builder.finish({ baseOffset: RecordBatch.baseOffset(batch, 0), control: true })
@@ -53,7 +55,8 @@ export const requestImport = Effect.fnUntraced(function* (
   batches: ReadonlyArray<Uint8Array>,
   timeoutMs: number
 ): Effect.fn.Return<number, ClientError> {
-  const topicData = [{ name: topic, topicId, partitionData: [{ index: partition, records: concatBytes(batches) }] }]
+  const records = batches.length === 1 ? batches[0]! : concatBytes(batches)
+  const topicData = [{ name: topic, topicId, partitionData: [{ index: partition, records }] }]
   // A leader that cannot commit must leave time for a retry at its successor.
   const request = { transactionalId: source, acks: IMPORT_ACKS, timeoutMs: Math.ceil(timeoutMs / 3), topicData }
   const response = (yield* connection.request(ProduceApi, request)).responses[0]?.partitionResponses[0]

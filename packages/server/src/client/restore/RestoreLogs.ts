@@ -35,6 +35,8 @@ export interface Target {
 
 /** Concurrent requests share an fsync. */
 const CONCURRENT = { concurrency: 128 } as const
+/** The batches in flight, for all logs together. A small batch takes many times its size in memory. */
+const BATCHES_MAX = 4_096
 
 /** Returns the `import.source` of a topic that is being restored from this point. */
 export const sourceOf = ({ timeline, name }: Omit<Point, "catalog">, { topicId }: ArchivedTopic): string =>
@@ -61,14 +63,21 @@ interface Copy {
 const write = Effect.fnUntraced(function* (
   client: KafkaClient,
   copy: Copy,
-  extents: ReadonlyArray<ReadExtent>
+  extents: ReadonlyArray<ReadExtent>,
+  batchesMax: number
 ): Effect.fn.Return<void, ClientError> {
-  const batches = extents
-    .flatMap(({ bytes }) => [...batchesOf(bytes)])
-    .filter((batch) => RecordBatch.endOffset(batch, 0) > copy.log.startOffset)
-    .map((batch) => (copy.isCommitted(batch) ? withoutProducer(batch) : placeholderFor(batch)))
-  const { endOffset } = extents.at(-1)!.extent
-  copy.offset = yield* importBatches(client, copy.target, batches, { offset: copy.offset, endOffset })
+  const batches: Array<Uint8Array> = []
+  const send = (endOffset: number) =>
+    importBatches(client, copy.target, batches.splice(0), { offset: copy.offset, endOffset })
+  for (const { bytes } of extents) {
+    for (const batch of batchesOf(bytes)) {
+      const endOffset = RecordBatch.endOffset(batch, 0)
+      if (endOffset <= copy.log.startOffset) continue
+      batches.push(copy.isCommitted(batch) ? withoutProducer(batch) : placeholderFor(batch))
+      if (batches.length >= batchesMax) copy.offset = yield* send(endOffset)
+    }
+  }
+  copy.offset = yield* send(extents.at(-1)!.extent.endOffset)
 })
 
 const finish = Effect.fnUntraced(function* (
@@ -110,13 +119,13 @@ export const restoreLogs = Effect.fnUntraced(function* (
     return [{ ...copy.log, extents }, copy] as const
   })
   const remaining = new Map<ArchivedLog, Copy>(yield* Effect.forEach(copies, resume, CONCURRENT))
-  yield* Stream.runForEach(readExtents(store, point.timeline, [...remaining.keys()]), (window) =>
-    Effect.forEach(
-      Map.groupBy(window, ({ log }) => remaining.get(log)!),
-      ([copy, extents]) => write(client, copy, extents),
-      CONCURRENT
-    ).pipe(Effect.map(() => onBytes(bytesOf(window.map(({ extent }) => extent)))))
-  )
+  yield* Stream.runForEach(readExtents(store, point.timeline, [...remaining.keys()]), (window) => {
+    const byCopy = Map.groupBy(window, ({ log }) => remaining.get(log)!)
+    const batchesMax = BATCHES_MAX / Math.min(byCopy.size, CONCURRENT.concurrency)
+    return Effect.forEach(byCopy, ([copy, extents]) => write(client, copy, extents, batchesMax), CONCURRENT).pipe(
+      Effect.map(() => onBytes(bytesOf(window.map(({ extent }) => extent))))
+    )
+  })
   yield* Effect.forEach(copies, (copy) => finish(client, copy), CONCURRENT)
   // A topic that was archived in the middle of its own restore stays unfinished.
   yield* setImportSources(

@@ -8,6 +8,7 @@ import { expect, it } from "vitest"
 import { MemoryStore } from "../../../../../test/archive/stores/MemoryStore.ts"
 import { committedBatches } from "../../../src/client/restore/ArchivedBatches.ts"
 import { findDeletedTopics } from "../../../src/client/restore/DeletedTopics.ts"
+import { readExtents } from "../../../src/client/restore/ExtentReader.ts"
 import { withoutProducer } from "../../../src/client/restore/Importer.ts"
 import { batchAt, HandMadeArchive, markerAt, TIMELINE, topicOf } from "./HandMadeArchive.ts"
 
@@ -34,6 +35,19 @@ it("reads each pack of 1,000 partitions with one request, and each log in order"
   )
   expect(orders).toEqual(Array(1_000).fill("0,1,2"))
   expect(store.requests).toHaveLength(3)
+})
+
+it.each([
+  [16_000_000, 1],
+  [8_000_000, 3]
+])("holds extents of %i bytes %i at a time", async (bytes, count) => {
+  const store = new MemoryStore()
+  const { catalog } = await new HandMadeArchive(store).add([topicOf("t")], [{ topicId: "t", batches: [batchAt([0])] }])
+  const logs = catalog.logs.map((log) => ({ ...log, extents: Array(9).fill({ ...log.extents[0], bytes }) }))
+  store.requests.length = 0
+  store.fault = (_, perform) => Effect.andThen(Effect.yieldNow, perform)
+  const { message } = await Effect.runPromise(Effect.flip(Stream.runDrain(readExtents(store, TIMELINE, logs))))
+  expect([message, store.requests.length]).toEqual([expect.stringContaining("is truncated"), count])
 })
 
 it("finds the last point of each deleted topic", async () => {

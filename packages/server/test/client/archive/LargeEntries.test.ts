@@ -1,0 +1,70 @@
+import { gunzipSync, gzipSync } from "node:zlib"
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { keyOf, packName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { Effect } from "effect"
+import { expect, it } from "vitest"
+import { MemoryStore } from "../../../../../test/archive/stores/MemoryStore.ts"
+import type { JournalWriter } from "../../../src/archive/JournalWriter.ts"
+import { sweep } from "../../../src/archive/Sweeper.ts"
+import { readEntry, scanEntry, writeEntry } from "../../../src/client/archive/Journal.ts"
+
+const run = Effect.runPromise
+const NAME = "000000000020-1-point-a-b-c"
+const HEAD = parseEntryName(NAME)!
+const KEY = keyOf("a", "checkpoints", NAME)
+
+const extentAt = (offset: number): Required<Extent> => ({
+  baseOffset: offset,
+  endOffset: offset + 1,
+  epoch: 1,
+  maxTimestamp: 2,
+  pack: packName(offset, "a"),
+  packBytes: 7,
+  position: 3,
+  bytes: 4,
+  crc32c: 5,
+  aborted: Array(300).fill({ producerId: 6, firstOffset: 0, lastOffset: offset }),
+  open: [{ producerId: 8, firstOffset: 0 }]
+})
+const logs = [7, 0, 3].map((length, partition) => ({
+  topicId: "t",
+  partition,
+  startOffset: 0,
+  extents: Array.from({ length }, (_, offset) => extentAt(offset))
+}))
+const entry = { name: NAME, logs, packsFrom: 21 }
+
+const stored = async (change = (bytes: Buffer): Uint8Array => bytes): Promise<MemoryStore> => {
+  const store = new MemoryStore()
+  await run(writeEntry(store, "a", "checkpoints", entry))
+  store.objects.set(KEY, change(Buffer.from(store.objects.get(KEY)!)))
+  return store
+}
+
+it.each([
+  ["as it was written", undefined],
+  ["that was compressed again", (bytes: Buffer) => gzipSync(gunzipSync(bytes))]
+])("reads an entry of several lines %s", async (_, change) => {
+  expect(await run(readEntry(await stored(change), "a", "checkpoints", HEAD))).toEqual(entry)
+})
+
+it.each([
+  ["has a wrong checksum.", (bytes: Buffer) => bytes.subarray(0, -1)],
+  ["is truncated.", (bytes: Buffer) => bytes.subarray(0, bytes.lastIndexOf(bytes.subarray(0, 10)))]
+])("decompresses one short line at a time, until it finds that the entry %s", async (problem, change) => {
+  const counts: Array<number> = []
+  const scan = scanEntry(await stored(change), "a", "checkpoints", HEAD, (some) =>
+    counts.push(some.flatMap(({ extents }) => extents).length)
+  )
+  expect((await run(Effect.flip(scan))).message).toContain(problem)
+  expect(counts).toEqual([2, 2, 2])
+})
+
+it("keeps the packs of every line in a sweep", async () => {
+  const store = await stored()
+  const packs = Array.from({ length: 9 }, (_, i) => keyOf("a", "packs", extentAt(i).pack))
+  for (const key of packs) store.objects.set(key, new Uint8Array(7))
+  const journal = { head: HEAD, timeline: { id: "a" }, catalog: { logs }, lost: {}, isCurrent: Effect.succeed(true) }
+  await run(sweep(store, journal as unknown as JournalWriter, () => true))
+  expect(packs.filter((key) => store.objects.has(key))).toEqual(packs.slice(0, 7))
+})
