@@ -48,6 +48,7 @@ export interface DevClusterWishes {
   readonly nodes?: number
   /** Broker configs by Kafka's names, as `--set` takes them. */
   readonly config?: Readonly<Record<string, string>>
+  readonly flags?: ReadonlyArray<string>
 }
 
 /** Runs a command against the cluster at `bootstrap`. */
@@ -72,11 +73,12 @@ export class DevCluster {
   readonly terminal: ChildProcess
   shown = ""
 
-  private constructor(port: number, nodes: number, config: Readonly<Record<string, string>>) {
+  private constructor(port: number, nodes: number, { config = {}, flags = [] }: DevClusterWishes) {
     this.port = port
     this.nodes = nodes
     const args = [
       ...["cluster", "dev", "--nodes", String(nodes), "--kafka-port", String(port), "--data-dir", this.directory],
+      ...flags,
       ...Object.entries(config).flatMap(([name, value]) => ["--set", `${name}=${value}`])
     ]
     this.terminal = spawn(process.execPath, [LAUNCHER, ...args], { env: ENV })
@@ -88,8 +90,8 @@ export class DevCluster {
   }
 
   /** Starts the nodes, three by default, and waits until they serve. */
-  static async start({ nodes = 3, config = {} }: DevClusterWishes = {}): Promise<DevCluster> {
-    const cluster = new DevCluster(await freeRange(nodes), nodes, config)
+  static async start({ nodes = 3, ...wishes }: DevClusterWishes = {}): Promise<DevCluster> {
+    const cluster = new DevCluster(await freeRange(nodes), nodes, wishes)
     const ended = once(cluster.terminal, "close").then(() => Promise.reject(new Error(cluster.shown)))
     ended.catch(() => {})
     while (!cluster.shown.includes("In another terminal")) {

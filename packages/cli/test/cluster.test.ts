@@ -8,7 +8,8 @@ import { isFree } from "../../../test/support/Ports.ts"
 
 let cluster: DevCluster
 beforeAll(async () => {
-  cluster = await DevCluster.start()
+  // A file cannot hold an archive.
+  cluster = await DevCluster.start({ flags: ["--archive", import.meta.filename] })
 }, PATIENCE_MS)
 afterAll(() => cluster.dispose(), PATIENCE_MS)
 
@@ -16,6 +17,10 @@ describe("cluster dev", { timeout: PATIENCE_MS }, () => {
   it("runs three nodes that know each other", async () => {
     const status = await cluster.statusWhere(({ healthy }) => healthy)
     expect(status.nodes.map(({ node }) => node)).toEqual([1, 2, 3])
+  })
+
+  it("shows the nodes' warnings about the archive", async () => {
+    await expect.poll(() => cluster.shown).toMatch(/warning: The archive is falling behind.*path of a directory/)
   })
 
   it("kills a node, which the others notice, and starts it again", async () => {

@@ -58,6 +58,9 @@ export const chooseTopics = Effect.fnUntraced(function* (
         return yield* Effect.fail(new CliFailure(`${doubt} For the new topic, use --at ${timeOf(point)}.`))
       progress.warn(doubt)
     }
+    const logs = point.catalog.logs.filter(({ topicId }) => topicId === topic.topicId)
+    if (logs.every(({ extents }) => extents.length === 0))
+      progress.warn(`Topic ${saved} has no records as of ${timeOf(point)}. For deleted records, use an earlier --at.`)
     targets.push({ topic, name })
   }
   return { point, targets }

@@ -96,6 +96,12 @@ it("keeps offsets and timestamps, whatever the topic's configs are", async () =>
   expect(await restore(archive)).toEqual(failure("already exists and has held records"))
 })
 
+it("warns if retention had already emptied the topic", async () => {
+  const archive = archiveOf("emptied")
+  await archive.add([topicOf("emptied")], [{ topicId: "emptied", startOffset: 7, batches: [] }])
+  expect((await restore(archive, "--topic", "emptied")).stderr).toMatch(/has no records as of .* an earlier --at/)
+})
+
 it("leaves out aborted and open transactions, in a form that KafkaJS passes, and restores groups", async () => {
   const archive = archiveOf("paid")
   const topics = [topicOf("paid"), topicOf("__consumer_offsets", { internal: true })]
