@@ -1,11 +1,17 @@
 /** The archiver on one node. The names cite the reports of other brokers' faults that a test guards against. */
 
+import { redriveLogOf } from "@chronik-effect/client/jobs/RedriveLog.ts"
+import { CutStep } from "@chronik-effect/core/archive/Calls.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
+import { Participant } from "@chronik-effect/server/archive/Participant.ts"
 import { oldestNeeded, sweep } from "@chronik-effect/server/archive/Sweeper.ts"
 import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
+import { MarkerHold } from "@chronik-effect/server/coordinator/MarkerHold.ts"
 import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
+import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect, Latch } from "effect"
@@ -149,6 +155,39 @@ describe("a round", () => {
     const expected = Array.from({ length: 69 }, (_, i) => `${i + Math.floor(i / 23)} v${i}`).toSpliced(23, 23)
     expect(await node.read()).toEqual(expected)
     expect((await node.log()).extents.length).toBeLessThan(16)
+  })
+
+  test("reads the marks of redriven dead letters a step before their jobs", async () => {
+    await using node = await setUp()
+    const topics = [node.topic, await createTopic(node.peer, redriveLogOf("workers"))]
+    const [partitions, deadlines] = [Context.get(node.services, Partitions), Context.get(node.services, Deadlines)]
+    const markers = new MarkerHold(() => [])
+    const participant = new Participant({
+      nodeId: 1,
+      partitions,
+      deadlines,
+      markers,
+      compactionWaitMs: 0,
+      nowMs: () => 0
+    })
+    participant.poll("round")
+    for (const step of CutStep.literals.slice(0, -1)) {
+      for (const topic of topics) await node.write(topic, step)
+      participant.cut("round", step)
+    }
+    const ends = new Map(participant.cut("round", "release").map(({ topicId, endOffset }) => [topicId, endOffset]))
+    expect(topics.map(({ topicId }) => ends.get(topicId))).toEqual([3, 2])
+  })
+
+  test("never replaces a good copy with bytes that the disk has damaged since", async () => {
+    await using node = await setUp()
+    // A large batch goes straight to a segment file.
+    for (const value of "abcd") await node.write(node.topic, value.padEnd(300_000)).then(node.sync)
+    const [, file] = [...node.disk.files].find(([path]) => /orders.*\.log$/.test(path))!
+    file.write(Uint8Array.of(0), 0, 1, 1_000)
+    const other = await createTopic(node.peer, "other")
+    for (let i = 0; i < Tuning.defaultValue().mergeInterval; i++) await node.write(other, "x").then(node.sync)
+    expect(await node.read()).toEqual(["0 a", "1 b", "2 c", "3 d"])
   })
 })
 

@@ -4,6 +4,7 @@ import { murmur2 } from "@chronik-effect/core/record/Partitioner.ts"
 
 export const RETRY_PREFIX = "queue.retry."
 export const WAIT_PREFIX = "queue.wait."
+export const REDRIVE_PREFIX = "queue.redriven."
 export const DEAD_LETTER_PREFIX = "dlq."
 export const VALID_NAME = /^(?!__)[\w.-]{1,249}$/
 

@@ -9,13 +9,11 @@ import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as Effect from "effect/Effect"
 import type { ClientError } from "../ClientError.ts"
 import type { KafkaClient } from "../KafkaClient.ts"
-import { topicNameOf } from "./JobTopics.ts"
+import { REDRIVE_PREFIX, topicNameOf } from "./JobTopics.ts"
 import { type Range, rangesOf, scan } from "./Pages.ts"
 import { topicExists } from "./TopicSetup.ts"
 
 type Offsets = Omit<Range, "topic">
-
-export const REDRIVE_PREFIX = "queue.redriven."
 
 export const redriveLogOf = (group: string): string => topicNameOf(REDRIVE_PREFIX, group)
 

@@ -35,7 +35,9 @@ export const UploadRange = Struct({
   /** The extent that the range continues. */
   previous: optionalKey(Struct({ epoch: Int, open: List(OpenTransaction) })),
   /** If set, batches that compaction may have changed are accepted only from this source. */
-  source: optionalKey(Text)
+  source: optionalKey(Text),
+  /** Whether even recently written batches are verified, because they will replace a copy. */
+  verifies: optionalKey(Flag)
 })
 export type UploadRange = typeof UploadRange.Type
 

@@ -24,10 +24,10 @@ const SLACK_BYTES = 64 * 1024
 /** A second copy of a log or of a part of it, which replaces the first once it is complete. */
 interface Rewrite {
   copy: ArchivedLog
-  /** Undefined for the whole log. */
+  /** Undefined if the first copy cannot be continued, so that the log is behind until this one has reached the cut. */
   readonly endOffset?: number
-  /** Whether the first copy cannot be continued, so that the log is behind until this one is complete. */
-  readonly isRequired?: boolean
+  /** Whether it must have the same batches as the extents that it replaces. Otherwise it begins at the log's start. */
+  readonly isMerge?: boolean
 }
 
 export interface UploadTask {
@@ -52,6 +52,13 @@ const startingAt = (log: ArchivedLog, startOffset: number): ArchivedLog =>
 const hasDiverged = (log: ArchivedLog, { endOffset, epoch }: LogCut): boolean =>
   endOffset < endOffsetOf(log) || (endOffset === endOffsetOf(log) && (log.extents.at(-1)?.epoch ?? epoch) !== epoch)
 
+/** Another replica may be less compacted, and have records whose tombstone or abort the later extents no longer show. */
+const hasSameBatches = (log: ArchivedLog, copy: ArchivedLog, { compacted }: LogCut): boolean => {
+  const old = log.extents.filter(({ endOffset }) => endOffset > copy.startOffset && endOffset <= endOffsetOf(copy))
+  if (old[0]?.baseOffset === copy.extents[0]?.baseOffset) return bytesOf(old) === bytesOf(copy.extents)
+  return log.source === undefined || log.source === compacted?.source
+}
+
 export class Draft {
   readonly #catalog: Catalog
   /** The logs that differ from the catalog. */
@@ -74,7 +81,7 @@ export class Draft {
   }
   /** The keys of the logs that are being copied again as a whole. */
   get copying(): ReadonlyArray<string> {
-    return [...this.#rewrites].flatMap(([key, [first]]) => (first!.endOffset === undefined ? [key] : []))
+    return [...this.#rewrites].flatMap(([key, [first]]) => (first!.isMerge ? [] : [key]))
   }
 
   /** Starts a round. `lostPacks` are the packs that the store no longer has. */
@@ -131,7 +138,8 @@ export class Draft {
       const log = this.#log(cut)
       const merges = planMerges(log.extents, sparse).map(({ baseOffset, endOffset }) => ({
         copy: { ...log, startOffset: Math.max(baseOffset, log.startOffset), extents: [] },
-        endOffset
+        endOffset,
+        isMerge: true
       }))
       if (cut.compacted && bytesOf(log.extents) > 2 * cut.compacted.bytes + SLACK_BYTES) this.#copyAgain(cut, false)
       else if (merges.length > 0) this.#rewrites.set(logKey(cut), merges)
@@ -148,7 +156,7 @@ export class Draft {
       if (rewrite === undefined) this.#changed.set(key, copy)
       else rewrite.copy = copy
     }
-    const isRequired = rewrite === undefined || rewrite.isRequired === true
+    const isRequired = rewrite?.endOffset === undefined
     if (obstacle !== undefined) this.obstacles.set(key, obstacle)
     if (obstacle === "diverged" || obstacle === "compacted") this.#copyAgain(cut, isRequired)
     else if (obstacle !== undefined && !isRequired) this.#rewrites.delete(key)
@@ -198,19 +206,20 @@ export class Draft {
   }
 
   #required(key: string): Rewrite | undefined {
-    return this.#rewrites.get(key)?.find(({ isRequired }) => isRequired)
+    return this.#rewrites.get(key)?.find(({ endOffset }) => endOffset === undefined)
   }
 
+  /** An optional copy has a fixed end. Compaction waits for it, and it may be slower than the log's producers. */
   #copyAgain({ topicId, partition, startOffset }: LogCut, isRequired: boolean): void {
     const copy = { topicId, partition, startOffset, extents: [] }
-    this.#rewrites.set(logKey(copy), [{ copy, isRequired }])
+    this.#rewrites.set(logKey(copy), [isRequired ? { copy } : { copy, endOffset: endOffsetOf(this.#log(copy)) }])
   }
 
   #task(cut: LogCut, rewrite: Rewrite | undefined): UploadTask {
     const { topicId, partition, leaderEpoch, compacted } = cut
     const copy = rewrite?.copy ?? this.#log(cut)
     const baseOffset = endOffsetOf(copy)
-    const isPart = rewrite?.endOffset !== undefined
+    const isPart = rewrite?.isMerge === true
     const last =
       copy.extents.at(-1) ??
       (isPart ? this.#log(cut).extents.findLast(({ endOffset }) => endOffset === baseOffset) : undefined)
@@ -222,6 +231,7 @@ export class Draft {
       leaderEpoch,
       baseOffset,
       endOffset: rewrite?.endOffset ?? cut.endOffset,
+      ...(rewrite && { verifies: true }),
       ...(last && { previous: { epoch: last.epoch, open: last.open ?? [] } }),
       ...(compacted && { source: hasOneSource ? compacted.source : "" })
     }
@@ -232,9 +242,12 @@ export class Draft {
     const key = logKey(cut)
     const unfinished: Array<Rewrite> = []
     for (const rewrite of this.#rewrites.get(key) ?? []) {
-      const { copy, endOffset } = rewrite
+      const { copy, endOffset, isMerge } = rewrite
+      const log = this.#log(cut)
       if (endOffsetOf(copy) < (endOffset ?? cut.endOffset)) unfinished.push(rewrite)
-      else this.#changed.set(key, endOffset === undefined ? copy : extended(this.#log(cut), copy.extents))
+      else if (endOffset === undefined) this.#changed.set(key, copy)
+      else if (isMerge && !hasSameBatches(log, copy, cut)) return void this.#copyAgain(cut, false)
+      else this.#changed.set(key, extended(copy.source ? { ...log, source: copy.source } : log, copy.extents))
     }
     if (unfinished.length === 0) this.#rewrites.delete(key)
     else this.#rewrites.set(key, unfinished)

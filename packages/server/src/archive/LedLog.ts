@@ -42,7 +42,7 @@ export const readRange = Effect.fnUntraced(
     const { readBytes } = yield* Tuning
     const before = obstacleAt(log, range)
     if (before !== undefined) return before
-    const warm = yield* attempt(() => log.store.read(baseOffset, endOffset, readBytes, true))
+    const warm = yield* attempt(() => log.store.read(baseOffset, endOffset, readBytes, true, range.verifies))
     const read = warm.cold === undefined ? warm : yield* log.store.readCold(warm.cold)
     const isUsable =
       source === undefined || source === sourceOf(log) || isUncompacted(log, baseOffset) || read.slices.every(isDense)

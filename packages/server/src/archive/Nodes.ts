@@ -88,8 +88,13 @@ export class Nodes {
     )
   }
 
+  /** The other nodes' progress must not keep compaction waiting on a node that cannot upload. */
   report(report: Omit<RoundReport, "round">): Effect.Effect<unknown> {
-    return this.#askAll(this.#polled, "ArchiveReport", { ...report, round: this.round })
+    const tell = (node: number) => {
+      const outcome = report.outcome !== "complete" && this.failures.has(node) ? "failed" : report.outcome
+      return this.#ask(node, "ArchiveReport", { ...report, outcome, round: this.round }, STEP_TIMEOUT_MS)
+    }
+    return Effect.forEach(this.#polled, tell, { concurrency: "unbounded" })
   }
 
   /** A node whose disk hangs loses its partitions, but keeps its connections and never responds. */

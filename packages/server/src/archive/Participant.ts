@@ -1,4 +1,5 @@
 /** A node's part in the archiver's rounds: it reports its logs, and learns how far they are archived. */
+import { REDRIVE_PREFIX } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { CutStep, LogCut, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
 import { logKey } from "@chronik-effect/core/archive/Catalog.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
@@ -20,6 +21,10 @@ const STEP_OF_TOPIC: ReadonlyMap<string, CutStep> = new Map([
   [OFFSETS_TOPIC, "groups"],
   [SCHEMAS_TOPIC, "release"]
 ])
+
+/** Like a group's offset, the job queue's mark on a dead letter must not be ahead of the job that replaces the letter. */
+const stepOf = (topic: string): CutStep =>
+  STEP_OF_TOPIC.get(topic) ?? (topic.startsWith(REDRIVE_PREFIX) ? "groups" : "records")
 
 interface OpenCut {
   readonly round: string
@@ -74,7 +79,7 @@ export class Participant {
     const cut = this.#cut
     if (cut?.round !== round) return []
     for (const [partition, { leaderEpoch, startOffset, isImporting }] of cut.logs) {
-      if ((STEP_OF_TOPIC.get(partition.topic) ?? "records") !== step) continue
+      if (stepOf(partition.topic) !== step) continue
       if (isServing(partition, leaderEpoch))
         cut.logs.set(partition, { ...this.#cutOf(partition), startOffset, isImporting })
       else cut.logs.delete(partition)
@@ -109,7 +114,8 @@ export class Participant {
   /** Returns the offset that compaction should not pass. Passing it costs a new copy of the log, but loses nothing. */
   readonly compactionLimit = ({ logId, identity }: PartitionStore): number => {
     if (this.#parts.nowMs() - this.#progressMs > this.#parts.compactionWaitMs) return Number.POSITIVE_INFINITY
-    return this.lastReport?.copying.includes(logKey(identity)) ? 0 : (this.#archivedEnds.get(logId) ?? 0)
+    const leads = this.#parts.partitions.findById(identity.topicId, identity.partition)?.leads
+    return leads && this.lastReport?.copying.includes(logKey(identity)) ? 0 : (this.#archivedEnds.get(logId) ?? 0)
   }
 
   #hold(round: string): void {

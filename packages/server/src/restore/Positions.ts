@@ -2,9 +2,10 @@
  * Writes the restored groups to `__consumer_offsets`, without members. The coordinators load it after the restore.
  * Topics get new ids, which makes running clients forget their leader epochs, so records that name an id are rewritten.
  */
-import { REDRIVE_PREFIX } from "@chronik-effect/client/jobs/RedriveLog.ts"
+import { REDRIVE_PREFIX } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
@@ -81,7 +82,10 @@ export const restoreRedrives = Effect.fnUntraced(function* (
     yield* forEachKeyedRecord(store, timeline, catalog, topic, (oldKey, value) => {
       const [topicId = "", ...range] = utf8Text(oldKey).split(" ")
       const key = [newIds.get(topicId), ...range].join(" ")
-      if (newIds.has(topicId)) records.set(key, { key: utf8Bytes(key), value: value && Uint8Array.from(value) })
+      // If the dead letters are behind in this point, a mark beyond their end would hide future ones.
+      const endOffset = endOffsetOf(catalog.log({ topicId, partition: Number(range[0]) }))
+      const end = value && utf8Bytes(String(Math.min(Number(utf8Text(value)), endOffset)))
+      if (newIds.has(topicId)) records.set(key, { key: utf8Bytes(key), value: end })
     })
     yield* append(client, image.topic(topic.name)!, 0, [...records.values()])
   }

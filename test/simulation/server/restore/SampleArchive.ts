@@ -121,7 +121,10 @@ export const sampleArchive = (): MemoryStore => {
     { ...extent(packName(1, "c"), 7, [commit("app", 101)], 7), open: open.slice(0, 1) },
     { ...extent(packName(1, "d"), 8, [commit("app", 102)], 8), open }
   ]
-  const redrive = extent(packName(1, "e"), 0, [{ key: Buffer.from(`${ORDERS} 0 100`), value: Buffer.from("102") }])
+  const redrive = extent(packName(1, "e"), 0, [
+    { key: Buffer.from(`${ORDERS} 0 100`), value: Buffer.from("102") },
+    { key: Buffer.from(`${ORDERS} 0 104`), value: Buffer.from("999") }
+  ])
   Effect.runSync(putDocument(store, TIMELINES + TIMELINE, { id: TIMELINE, clusterId: "old" }))
   point(1, { ...STATE, brokerConfigs: {} }, [
     orders(packName(1, "a"), 100, "abc"),

@@ -109,7 +109,10 @@ it("restores a node whose records, groups and jobs outlast their old retention",
     expect(Number(configs.get("retention.ms")) / DAY_MS).toBeCloseTo(7 + 30 + 1)
     expect(scene.metadata.image().nextProducerId).toBeGreaterThan(2 ** 32)
     const redriven = scene.ask("the redrives", (kafka) => loadRedriveLog(kafka, "workers", "orders"))
-    expect(redriven.remaining({ topic: "orders", partition: 0, from: 100, end: 105 })).toMatchObject([{ from: 102 }])
+    expect(redriven.remaining({ topic: "orders", partition: 0, from: 100, end: 110 })).toMatchObject([
+      { from: 102 },
+      { from: 105 }
+    ])
     const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 10_000, maxRecords: 10, batchSize: 10 }
     const topics = [{ topicId, partitions: [{ partitionIndex: 0 }] }]
     const request = { ...limits, groupId: "workers", memberId: topicId, shareSessionEpoch: 0, topics }

@@ -1,7 +1,7 @@
 /** The archive through failovers and outages of its store. */
 import { deleteRecords } from "@chronik-effect/client/Admin.ts"
 import { Effect } from "effect"
-import { commit, recordOf, TABLE, TABLE_CONFIGS } from "../archive/ArchiveClients.ts"
+import { commit, put, recordOf, TABLE, TABLE_CONFIGS } from "../archive/ArchiveClients.ts"
 import { type ArchiveScene, archiveScene } from "../archive/ArchiveScene.ts"
 import { statusAt, TRANSACTIONS } from "../archive/ArchiveWatch.ts"
 import { OFFSETS } from "../archive/PointChecks.ts"
@@ -216,7 +216,7 @@ const longOutage: Steps = (scene, archive) => {
   scene.ask("an abort", (kafka) =>
     Effect.andThen(writer.send(kafka, TABLE, recordOf("kept", "aborted")), writer.end(kafka, false))
   )
-  const end = archive.put(TABLE, null, "deleted")
+  let end = archive.put(TABLE, null, "deleted")
   scene.pass(1_000)
   archive.put(TABLE, "last")
   const isCompacted = (): boolean => scene.partition(1, TABLE)!.store.manifest.state.cleanedOffset >= end
@@ -224,6 +224,14 @@ const longOutage: Steps = (scene, archive) => {
   scene.must("compaction waits for the archive", !isCompacted())
   scene.pass(40_000)
   scene.must("compaction continues after ten minutes", isCompacted())
+  archive.store.release()
+  archive.store.faults.add(({ call, key }) => (call === "put" && key.includes("/packs/") ? "down" : undefined))
+  scene.pass(30_000)
+  end = scene.ask("two segments", (kafka) => {
+    const later = put(kafka, TABLE, recordOf("key", "later"))
+    return Effect.tap(later, Effect.delay(later, 1_000))
+  })
+  scene.until("compaction does not wait for a copy whose uploads fail", isCompacted, 700_000)
 }
 
 const hangingStore: Steps = (scene, archive) => {

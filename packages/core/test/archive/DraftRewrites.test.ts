@@ -1,0 +1,59 @@
+import { expect, test } from "vitest"
+import { Catalog, endOffsetOf } from "../../src/archive/Catalog.ts"
+import { Draft } from "../../src/archive/Draft.ts"
+import type { Extent } from "../../src/archive/Format.ts"
+import { packName } from "../../src/archive/Names.ts"
+
+const LOG = { topicId: "table", partition: 0 }
+const MB = 1024 * 1024
+
+const extent = (baseOffset: number, endOffset: number, bytes: number): Extent => {
+  const place = { pack: packName(1, "a"), packBytes: bytes, position: 0, bytes, crc32c: 0 }
+  return { ...place, baseOffset, endOffset, epoch: 0, maxTimestamp: 0 }
+}
+
+/** A compacted log that was copied from the source `old`, in extents of ten offsets. */
+const setUp = (sizes: ReadonlyArray<number>) => {
+  const catalog = new Catalog()
+  const extents = sizes.map((bytes, i) => extent(10 * i, 10 * i + 10, bytes))
+  catalog.apply({ name: "", packsFrom: 1, logs: [{ ...LOG, startOffset: 0, source: "old", extents }] })
+  const draft = new Draft(catalog)
+  const begin = (startOffset: number, endOffset: number, source: string) => {
+    const leader = { leader: 1, leaderEpoch: 1, epoch: 0, isImporting: false, compacted: { source, bytes: MB } }
+    draft.begin([{ ...LOG, ...leader, startOffset, endOffset }], new Set([LOG.topicId]), new Set())
+  }
+  const commit = () => {
+    catalog.apply({ name: "", ...draft.entry(2) })
+    draft.committed()
+    return catalog.log(LOG)
+  }
+  return { draft, begin, commit }
+}
+
+test.each([
+  ["has the same batches", "new", 0, 400, true],
+  ["lacks only deleted records", "old", 5, 350, true],
+  ["brings back records that the former leader had compacted", "new", 0, 900, false],
+  ["may have such records in place of deleted ones", "new", 5, 400, false],
+  ["lacks a batch, which may be an abort marker", "old", 0, 380, false]
+])("a merge that %s", (_, source, startOffset, bytes, isUsed) => {
+  const { draft, begin, commit } = setUp([100, 100, 100, 100, MB])
+  begin(startOffset, 50, source)
+  draft.planRewrites(2)
+  draft.accept(draft.optionalTasks()[0]!, { extents: [extent(startOffset, 40, bytes)] })
+  expect([commit().extents.length, draft.copying]).toEqual(isUsed ? [2, []] : [5, ["table/0"]])
+})
+
+test("a smaller copy ends, and lets compaction continue, although the log grows faster than it", () => {
+  const { draft, begin, commit } = setUp([2 * MB, 2 * MB])
+  for (const round of [0, 1, 2, 3]) {
+    const end = 30 + 10 * round
+    begin(0, end, "new")
+    draft.accept(draft.requiredTasks()[0]!, { extents: [extent(end - 10, end, 99)] })
+    if (round === 0) draft.planRewrites(2)
+    draft.accept(draft.optionalTasks()[0]!, { extents: [extent(8 * round, Math.min(30, 8 * round + 8), 1)] })
+    expect(endOffsetOf(commit())).toBe(end)
+  }
+  const { extents, source } = commit()
+  expect([extents.map(({ bytes }) => bytes), source, draft.copying]).toEqual([[1, 1, 1, 1, 99, 99, 99], "new", []])
+})
