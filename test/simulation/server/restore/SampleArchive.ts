@@ -21,6 +21,10 @@ export const DAY_MS = 86_400_000
 export const FIRST_MS = EPOCH_MS - 30 * DAY_MS
 export const LAST_PACK = keyOf(TIMELINE, "packs", packName(2, "a"))
 
+/** The file with an archive that a release has written: a list of keys and their objects in hexadecimal. */
+export const recordingOf = (format: number): URL =>
+  new URL(`../../../archive/testdata/format-${format}.json.br`, import.meta.url)
+
 const idOf = (number: number): string => makeUuid(new Uint8Array(16).fill(number))
 const [OFFSETS, ORDERS, REDRIVEN] = [idOf(1), idOf(2), idOf(3)]
 const topic = { internal: false, partitions: 1, replicationFactor: 1, configs: { "cleanup.policy": "compact" } }

@@ -1,14 +1,18 @@
 /** Nodes that start with `--restore-from`. */
-import { createTopic, lastStableOffset } from "@chronik-effect/client/Admin.ts"
+import { readFileSync } from "node:fs"
+import { brotliDecompressSync } from "node:zlib"
+import { createTopic, EARLIEST, lastStableOffset, listOffset } from "@chronik-effect/client/Admin.ts"
 import { readPartition } from "@chronik-effect/client/Fetch.ts"
 import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import { storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import { loadRedriveLog } from "@chronik-effect/client/jobs/RedriveLog.ts"
 import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
+import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import { verifyArchive } from "@chronik-effect/server/client/archive/Verify.ts"
 import type { RestoreSetting } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Started } from "@chronik-effect/server/Layers.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -19,7 +23,7 @@ import { MemoryStore, storeFailure } from "../../../archive/stores/MemoryStore.t
 import { ServerCluster } from "../ServerCluster.ts"
 import { takeRan } from "../SimProcess.ts"
 import { Scene } from "../scenes/Scene.ts"
-import { DAY_MS, FIRST_MS, LAST_PACK, SETTINGS, sampleArchive } from "./SampleArchive.ts"
+import { DAY_MS, FIRST_MS, LAST_PACK, recordingOf, SETTINGS, sampleArchive } from "./SampleArchive.ts"
 
 const NEWEST = { from: "s3://memory" }
 const FIRST = { ...NEWEST, atMs: FIRST_MS }
@@ -121,6 +125,37 @@ it("restores a node whose records, groups and jobs outlast their old retention",
       { firstOffset: 101, lastOffset: 101, deliveryCount: 3 }
     ])
   }))
+
+it.each(Array.from({ length: ARCHIVE_FORMAT }, (_, i) => i + 1))("restores a recorded archive of format %i", (format) =>
+  play(1, (scene) => {
+    scene.store.objects.clear()
+    for (const [key, hex] of JSON.parse(brotliDecompressSync(readFileSync(recordingOf(format))).toString()))
+      scene.store.objects.set(key, Buffer.from(hex, "hex"))
+    expect(scene.finish("the verification", verifyArchive(scene.store, {})).problems).toEqual([])
+    scene.restart(1, NEWEST)
+    scene.ready()
+    const logOf = (topic: string) => {
+      const start = scene.ask("the start", (kafka) => listOffset(kafka, topic, 0, EARLIEST))
+      const end = scene.ask("the end", (kafka) => lastStableOffset(kafka, topic, 0))
+      const records = scene.ask("the records", (kafka) => readPartition(kafka, topic, 0, start, end))
+      return [start, ...records.map(({ offset, value }) => `${offset} ${value && utf8Text(value)}`), end]
+    }
+    expect(logOf("orders")).toEqual([1, "1 plain", "3 committed", "5 committing", 8])
+    expect(logOf("table")).toEqual([0, "2 kept", "3 null", 4])
+    const offsets = ["app", "workers"].flatMap((groupId) =>
+      scene.ask("the offsets", (kafka) => storedOffsets(kafka, { groupId, isShare: groupId === "workers" }))
+    )
+    expect(offsets).toMatchObject([{ offset: 2 }, { offset: 3 }])
+    expect(clusterStateOf(scene.metadata.image(), scene.metadata.brokerConfig())).toMatchObject({
+      ...SETTINGS,
+      topics: [
+        { name: "__consumer_offsets" },
+        { name: "orders" },
+        { name: "table", configs: { "segment.ms": "60000" } }
+      ]
+    })
+  })
+)
 
 it("fails on a wrong or damaged archive, and then accepts only the corrected settings", () =>
   play(1, (scene) => {

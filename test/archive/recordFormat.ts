@@ -1,0 +1,83 @@
+/**
+ * Records an archive in the current format, which `test/simulation/server/restore` restores in all later releases.
+ *
+ *   node test/archive/recordFormat.ts
+ */
+import { writeFileSync } from "node:fs"
+import { brotliCompressSync } from "node:zlib"
+import { storeOffsets } from "@chronik-effect/client/GroupPositions.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import { finalCommands } from "@chronik-effect/core/archive/StateCommands.ts"
+import { sweep } from "@chronik-effect/server/archive/Sweeper.ts"
+import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
+import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
+import { commit } from "@chronik-effect/server/restore/Plan.ts"
+import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
+import { Context, Effect } from "effect"
+import { createTopic, deleteTopic, NOW } from "../badinput/Requests.ts"
+import { TransactionClient } from "../badinput/TransactionClient.ts"
+import { recordingOf, SETTINGS } from "../simulation/server/restore/SampleArchive.ts"
+import { startNode } from "./ArchivingNode.ts"
+import { MemoryStore } from "./stores/MemoryStore.ts"
+
+const run = Effect.runPromise
+const store = new MemoryStore()
+const node = await startNode(store, { "offsets.topic.num.partitions": "3" })
+const { peer, services } = node
+
+// So many logs give the checkpoint a second line.
+const wide = await createTopic(peer, "deleted", {}, 260)
+for (let partition = 0; partition < 260; partition++) await node.write(wide, "x", { partition })
+const orders = await createTopic(peer, "orders")
+const begin = async (value: string): Promise<TransactionClient> => {
+  const client = new TransactionClient(peer, value, 2)
+  await client.initialize()
+  await client.send(orders, value)
+  await node.sync()
+  return client
+}
+for (const value of ["deleted", "plain"]) await node.write(orders, value)
+const table = await createTopic(peer, "table", { "cleanup.policy": "compact", "segment.ms": "60000" })
+await node.write(table, "compacted", { timestamp: NOW - 600_000 })
+await node.sync()
+const journal = await node.takeOver()
+await run(Effect.gen(() => journal.writeCheckpoint()))
+await run(sweep(store, journal, () => true))
+
+// Compaction overtakes the copy, so an entry replaces it.
+for (const value of ["compacted", "kept"]) await node.write(table, value, { timestamp: NOW - 600_000 })
+await node.write(table, null, { key: "gone" })
+const cleaner = Context.get(services, LogCleaner)
+cleaner.limitTo(() => Number.POSITIVE_INFINITY)
+await run(cleaner.round)
+
+const [aborted, committed] = [await begin("aborted"), await begin("committed")]
+await begin("open")
+const committing = await begin("committing")
+await aborted.end(false)
+await committed.end(true)
+await node.deleteBelow(orders, 1)
+for (let i = 0; i < Tuning.defaultValue().mergeInterval; i++) await node.write(wide, "x").then(node.sync)
+await deleteTopic(peer, wide)
+
+await Effect.gen(function* () {
+  const metadata = Context.get(services, MetadataStore)
+  yield* commit(metadata, finalCommands({ ...journal.catalog.state, ...SETTINGS }, metadata.image()))
+  const { port } = Context.get(services, KafkaListener)
+  const kafka = yield* makeKafkaClient({ bootstrap: `127.0.0.1:${port}` })
+  yield* storeOffsets(kafka, { groupId: "app", isShare: false }, [{ topic: "orders", partition: 0, offset: 2 }])
+  yield* storeOffsets(kafka, { groupId: "workers", isShare: true }, [{ topic: "orders", partition: 0, offset: 3 }])
+}).pipe(Effect.scoped, run)
+
+const { markerHold } = Context.get(services, TransactionCoordinator)
+markerHold.hold()
+markerHold.release = () => {}
+await committing.end(true)
+await node.sync()
+
+const objects = Array.from(store.objects, ([key, bytes]) => [key, Buffer.from(bytes).toString("hex")])
+writeFileSync(recordingOf(ARCHIVE_FORMAT), brotliCompressSync(JSON.stringify(objects)), { flag: "wx" })
+await node.stop()
