@@ -78,6 +78,7 @@ const deposedWithFastClock: Steps = (scene, archive) => {
   archive.sync()
 }
 
+/** Both leaders upload the same offsets, and the unused copy must be deleted (KAFKA-16511, 16890 and 17428). */
 const deposedLeader: Steps = (scene, archive) => {
   const [leader, other] = scene.othersThan(scene.controller) as [number, number]
   archive.create(TOPIC, [[leader, other, scene.controller]])
