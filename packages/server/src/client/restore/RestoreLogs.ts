@@ -14,6 +14,7 @@ import { type EntryName, formatEntryName, parseEntryName } from "@chronik-effect
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Stream } from "effect"
+import { countGarbage } from "../../io/HeapGarbage.ts"
 import { type ArchiveError, damaged } from "../archive/Documents.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { batchesOf, committedIn } from "./ArchivedBatches.ts"
@@ -37,6 +38,7 @@ export interface Target {
 const CONCURRENT = { concurrency: 128 } as const
 /** The batches in flight, for all logs together. A small batch takes many times its size in memory. */
 const BATCHES_MAX = 4_096
+const BATCH_GARBAGE_BYTES = 1_024
 
 /** Returns the `import.source` of a topic that is being restored from this point. */
 export const sourceOf = ({ timeline, name }: Omit<Point, "catalog">, { topicId }: ArchivedTopic): string =>
@@ -74,6 +76,7 @@ const write = Effect.fnUntraced(function* (
       const endOffset = RecordBatch.endOffset(batch, 0)
       if (endOffset <= copy.log.startOffset) continue
       batches.push(copy.isCommitted(batch) ? withoutProducer(batch) : placeholderFor(batch))
+      countGarbage(BATCH_GARBAGE_BYTES)
       if (batches.length >= batchesMax) copy.offset = yield* send(endOffset)
     }
   }
