@@ -3,6 +3,7 @@
 import { redriveLogOf } from "@chronik-effect/client/jobs/RedriveLog.ts"
 import { CutStep } from "@chronik-effect/core/archive/Calls.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
 import { Participant } from "@chronik-effect/server/archive/Participant.ts"
@@ -84,6 +85,14 @@ describe("a round", () => {
     await node.write(node.topic, "a")
     await deleteTopic(node.peer, node.topic)
     expect(await node.read()).toEqual(["0 a"])
+  })
+
+  test("archives a change that touches no topic", async () => {
+    await using node = await setUp()
+    const resources = [{ resourceType: 4, resourceName: "", configs: [{ name: "max.connections", value: "500" }] }]
+    await node.peer.call(AlterConfigsApi, 1, { resources })
+    await node.sync()
+    expect((await pointOf(node.store)).catalog.state.brokerConfigs).toEqual({ "max.connections": "500" })
   })
 
   test("leaves no gap if a later pack is stored and an earlier one is not", async () => {

@@ -8,11 +8,15 @@ import { storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import { loadRedriveLog } from "@chronik-effect/client/jobs/RedriveLog.ts"
 import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import { formatEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { writeEntry } from "@chronik-effect/server/client/archive/Journal.ts"
 import { verifyArchive } from "@chronik-effect/server/client/archive/Verify.ts"
+import { importBatches, importedEnd } from "@chronik-effect/server/client/restore/Importer.ts"
 import type { RestoreSetting } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Started } from "@chronik-effect/server/Layers.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -21,9 +25,9 @@ import { Context, Effect, Scope } from "effect"
 import { expect, it } from "vitest"
 import { MemoryStore, storeFailure } from "../../../archive/stores/MemoryStore.ts"
 import { ServerCluster } from "../ServerCluster.ts"
-import { takeRan } from "../SimProcess.ts"
+import { EPOCH_MS, takeRan } from "../SimProcess.ts"
 import { Scene } from "../scenes/Scene.ts"
-import { DAY_MS, FIRST_MS, LAST_PACK, recordingOf, SETTINGS, sampleArchive } from "./SampleArchive.ts"
+import { DAY_MS, FIRST_MS, LAST_PACK, recordingOf, SETTINGS, sampleArchive, TIMELINE } from "./SampleArchive.ts"
 
 const NEWEST = { from: "s3://memory" }
 const FIRST = { ...NEWEST, atMs: FIRST_MS }
@@ -156,6 +160,36 @@ it.each(Array.from({ length: ARCHIVE_FORMAT }, (_, i) => i + 1))("restores a rec
     })
   })
 )
+
+it.each([NEWEST, { ...NEWEST, atMs: EPOCH_MS }])(
+  "extends the retention of a recent point only for a chosen time: %o",
+  (setting) =>
+    play(1, (scene) => {
+      const name = formatEntryName({ sequence: 3, id: "3", parent: "2", timeMs: EPOCH_MS, kind: "point", writer: "a" })
+      Effect.runSync(writeEntry(scene.store, TIMELINE, "journal", { name, logs: [], packsFrom: 3 }))
+      scene.restart(1, setting)
+      scene.ready()
+      expect(scene.metadata.image().topic("orders")!.configs.has("retention.ms")).toBe("atMs" in setting)
+    })
+)
+
+it("reports the end of an import only after its pending batches are committed", () =>
+  play(1, (scene) => {
+    scene.begin()
+    scene.ask("a topic", (kafka) => createTopic(kafka, { name: "t", configs: new Map([["import.source", "mine"]]) }))
+    const log = scene.partition(scene.leaderOf("t"), "t")!
+    const target = { topic: "t", topicId: log.topicId, partition: 0, source: "mine" }
+    const batches = [buildBatch([{ timestamp: EPOCH_MS }])]
+    scene.cluster.disk(1).stall()
+    scene.start(
+      Effect.flatMap(scene.kafka, (kafka) => importBatches(kafka, target, batches, { offset: 0, endOffset: 1 }))
+    )
+    scene.until("the batch is appended", () => log.logEndOffset === 1)
+    const end = scene.start(Effect.flatMap(scene.kafka, (kafka) => importedEnd(kafka, target)))
+    scene.pass(100)
+    scene.cluster.disk(1).cure()
+    expect(scene.ended("the request", end)).toMatchObject({ value: 1 })
+  }))
 
 it("fails on a wrong or damaged archive, and then accepts only the corrected settings", () =>
   play(1, (scene) => {

@@ -272,6 +272,16 @@ const deletedDuringUpload: Steps = (scene, archive) => {
   scene.ask("a deletion", (kafka) => deleteRecords(kafka, TOPIC, 0, 14))
 }
 
+const shutdown: Steps = (scene, archive) => {
+  const { nodes } = scene.cluster
+  archive.create(TOPIC, [[scene.othersThan(scene.controller)[0]!]])
+  archive.sync()
+  archive.put(TOPIC, "a")
+  for (const node of nodes) node.stop(() => node.crash("killed"))
+  scene.until("a point has the record before the next round is due", () => archive.values(TOPIC) === "a", 100)
+  scene.until("all nodes stop", () => nodes.every(({ up }) => !up), 3_000)
+}
+
 const restoreWithCrashes: Steps = (scene, archive) => {
   archive.create(BANK, [[1], [1]])
   const writer = archive.writer(1)
@@ -324,5 +334,6 @@ export const ARCHIVE_SCENES: ReadonlyArray<Play> = [
     archiveRetentionMs: 3_600_000
   }),
   archiveScene("records that are deleted during their upload leave no gap", 1, deletedDuringUpload),
+  archiveScene("a cluster that shuts down archives its last records", 3, shutdown, { archiveLagMs: 1_000 }),
   archiveScene("a restore is exact although its nodes crash", 1, restoreWithCrashes)
 ]

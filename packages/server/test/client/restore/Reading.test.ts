@@ -1,4 +1,5 @@
 import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { importProblem } from "@chronik-effect/core/record/Import.ts"
@@ -22,11 +23,12 @@ it("reads each pack of 1,000 partitions with one request, and each log in order"
       Array.from({ length: 1_000 }, (_, partition) => ({ topicId: "t", partition, batches }))
     )
   }
-  // The oldest extents move to the newest pack, as if they had been uploaded again.
-  store.objects.set(`${TIMELINE}/packs/9`, store.objects.get(`${TIMELINE}/packs/000000000001-a`)!)
+  // The two oldest extents move to the newest packs, as if they had been uploaded again.
+  for (const pack of [packName(1, "a"), packName(2, "a")])
+    store.objects.set(keyOf(TIMELINE, "packs", `9${pack}`), store.objects.get(keyOf(TIMELINE, "packs", pack))!)
   const logs = archive.catalog.logs.map((log) => ({
     ...log,
-    extents: log.extents.with(0, { ...log.extents[0]!, pack: "9" })
+    extents: log.extents.map((extent, i) => (i < 2 ? { ...extent, pack: `9${extent.pack}` } : extent))
   }))
   store.requests.length = 0
   const all = await Effect.runPromise(Stream.runCollect(committedBatches(store, TIMELINE, logs)))
