@@ -151,7 +151,7 @@ async function requests(): Promise<void> {
     }
     const busy = await counted(() => write(nodes, batchOf(1), 1))
     console.log(
-      `requests in ${2 * REQUEST_SECONDS} rounds with ${partitions} partitions: ${busy} with writes to all, ${await counted()} when idle`
+      `requests in ${REQUEST_SECONDS} s with ${partitions} partitions: ${busy} with writes to all, ${await counted()} when idle`
     )
     await stopAll()
     await proxy.close()
