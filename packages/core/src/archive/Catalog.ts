@@ -15,6 +15,16 @@ export const logKey = ({ topicId, partition }: LogName): string => `${topicId}/$
 
 export const endOffsetOf = ({ startOffset, extents }: ArchivedLog): number => extents.at(-1)?.endOffset ?? startOffset
 
+export const extentEndingAt = ({ extents }: ArchivedLog, offset: number): Extent | undefined => {
+  let [low, high] = [0, extents.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (extents[middle]!.endOffset < offset) low = middle + 1
+    else high = middle
+  }
+  return extents[low]?.endOffset === offset ? extents[low] : undefined
+}
+
 export const bytesOf = (extents: ReadonlyArray<Extent>): number => extents.reduce((sum, { bytes }) => sum + bytes, 0)
 
 /** Returns copies that take less memory than decoded objects, and that share the names in `packs`. */

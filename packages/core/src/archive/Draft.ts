@@ -10,6 +10,7 @@ import {
   bytesOf,
   type Catalog,
   endOffsetOf,
+  extentEndingAt,
   isContiguous,
   type LogName,
   logKey
@@ -20,6 +21,10 @@ import { sequenceOfPack } from "./Names.ts"
 
 /** A compacted log is copied again once its copy exceeds twice its size by this much. */
 const SLACK_BYTES = 64 * 1024
+/** Deleting a large topic can make all packs sparse at once, so one plan has only so many merges. */
+const MERGES_PER_LOG_MAX = 128
+const MERGES_PER_LOG_MIN = 4
+const MERGES_MAX = 8_192
 
 /** A second copy of a log or of a part of it, which replaces the first once it is complete. */
 interface Rewrite {
@@ -133,17 +138,21 @@ export class Draft {
       cuts.map((cut) => this.#log(cut)),
       sequence
     )
+    const planned = new Map<string, Array<Rewrite>>()
     for (const cut of cuts) {
       if (this.#rewrites.has(logKey(cut)) || !this.isCurrent(cut)) continue
       const log = this.#log(cut)
-      const merges = planMerges(log.extents, sparse).map(({ baseOffset, endOffset }) => ({
+      const ranges = planMerges(log.extents, sparse).slice(0, MERGES_PER_LOG_MAX)
+      const merges = ranges.map(({ baseOffset, endOffset }) => ({
         copy: { ...log, startOffset: Math.max(baseOffset, log.startOffset), extents: [] },
         endOffset,
         isMerge: true
       }))
       if (cut.compacted && bytesOf(log.extents) > 2 * cut.compacted.bytes + SLACK_BYTES) this.#copyAgain(cut, false)
-      else if (merges.length > 0) this.#rewrites.set(logKey(cut), merges)
+      else if (merges.length > 0) planned.set(logKey(cut), merges)
     }
+    const share = Math.max(MERGES_PER_LOG_MIN, MERGES_MAX / planned.size)
+    for (const [key, merges] of planned) this.#rewrites.set(key, merges.slice(0, share))
   }
 
   accept({ cut, range, rewrite }: UploadTask, { extents, obstacle }: UploadedRange): void {
@@ -220,9 +229,7 @@ export class Draft {
     const copy = rewrite?.copy ?? this.#log(cut)
     const baseOffset = endOffsetOf(copy)
     const isPart = rewrite?.isMerge === true
-    const last =
-      copy.extents.at(-1) ??
-      (isPart ? this.#log(cut).extents.findLast(({ endOffset }) => endOffset === baseOffset) : undefined)
+    const last = copy.extents.at(-1) ?? (isPart ? extentEndingAt(this.#log(cut), baseOffset) : undefined)
     // Batches from before a compaction and from after it do not add up: a key could lose its tombstone.
     const hasOneSource = (!isPart && last === undefined) || copy.source === compacted?.source
     const range = {
@@ -243,7 +250,7 @@ export class Draft {
     const unfinished: Array<Rewrite> = []
     for (const rewrite of this.#rewrites.get(key) ?? []) {
       const { copy, endOffset, isMerge } = rewrite
-      const log = this.#log(cut)
+      const log = this.#log(cut, key)
       if (endOffsetOf(copy) < (endOffset ?? cut.endOffset)) unfinished.push(rewrite)
       else if (endOffset === undefined) this.#changed.set(key, copy)
       else if (isMerge && !hasSameBatches(log, copy, cut)) return void this.#copyAgain(cut, false)

@@ -57,3 +57,24 @@ test("a smaller copy ends, and lets compaction continue, although the log grows 
   const { extents, source } = commit()
   expect([extents.map(({ bytes }) => bytes), source, draft.copying]).toEqual([[1, 1, 1, 1, 99, 99, 99], "new", []])
 })
+
+test.each([
+  [1, 128],
+  [128, 64]
+])("if all packs of %i logs become sparse, a plan has %i merges for each", (length, count) => {
+  const catalog = new Catalog()
+  const extents = Array.from({ length: 150 }, (_, i) => ({ ...extent(i, i + 1, MB), epoch: i, packBytes: 2 ** 40 }))
+  const logs = Array.from({ length }, (_, partition) => ({ ...LOG, partition, startOffset: 0, extents }))
+  catalog.apply({ name: "", packsFrom: 1, logs })
+  const draft = new Draft(catalog)
+  const end = { leader: 1, leaderEpoch: 149, epoch: 149, endOffset: 150, isImporting: false }
+  draft.begin(
+    logs.map((log) => ({ ...log, ...end })),
+    new Set([LOG.topicId]),
+    new Set()
+  )
+  draft.planRewrites(1_000)
+  const tasks = draft.optionalTasks()
+  expect(tasks.length).toBe(length * count)
+  expect(tasks.every(({ range }) => range.previous?.epoch === range.baseOffset - 1)).toBe(true)
+})
