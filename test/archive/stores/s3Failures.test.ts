@@ -40,8 +40,9 @@ const errorXml = (code: string): string => `<Error><Code>${code}</Code></Error>`
 const error = (status: number, code: string, headers = {}): Handler => respond(status, errorXml(code), headers)
 const page = (content: string): Handler => respond(200, `<ListBucketResult>${content}</ListBucketResult>`)
 const MORE = `<IsTruncated>true</IsTruncated><NextContinuationToken>${btoa("p/b")}</NextContinuationToken>`
-const lastPage = (key: string): Handler =>
-  page(`<IsTruncated>false</IsTruncated><Contents><Key>${key}</Key><Size>1</Size></Contents>`)
+const contents = (...keys: Array<string>): string =>
+  keys.map((key) => `<Contents><Key>${key}</Key><Size>1</Size></Contents>`).join("")
+const lastPage = (...keys: Array<string>): Handler => page(`<IsTruncated>false</IsTruncated>${contents(...keys)}`)
 const first = (handler: Handler): void => {
   server.intercept = (request, response) => {
     server.intercept = undefined
@@ -108,11 +109,22 @@ it.each<[string, Call, Handler]>([
   ["Renew", put, error(400, "ExpiredToken")],
   ["AWS_REGION", get, error(301, "PermanentRedirect", { location: "/elsewhere" })],
   ["s3:DeleteObject", remove, respond(200, `<DeleteResult>${errorXml("AccessDenied")}</DeleteResult>`)],
+  ["keys in order", list, page(MORE + contents("p/c", "p/b"))],
+  ["keys in order", (store) => store.list("", "b"), lastPage("p/c", "p/a")],
   ["too large", list, respond(200, " ".repeat(5_000_000))]
 ])("fails at once with: %s", async (text, call, handler) => {
   server.intercept = handler
   await expect(use(call)).rejects.toMatchObject({ reason: "rejected", message: expect.stringContaining(text) })
   expect(server.requests).toHaveLength(1)
+})
+
+it.each([
+  ["a whole listing", undefined, ["b", "a"]],
+  ["folders", "0", ["a/b", "a-b"]]
+])("sorts %s", async (_, after, keys) => {
+  server.intercept = lastPage(...keys.map((key) => `p/${key}`))
+  const { objects } = await use((store) => store.list("", after))
+  expect(objects.map(({ key }) => key)).toEqual(keys.toSorted())
 })
 
 it.each(TRANSIENT_FAULTS)("overcomes the fault %s", async (fault) => {

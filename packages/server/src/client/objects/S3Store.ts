@@ -127,6 +127,18 @@ const decodePage: Decode<Page> = ({ status, body }) => {
     : Result.fail(invalidResponse("is not a complete listing"))
 }
 
+const UNORDERED: S3Failure = {
+  reason: "rejected",
+  code: "",
+  text: "the store does not list keys in order, so a restore would miss objects. Use a bucket with sorted listings."
+}
+
+const folderOf = (key: string): string => key.slice(0, key.lastIndexOf("/") + 1)
+
+/** Compares only within a folder, because a store that walks directories lists `a/b` before `a-b`. */
+const isOrdered = ({ objects }: Page): boolean =>
+  Arrays.zip(objects, objects.slice(1)).every(([a, b]) => a.key <= b.key || folderOf(a.key) !== folderOf(b.key))
+
 const list = Effect.fnUntraced(function* (
   client: S3Client,
   root: string,
@@ -142,6 +154,8 @@ const list = Effect.fnUntraced(function* (
     if (page.objects.some(({ key }) => !key.startsWith(root + prefix))) {
       return yield* Effect.fail(invalidResponse("has keys outside the prefix"))
     }
+    // Storj orders by the encrypted keys. Sorting corrects that only if the page is the whole listing.
+    if ((after > prefix || page.token !== undefined) && !isOrdered(page)) return yield* Effect.fail(UNORDERED)
     const objects = page.objects
       .map(({ key, bytes }) => ({ key: key.slice(root.length), bytes }))
       // Web consoles create an empty object for each folder.
