@@ -20,7 +20,7 @@ export interface ArchiverMessage {
 
 const RETRY_MS_MIN = 100
 const WARNING_INTERVAL_MS = 600_000
-/** A failover causes a few failed rounds, which nobody needs to hear of. */
+/** A failover causes a few failed rounds, which are not reported. */
 const SILENT_FAILURES = 4
 
 interface Parts extends ArchiverParts {
