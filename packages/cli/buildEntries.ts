@@ -33,6 +33,8 @@ async function adapter(out: string, module: string, extension: "js" | "cjs"): Pr
     input: join(SOURCE, `${module}.ts`),
     external: [/^(effect\/|node:|vitest$|@jest\/globals$)/, /\/(embedded|testing|admin\/index)\.ts$/],
     makeAbsoluteExternalsRelative: false,
+    // Otherwise the imports of unused modules remain.
+    treeshake: { moduleSideEffects: [{ test: /^effect\//, sideEffects: false }] },
     logLevel: "warn"
   })
   const paths = (id: string): string => {
@@ -47,6 +49,9 @@ async function adapter(out: string, module: string, extension: "js" | "cjs"): Pr
     .concat(output[0].imports)
     .find((id) => /\/src\/testing\/|^\.\/testing\.js$/.test(posixId(id)))
   if (module === "index" && kit !== undefined) throw new Error(`The Effect layers would load the test kit (${kit}).`)
+  const effect = output[0].imports.find((id) => id.startsWith("effect/"))
+  if (effect !== undefined && TYPED_ENTRIES.find((entry) => entry.module === module)?.peer !== "effect")
+    throw new Error(`${module} would import ${effect}, which its users need not install. Remove that import.`)
   return output[0]
 }
 
