@@ -2,13 +2,15 @@
  * Builds the admin clients into `dist/admin`, separately from the broker, so that their users do not load the broker.
  *
  * ```
- * index.js                   the Effect client and the RPC group; imports the caller's effect
- * promises.js, promises.cjs  the promise client, with its own copy of effect
- * command.cjs                the client of the command line, with its own copy of effect
+ * index.js      the Effect client and the RPC group; imports the caller's effect
+ * promises.js   the promise client in one file, with its own copy of effect
+ * promises.cjs  the same client for `require`
+ * command.cjs   the client of the command line
+ * shared-*.cjs  what the last two have in common, including effect
  * ```
  */
 import { join } from "node:path"
-import { type Plugin, rolldown } from "rolldown"
+import { type InputOptions, type Plugin, rolldown } from "rolldown"
 import { realTime } from "./buildTimers.ts"
 
 const SOURCE = join(import.meta.dirname, "src/admin")
@@ -33,25 +35,19 @@ export async function buildAdmin(out: string): Promise<ReadonlyArray<string>> {
   const effects = await rolldown({ input: join(SOURCE, "index.ts"), external: [/^effect(\/|$)/], logLevel: "warn" })
   await effects.write({ file: join(out, "index.js"), format: "esm", comments: false })
   await effects.close()
-  const promises = await rolldown({
-    input: join(SOURCE, "promises.ts"),
-    plugins: [realTime],
+  const options = {
+    plugins: [realTime, withoutUnusedImports],
     treeshake: { propertyReadSideEffects: false },
     logLevel: "warn"
-  })
+  } satisfies InputOptions
   const minify = { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } }
+  const input = { promises: join(SOURCE, "promises.ts"), command: join(SOURCE, "NodeClient.ts") }
+  const promises = await rolldown({ ...options, input: input.promises })
   await promises.write({ file: join(out, "promises.js"), format: "esm", minify, comments: false })
-  const { output } = await promises.write({ file: join(out, "promises.cjs"), format: "cjs", minify, comments: false })
   await promises.close()
-  const command = await rolldown({
-    input: join(SOURCE, "NodeClient.ts"),
-    platform: "node",
-    plugins: [withoutUnusedImports],
-    treeshake: { propertyReadSideEffects: false },
-    logLevel: "warn"
-  })
-  const file = join(out, "command.cjs")
-  const written = await command.write({ file, format: "cjs", codeSplitting: false, minify, comments: false })
-  await command.close()
-  return [...output[0].moduleIds, ...written.output[0].moduleIds]
+  const both = await rolldown({ ...options, input, platform: "node" })
+  const names = { entryFileNames: "[name].cjs", chunkFileNames: "shared-[hash].cjs" }
+  const { output } = await both.write({ dir: out, format: "cjs", ...names, minify, comments: false })
+  await both.close()
+  return output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []))
 }
