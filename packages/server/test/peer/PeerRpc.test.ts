@@ -98,7 +98,8 @@ describe.each([0, 1])("revision %i", (revision) => {
             )
           )
           const result = yield* Effect.catch(one.call(2, _tag, payload), Effect.succeed)
-          if (revision === 0 && _tag === "NewTraces") expect(result).toMatchObject({ reason: "unsupported" })
+          const isNewer = _tag === "NewTraces" || _tag.startsWith("Archive")
+          if (revision === 0 && isNewer) expect(result).toMatchObject({ reason: "unsupported" })
           else expect(portable([result, ...received]), _tag).toEqual([results[i], payload, 1])
         }
       }
