@@ -66,7 +66,7 @@ export const restore: Command = {
     ["Restore one topic under a new name", "chronik-effect restore backups/monday --topic orders=orders-restored"],
     [
       "Restore a deleted topic from an archive",
-      "chronik-effect restore s3://backups/prod --topic orders --at 2026-01-31T14:05:00Z"
+      "chronik-effect restore s3://backups --topic orders --at 2026-01-31T14:05:00Z"
     ]
   ],
   run: async (parsed) => (await import("./commands/Backup.ts")).restore(parsed)
