@@ -44,6 +44,7 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(
     SERVER,
     14,
+    "Started.ts",
     "Layers.ts",
     "SchemaRegistry.ts",
     "ClusterRestore.ts",

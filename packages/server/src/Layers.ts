@@ -1,7 +1,6 @@
 import { ConnectionWatch } from "@chronik-effect/client/ConnectionWatch.ts"
 import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { clientAuthOf, isOpen } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
@@ -15,7 +14,6 @@ import { superviseConnection } from "./client/SupervisedConnection.ts"
 import { layerClusterEvents } from "./cluster/ClusterEvents.ts"
 import { usesSasl, usesTls } from "./config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
-import { VERSION } from "./config/Version.ts"
 import { DIRECTORY_STEPS } from "./coordinator/DirectorySteps.ts"
 import { GroupCoordinator } from "./coordinator/GroupCoordinator.ts"
 import { ProducerIds } from "./coordinator/ProducerIds.ts"
@@ -25,14 +23,12 @@ import { TransactionMarkers } from "./coordinator/TransactionMarkers.ts"
 import { TransactionVerification } from "./coordinator/TransactionVerification.ts"
 import { layerHandlers } from "./handlers/Handlers.ts"
 import { type DescriptorShares, shareDescriptors } from "./io/Descriptors.ts"
-import { directoryWithoutSync } from "./io/DirectorySync.ts"
 import type { Disk } from "./io/Disk.ts"
 import * as DiskMemory from "./io/DiskMemory.ts"
 import * as DiskNode from "./io/DiskNode.ts"
-import { weakSyncWarning } from "./io/FileSyncs.ts"
 import { memoryBytes, openFilesMax } from "./io/Host.ts"
 import { lastWriteMillis } from "./io/LastWrite.ts"
-import { divideMemory, MEMORY, memoryWarning } from "./io/MemoryBudgets.ts"
+import { divideMemory, MEMORY } from "./io/MemoryBudgets.ts"
 import { layerLossWarnings } from "./metadata/LossWarnings.ts"
 import { MetadataLog, START_BLOCKS } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
@@ -44,7 +40,6 @@ import { makeListenerCertificates } from "./network/Certificates.ts"
 import { connectionLimitsOf, connectionRatesOf, inFlightBytesMaxOf } from "./network/ConnectionLimits.ts"
 import { KafkaListener, type KafkaListenerOptions } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
-import { RegistryPort } from "./network/RegistryPort.ts"
 import type { RequestHandler } from "./network/RequestHandler.ts"
 import { EventLog, Events } from "./observe/EventLog.ts"
 import { FiberRegistry, Fibers } from "./observe/Fibers.ts"
@@ -52,11 +47,11 @@ import { MeasureSet, Measures } from "./observe/Measures.ts"
 import { NodeHealth, ProblemList } from "./observe/NodeHealth.ts"
 import { FlightRecorder, Recorder } from "./observe/Recorder.ts"
 import { reportSlowRequests } from "./observe/SlowRequests.ts"
-import type { CallAdmin, StartReport } from "./observe/StartReport.ts"
 import { ClientQuotas } from "./quota/ClientQuotas.ts"
 import * as BatchProposer from "./replication/BatchProposer.ts"
 import type * as Partitions from "./replication/Partitions.ts"
 import { type RegistryPortLayer, registryLayers } from "./SchemaRegistry.ts"
+import { makeStarted, Started } from "./Started.ts"
 import { ShareGroups } from "./share/ShareGroups.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
@@ -79,17 +74,6 @@ const WAL_START_BLOCKS = START_BLOCKS + 1
 /** The data directory of an ephemeral node on its in-memory disk. */
 export const MEMORY_DIRECTORY = "/ephemeral"
 
-/** The result of a completed start. */
-export class Started extends Context.Service<
-  Started,
-  {
-    readonly report: (readyMs: number) => StartReport
-    readonly failure: Effect.Effect<string>
-    readonly callAdmin: CallAdmin
-    readonly nodeRef: NodeRef
-  }
->()("chronik/Started") {}
-
 /** Wires the layers together: notifies them when the WAL has made data durable and when it seals a segment. */
 const WalNotifications = Layer.effectDiscard(
   Effect.gen(function* () {
@@ -110,84 +94,6 @@ const WalNotifications = Layer.effectDiscard(
 /** Migrates the files of an older version to the current format before any client is served. */
 const layerMigration = (directory: string) =>
   Layer.effectDiscard(Effect.flatMap(NodeIdentity, (identity) => migrate(directory, identity, DIRECTORY_STEPS)))
-
-const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
-  const config = yield* NodeConfig
-  const listener = yield* KafkaListener
-  const identity = yield* NodeIdentity
-  const admin = (yield* AdminPort).bound
-  const registry = yield* RegistryPort
-  const metadata = yield* MetadataStore
-  const wal = yield* Wal
-  const proposer = yield* BatchProposer.BatchProposer
-  const recoveredFrames = wal.stats().frames
-  const image = metadata.image()
-  let topics = 0
-  let partitions = 0
-  for (const topic of image.topics()) {
-    if (topic.internal) continue
-    topics++
-    partitions += topic.partitions.length
-  }
-  const { listeners } = yield* KafkaPort
-  const { advertised } = listeners[0]!
-  yield* warnAboutUnsyncedDirectories
-  const weakSync = weakSyncWarning()
-  if (weakSync !== undefined && config.durability === "durable") yield* Effect.logWarning(weakSync)
-  const warning = memoryWarning(MEMORY.totalBytes)
-  if (warning !== undefined) yield* Effect.logWarning(warning)
-  return Started.of({
-    nodeRef,
-    callAdmin: async (request) => (await import("./admin/InProcessCalls.ts")).callInProcess(nodeRef, request),
-    failure: Effect.raceFirst(
-      Effect.map(proposer.failure, (error) => error.message),
-      metadata.failure
-    ),
-    report: (readyMs) => ({
-      version: VERSION,
-      nodeId: config.nodeId,
-      clusterId: image.clusterId,
-      host: listener.host,
-      port: listener.port,
-      advertisedHost: advertised.host,
-      advertisedPort: advertised.port,
-      listeners: listeners.map(({ name, protocol, host, port, advertised }) => {
-        const open = isOpen({ host, protocol }, clientAuthOf(config.broker, { name, protocol }))
-        return { name, protocol, host, port, advertised, open }
-      }),
-      admin,
-      schemaRegistryUrl: registry?.url,
-      durability: config.durability,
-      metadataAcks:
-        config.peers !== undefined && config.broker.text("metadata.acks") === "leader" ? "leader" : undefined,
-      dataDir: config.durability === "ephemeral" ? undefined : config.dataDir,
-      fsyncMicros: config.durability === "durable" ? wal.stats().lastSyncMicros : undefined,
-      fresh: identity.fresh,
-      recovery: {
-        cleanStop: wal.recovered.cleanStop,
-        topics,
-        partitions,
-        walFrames: recoveredFrames,
-        tornBytes: wal.recovered.tornBytes,
-        elapsedMs: readyMs
-      },
-      readyMs
-    })
-  })
-})
-
-/**
- * Warns once if directories cannot be synced. It must run after startup has created and renamed files, because only an
- * attempted sync reveals this.
- */
-const warnAboutUnsyncedDirectories = Effect.suspend(() => {
-  const directory = directoryWithoutSync()
-  if (directory === undefined) return Effect.void
-  return Effect.logWarning(
-    `The file system of ${directory} cannot sync directories, so a power loss may lose newly created files. ` +
-      "Killing the process is safe. Use a local disk or a named volume to avoid this."
-  )
-})
 
 const DEDUPE_BYTES = "log.cleaner.dedupe.buffer.size"
 

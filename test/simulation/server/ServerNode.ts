@@ -18,13 +18,14 @@ import {
 } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
-import { type Platform, Started } from "@chronik-effect/server/Layers.ts"
+import type { Platform } from "@chronik-effect/server/Layers.ts"
 import type { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import type { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import * as restoreCode from "@chronik-effect/server/restore/Startup.ts"
 import { layerStandaloneNode } from "@chronik-effect/server/Standalone.ts"
+import { Started } from "@chronik-effect/server/Started.ts"
 import type { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Cause, Context, Deferred, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
@@ -87,6 +88,7 @@ export class ServerNode {
   readonly errors: Array<string> = []
   /** Whether the disk was replaced by a snapshot. */
   restored = false
+  readonly warnings = new Set<string>()
   /** The logged warnings that a data directory went back in time, across restarts. */
   readonly suspicions: Array<string> = []
   /** Settings for the next start, which override the usual ones. */
@@ -172,6 +174,7 @@ export class ServerNode {
     }
     const lines = Logger.make<unknown, void>(({ logLevel, message }) => {
       if (String(message).includes("restored from a snapshot")) this.suspicions.push(String(message))
+      if (logLevel === "Warn") this.warnings.add(String(message))
       if (logLevel === "Error") {
         this.errors.push(String(message))
         this.#parts.onError(String(message))

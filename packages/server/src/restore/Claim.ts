@@ -75,6 +75,10 @@ const choose = Effect.fnUntraced(function* (node: number, setting: RestoreSettin
         ? Effect.fail(error)
         : Effect.logWarning(`Cannot check whether --archive has newer data. ${error.message}`)
     )
+  if (archive === from)
+    yield* Effect.logWarning(
+      "This cluster will continue the archive, so later restores use its data. For a rehearsal, start without --archive."
+    )
   for (const warning of warnings) yield* Effect.logWarning(warning)
   return { node, from, atMs, timeline, entry: formatEntryName(name), stage: "topics" } satisfies Plan
 }, Effect.scoped)

@@ -18,9 +18,9 @@ import { writeEntry } from "@chronik-effect/server/client/archive/Journal.ts"
 import { verifyArchive } from "@chronik-effect/server/client/archive/Verify.ts"
 import { importBatches, importedEnd } from "@chronik-effect/server/client/restore/Importer.ts"
 import type { RestoreSetting } from "@chronik-effect/server/config/NodeConfig.ts"
-import { Started } from "@chronik-effect/server/Layers.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import * as Creation from "@chronik-effect/server/metadata/TopicCreation.ts"
+import { Started } from "@chronik-effect/server/Started.ts"
 import { Context, Effect, Scope } from "effect"
 import { expect, it } from "vitest"
 import { MemoryStore, storeFailure } from "../../../archive/stores/MemoryStore.ts"
@@ -216,6 +216,7 @@ it.each(["the same", "another"])("does not repeat an earlier restore over the ne
     const setting = which === "another" ? NEWEST : FIRST
     scene.restart(1, setting)
     scene.ready()
+    expect([...scene.cluster.node(1).warnings].join().includes("For a rehearsal")).toBe(which === "the same")
     scene.pass(6_000)
     scene.cluster.node(1).crash("killed")
     scene.cluster.node(1).wipe()
