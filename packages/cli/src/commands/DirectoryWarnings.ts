@@ -1,5 +1,7 @@
-/** Warnings about a data directory that works now, but that a reboot or the next start may lose or fail to open. */
-import { realpathSync, statfsSync, statSync } from "node:fs"
+/** Warnings about a directory that works now, but that a reboot or the next start may lose or fail to open. */
+
+import { existsSync, realpathSync, statfsSync, statSync } from "node:fs"
+import { dirname } from "node:path"
 import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
 
 export interface DirectoryFacts {
@@ -48,4 +50,18 @@ export function directoryWarnings(facts: DirectoryFacts): ReadonlyArray<string> 
     )
   }
   return warnings
+}
+
+/** A directory whose disk is not mounted is still writable, so only its file system shows the mistake. */
+export function archiveWarnings(archive: string, dataDir: string | undefined): ReadonlyArray<string> {
+  let existing = archive
+  while (!existsSync(existing)) {
+    if (existing === dirname(existing)) return []
+    existing = dirname(existing)
+  }
+  const risk =
+    dataDir !== undefined && statSync(existing).dev === statSync(dataDir).dev
+      ? "on the file system of the data directory, so one disk failure loses both"
+      : volatility(directoryFacts(existing))
+  return risk === undefined ? [] : [`The archive ${archive} is ${risk}. Mount another disk there, or use a bucket.`]
 }

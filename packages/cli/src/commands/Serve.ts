@@ -8,6 +8,7 @@
 import { constants, readFileSync, statSync } from "node:fs"
 import { flushCompileCache } from "node:module"
 import { join, resolve } from "node:path"
+import { isUrl } from "@chronik-effect/server/client/objects/Location.ts"
 import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
 import type { RunningNode, StartReport } from "@chronik-effect/server/observe/StartReport.ts"
@@ -22,7 +23,7 @@ import { LOOPBACK } from "../settings/PeerChecks.ts"
 import { restrictsClients } from "../settings/Protection.ts"
 import { type ResolvedSettings, resolveSettings } from "../settings/Sources.ts"
 import { VERSION } from "../Version.ts"
-import { directoryFacts, directoryWarnings } from "./DirectoryWarnings.ts"
+import { archiveWarnings, directoryFacts, directoryWarnings } from "./DirectoryWarnings.ts"
 import { explainStart } from "./Explain.ts"
 import { isSet } from "./Flags.ts"
 import { generateKeys } from "./GeneratedKeys.ts"
@@ -78,6 +79,8 @@ export async function serve(parsed: Parsed): Promise<number> {
   if (config.logFormat !== "pretty") openWarnings(report.listeners).forEach(warn)
   if (restrictsClients(values) && report.dataDir !== undefined) warnIfReadable(report.dataDir, warn)
   if (report.dataDir !== undefined) directoryWarnings(directoryFacts(report.dataDir)).forEach(warn)
+  if (config.archive !== undefined && !isUrl(config.archive))
+    archiveWarnings(config.archive, report.dataDir).forEach(warn)
   announce(config, {
     ...report,
     admin: report.admin && { ...report.admin, keyFile: generated?.file() },

@@ -1,5 +1,6 @@
+import { join } from "node:path"
 import { expect, it } from "vitest"
-import { type DirectoryFacts, directoryWarnings } from "../../src/commands/DirectoryWarnings.ts"
+import { archiveWarnings, type DirectoryFacts, directoryWarnings } from "../../src/commands/DirectoryWarnings.ts"
 
 const EXT4 = 0xef53
 const SOUND: DirectoryFacts = { path: "/var/lib/chronik", fileSystem: EXT4, owner: 999, user: 999 }
@@ -23,4 +24,12 @@ it.each<Partial<DirectoryFacts>>([
   { owner: 0 }
 ])("serve does not warn about a data directory with %j", (facts) => {
   expect(directoryWarnings({ ...SOUND, ...facts })).toEqual([])
+})
+
+it("warns about an archive on the data directory's file system, even before it exists", () => {
+  const archive = join(import.meta.dirname, "unmounted", "archive")
+  expect(archiveWarnings(archive, import.meta.dirname)).toEqual([
+    expect.stringContaining("one disk failure loses both")
+  ])
+  expect(archiveWarnings(archive, undefined).join()).not.toContain("one disk failure")
 })
