@@ -9,7 +9,7 @@ import { openJournal } from "@chronik-effect/server/archive/JournalWriter.ts"
 import { choosePoint, type PointRequest } from "@chronik-effect/server/client/archive/Points.ts"
 import { committedBatches } from "@chronik-effect/server/client/restore/ArchivedBatches.ts"
 import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
-import { defaultNodeConfig, NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import { defaultNodeConfig, NodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -23,7 +23,12 @@ import type { MemoryStore } from "./stores/MemoryStore.ts"
 
 export const newDisk = () => DiskMemory.emptyImage()
 
-export const startNode = async (store: MemoryStore, configs: Record<string, string> = {}, disk = newDisk()) => {
+export const startNode = async (
+  store: MemoryStore,
+  configs: Record<string, string> = {},
+  disk = newDisk(),
+  settings: Partial<NodeConfigValues> = {}
+) => {
   const platform = {
     disk: Layer.succeed(Disk, DiskMemory.make(disk)),
     locks: false,
@@ -35,7 +40,7 @@ export const startNode = async (store: MemoryStore, configs: Record<string, stri
   }
   const defaults = { "transaction.state.log.num.partitions": "1", "archive.lag.max.ms": "3600000" }
   const broker = new Map(Object.entries({ ...defaults, "log.cleaner.enable": "false", ...configs }))
-  const values = { ...defaultNodeConfig, kafkaPort: 0, dataDir: "/data", broker, archive: store.location }
+  const values = { ...defaultNodeConfig, kafkaPort: 0, dataDir: "/data", broker, archive: store.location, ...settings }
   const node = Layer.unwrap(Effect.map(NodeConfig, (config) => layerStandaloneNode(config, platform))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
     Layer.provide(layerLogging({ ...values, logLevel: "error" }))

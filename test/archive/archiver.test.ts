@@ -4,13 +4,16 @@ import { redriveLogOf } from "@chronik-effect/client/jobs/RedriveLog.ts"
 import { CutStep } from "@chronik-effect/core/archive/Calls.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
 import { Participant } from "@chronik-effect/server/archive/Participant.ts"
 import { oldestNeeded, sweep } from "@chronik-effect/server/archive/Sweeper.ts"
 import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
-import { MarkerHold } from "@chronik-effect/server/coordinator/MarkerHold.ts"
-import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
+import {
+  TRANSACTIONS_TOPIC,
+  TransactionCoordinator
+} from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
@@ -47,7 +50,15 @@ const setUp = async (topicConfigs = {}, partitions = 1, configs = {}) => {
     await run(Effect.gen(() => journal.writeCheckpoint()))
     await run(sweep(store, journal, () => true))
   }
-  return { ...node, store, disk, topic, failPuts, heal, log, expire, read: () => archived(store, topic) }
+  /** Returns a second participant, which has been polled for the round "round". */
+  const participant = () => {
+    const [partitions, deadlines] = [Context.get(node.services, Partitions), Context.get(node.services, Deadlines)]
+    const markers = Context.get(node.services, TransactionCoordinator).markerHold
+    const made = new Participant({ nodeId: 1, partitions, deadlines, markers, compactionWaitMs: 0, nowMs: () => 0 })
+    made.poll("round")
+    return made
+  }
+  return { ...node, participant, store, disk, topic, failPuts, heal, log, expire, read: () => archived(store, topic) }
 }
 
 describe("a round", () => {
@@ -56,7 +67,7 @@ describe("a round", () => {
     for (const count of [1, 300]) {
       for (let partition = 0; partition < count; partition++) await node.write(node.topic, "a", { partition })
       node.store.requests.length = 0
-      await node.sync()
+      await run(node.archive.trySync())
       expect(
         node.store.requests.filter(({ operation }) => operation === "put").map(({ key }) => key.split("/")[1])
       ).toEqual(["packs", "journal"])
@@ -169,17 +180,7 @@ describe("a round", () => {
   test("reads the marks of redriven dead letters a step before their jobs", async () => {
     await using node = await setUp()
     const topics = [node.topic, await createTopic(node.peer, redriveLogOf("workers"))]
-    const [partitions, deadlines] = [Context.get(node.services, Partitions), Context.get(node.services, Deadlines)]
-    const markers = new MarkerHold(() => [])
-    const participant = new Participant({
-      nodeId: 1,
-      partitions,
-      deadlines,
-      markers,
-      compactionWaitMs: 0,
-      nowMs: () => 0
-    })
-    participant.poll("round")
+    const participant = node.participant()
     for (const step of CutStep.literals.slice(0, -1)) {
       for (const topic of topics) await node.write(topic, step)
       participant.cut("round", step)
@@ -201,6 +202,16 @@ describe("a round", () => {
 })
 
 describe("transactions", () => {
+  test("count in a cut only as far as their coordinator has applied its log", async () => {
+    await using node = await setUp()
+    await new TransactionClient(node.peer, "teller", 2).initialize()
+    const log = Context.get(node.services, Partitions).find(TRANSACTIONS_TOPIC, 0)!
+    await run(log.appendBatch(buildBatch([{ timestamp: NOW, key: Uint8Array.of(0), value: null }])))
+    const participant = node.participant()
+    const logs = CutStep.literals.flatMap((step) => participant.cut("round", step))
+    expect([log.highWatermark, logs.find(({ topicId }) => topicId === log.topicId)?.endOffset]).toEqual([2, 1])
+  })
+
   test.each([1, 2] as const)("of version %i count only once they are decided (KAFKA-17801)", async (version) => {
     await using node = await setUp({}, 2)
     const { markerHold } = Context.get(node.services, TransactionCoordinator)
@@ -330,13 +341,39 @@ describe("a failing store", () => {
     expect(await archived(store, topic)).toEqual(["0 a", "1 b"])
   })
 
-  test("that was emptied gets everything again before a sync succeeds", async () => {
+  test.each(["/", "packs/", "timelines/", "packs/|timelines/", "journal/0+2-|checkpoints/"])(
+    "that has lost the objects %s gets them again before a sync succeeds",
+    async (pattern) => {
+      await using node = await setUp()
+      for (const value of "ab") await node.write(node.topic, value).then(node.sync)
+      for (const key of node.store.objects.keys()) if (key.match(pattern)) node.store.objects.delete(key)
+      await node.sync()
+      expect(await node.read()).toEqual(["0 a", "1 b"])
+    }
+  )
+
+  test("that keeps no pack fails a sync", async () => {
     await using node = await setUp()
+    node.store.fault = ({ operation, key }, perform) =>
+      operation === "put" && key.includes("packs")
+        ? Effect.tap(
+            perform,
+            Effect.sync(() => node.store.objects.delete(key))
+          )
+        : perform
     await node.write(node.topic, "a")
+    expect(await node.failedSync()).toContain("keeps losing objects")
+  })
+
+  test("is searched only for the packs of the newest point", async () => {
+    await using node = await setUp()
+    for (const value of "abcdefgh") await node.write(node.topic, value).then(node.sync)
+    await node.deleteBelow(node.topic, 6)
+    node.store.pageObjects = 1
+    node.store.requests.length = 0
     await node.sync()
-    node.store.objects.clear()
-    await node.sync()
-    expect(await node.read()).toEqual(["0 a"])
+    const requests = node.store.requests.filter(({ key }) => key.includes("packs"))
+    expect(requests.map(({ operation }) => operation)).toEqual(["list", "list"])
   })
 })
 
@@ -409,6 +446,20 @@ describe("other writers", () => {
     await using other = await startNode(node.store)
     expect(await other.failedSync()).toContain("is the archive of another cluster")
     expect([other.archive.status().lagMs, [...node.store.objects.keys()]]).toEqual([null, keys])
+  })
+
+  test("a rehearsal does not replace an idle cluster's points", async () => {
+    await using node = await setUp()
+    await node.write(node.topic, "a").then(node.sync)
+    await using rehearsal = await startNode(node.store, {}, newDisk(), { restore: { from: node.store.location } })
+    await rehearsal.sync()
+    const { timeMs } = (await pointOf(node.store)).name
+    await expect.poll(Date.now).toBeGreaterThan(timeMs)
+    await node.sync()
+    await expect(pointOf(node.store)).rejects.toThrow("clusters that did not follow one another")
+    const { size } = node.store.objects
+    await node.sync()
+    expect(node.store.objects.size).toBe(size)
   })
 
   test("a copy of the data directory writes nothing", async () => {

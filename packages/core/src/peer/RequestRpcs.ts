@@ -108,7 +108,7 @@ const ARCHIVE_RPCS = [
   Rpc.make("ArchiveCut", { payload: { round: Text, step: CutStep }, success: List(LogCut), error: PeerUnavailable }),
   Rpc.make("ArchiveUpload", { payload: Upload, success: Uploaded, error: PeerUnavailable }),
   Rpc.make("ArchiveReport", { payload: RoundReport, error: PeerUnavailable }),
-  Rpc.make("ArchiveSync", { payload: {}, success: NullOr(Text), error: PeerUnavailable })
+  Rpc.make("ArchiveSync", { payload: { audits: Flag }, success: NullOr(Text), error: PeerUnavailable })
 ] as const
 
 export const RequestRpcs = RpcGroup.make(

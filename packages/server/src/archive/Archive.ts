@@ -10,7 +10,7 @@ export interface ArchiveService {
    * fails. It has no timeout.
    */
   readonly sync: Effect.Effect<ArchiveStatus, string>
-  /** Tries `sync` for a few seconds at most, and warns if it fails. */
+  /** Waits a few seconds at most for a restore point, and warns if none is made. It does not look for lost objects. */
   readonly trySync: (timeoutMs?: number) => Effect.Effect<unknown>
   /** Returns the unfinished work of this node's archiver and uploader. */
   readonly inFlight: () => ReadonlyArray<{ readonly heldBy: string; readonly waitsFor: string; readonly ageMs: number }>

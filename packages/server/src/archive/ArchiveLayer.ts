@@ -3,7 +3,7 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
-import { Clock, Effect, Exit, Layer, Option } from "effect"
+import { Clock, Effect, Exit, Layer, Option, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
@@ -21,8 +21,9 @@ import { Partitions } from "../replication/Partitions.ts"
 import { LogCleaner } from "../storage/cleaning/LogCleaner.ts"
 import { Archive, type ArchiveService } from "./Archive.ts"
 import { Archiver, type ArchiverMessage } from "./Archiver.ts"
+import { audit } from "./Audit.ts"
 import type { ArchiveCall, ArchiveTag } from "./Nodes.ts"
-import { ownershipsOf } from "./Ownership.ts"
+import { ownershipsOf, Unconfirmed } from "./Ownership.ts"
 import { Participant } from "./Participant.ts"
 import type { ArchiverParts } from "./Rounds.ts"
 import { sweep } from "./Sweeper.ts"
@@ -32,6 +33,7 @@ import { Uploader } from "./Uploader.ts"
 const SWEEP_INTERVAL_MS_MAX = 3_600_000
 /** How long a shutdown or a topic's deletion waits for the last restore point. */
 const LAST_POINT_MS = 5_000
+const AUDITS_MAX = 3
 
 type Handlers = { readonly [Tag in ArchiveTag]: (payload: PayloadOf<Tag>) => Effect.Effect<SuccessOf<Tag>> }
 
@@ -57,7 +59,8 @@ const counted = (inner: ObjectStore): { readonly store: ObjectStore; readonly to
 
 const startSweeper = Effect.fnUntraced(function* (
   { store, retentionMs, lagMaxMs, wallMs, nowMs }: ArchiverParts,
-  archiver: Archiver
+  archiver: Archiver,
+  turn: Semaphore.Semaphore
 ) {
   const jumps = yield* watchClockJumps("always")
   const intervalMs = Math.min(retentionMs / 8, SWEEP_INTERVAL_MS_MAX)
@@ -70,14 +73,30 @@ const startSweeper = Effect.fnUntraced(function* (
       const { journal } = archiver
       if (journal === undefined || nowMs() < (dueMs.get(journal) ?? 0)) continue
       dueMs.set(journal, nowMs() + intervalMs)
-      yield* Effect.catch(sweep(store, journal, isExpired), ({ message }) =>
-        Effect.logWarning(`Expired restore points stay in the archive for now. ${message}`)
-      )
+      yield* Effect.catch(turn.withPermit(sweep(store, journal, isExpired)), ({ _tag, message }) => {
+        const log = _tag === "Unconfirmed" ? Effect.logDebug : Effect.logWarning
+        return log(`Expired restore points stay in the archive for now. ${message}`)
+      })
     }
   })
   const waits = { time: "its next round" }
   yield* supervise({ name: "archive sweeper", part: "archive", waits, restart: withBackoff }, sweeping)
 })
+
+/** Runs rounds until an audit finds the store complete. The audit runs beside the archiver, because it can take long. */
+const auditedSync = Effect.fnUntraced(
+  function* (store: ObjectStore, archiver: Archiver, round: Effect.Effect<string | null>, turn: Semaphore.Semaphore) {
+    for (let attempt = 0; attempt < AUDITS_MAX; attempt++) {
+      const problem = yield* round
+      const { journal } = archiver
+      if (problem !== null || journal === undefined) return problem ?? new Unconfirmed().message
+      yield* turn.withPermit(audit(store, journal))
+      if (!journal.hasLosses) return journal.seemsReplaced ? yield* round : null
+    }
+    return `${store.location} keeps losing objects. Check that no lifecycle rule or other program deletes them.`
+  },
+  Effect.catch(({ message }) => Effect.succeed(message))
+)
 
 const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participant: Participant) {
   const { nodeId, restore } = yield* NodeConfig
@@ -86,12 +105,14 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
   const isRestoring = () => (restore !== undefined || has(RESTORE_PLAN)) && !has(RESTORED_FROM)
   const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
   const uploader = yield* Actor.make(new Uploader(parts.store, yield* Partitions, parts.nowMs))
+  const turn = Semaphore.makeUnsafe(1)
+  const round = Effect.suspend(() => actor.ask<string | null>((reply) => ({ reply })))
   const handlers: Handlers = {
     ArchivePoll: ({ round }) => Effect.sync(() => participant.poll(round)),
     ArchiveCut: ({ round, step }) => Effect.sync(() => participant.cut(round, step)),
     ArchiveUpload: (upload) => uploader.ask((reply) => ({ upload, reply })),
     ArchiveReport: (report) => Effect.sync(() => participant.report(report)),
-    ArchiveSync: () => actor.ask((reply) => ({ reply }))
+    ArchiveSync: ({ audits }) => (audits ? auditedSync(parts.store, archiver, round, turn) : round)
   }
   const call: ArchiveCall = (node, tag, payload) =>
     node === nodeId || peers === undefined ? handlers[tag](payload) : peers.call(node, tag, payload)
@@ -102,7 +123,7 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
   for (const tag of Object.keys(handlers) as Array<ArchiveTag>)
     yield* peers?.serve(tag, handlers[tag] as CallHandler<ArchiveTag>) ?? Effect.void
   yield* parts.metadata.shared?.watchLeader({ tell: () => actor.tell({}) }) ?? Effect.void
-  yield* startSweeper(parts, archiver)
+  yield* startSweeper(parts, archiver, turn)
   actor.tell({})
   const inFlight = () =>
     [actor, uploader].flatMap(({ name: heldBy, behavior }) => {
@@ -149,7 +170,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   const { markerHold: markers } = yield* TransactionCoordinator
   const participant = new Participant({
     nodeId,
-    compactionWaitMs: parts.compactionWaitMs,
+    compactionWaitMs: Math.max(parts.compactionWaitMs, parts.lagMaxMs),
     markers,
     partitions: yield* Partitions,
     deadlines: yield* Deadlines,
@@ -160,12 +181,13 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   cleaner.limitTo(participant.compactionLimit)
   const status = statusOf(parts, participant)
   const { call, inFlight } = yield* startActors(parts, participant)
-  const sync = Effect.suspend(() => call(metadata.shared?.log.leader()?.node ?? nodeId, "ArchiveSync", {})).pipe(
-    Effect.mapError(({ message }) => `The controller is unavailable or runs without --archive: ${message}.`),
-    Effect.flatMap((problem) => (problem === null ? Effect.sync(status) : Effect.fail(problem)))
-  )
+  const sync = (audits: boolean) =>
+    Effect.suspend(() => call(metadata.shared?.log.leader()?.node ?? nodeId, "ArchiveSync", { audits })).pipe(
+      Effect.mapError(({ message }) => `The controller is unavailable or runs without --archive: ${message}.`),
+      Effect.flatMap((problem) => (problem === null ? Effect.sync(status) : Effect.fail(problem)))
+    )
   const trySync = (timeoutMs: number = LAST_POINT_MS) =>
-    sync.pipe(
+    sync(false).pipe(
       Effect.timeoutOrElse({
         duration: Math.min(timeoutMs, LAST_POINT_MS),
         orElse: () => Effect.fail("The upload did not finish in time.")
@@ -175,7 +197,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   // A cluster node does this earlier, while it still leads its partitions.
   if (metadata.shared === undefined)
     yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? trySync() : Effect.void))
-  return { status, sync, totals, trySync, inFlight } satisfies ArchiveService
+  return { status, sync: sync(true), totals, trySync, inFlight } satisfies ArchiveService
 })
 
 export const layerArchive = (location: string, replacement: ObjectStore | undefined) =>

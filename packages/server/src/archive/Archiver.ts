@@ -107,7 +107,9 @@ export class Archiver implements Behavior<ArchiverMessage> {
     const report = (result: RoundResult) =>
       Effect.suspend(() => nodes.report({ ...this.#summary(), ...result, pollMs }))
     const onProgress = report({ outcome: "progress", problem: null })
-    const round = { nodes, fingerprint, startedMs, onProgress, isAwaited: this.#replies.length > 0 }
+    const isAwaited = this.#replies.length > 0
+    const isLastAttempt = isAwaited && this.#failures >= SILENT_FAILURES
+    const round = { nodes, fingerprint, startedMs, onProgress, isAwaited, isLastAttempt }
     const result = yield* Effect.gen(() => this.#run(round)).pipe(
       Effect.withSpan("archive round"),
       Effect.catch((error) => Effect.succeed(this.#failed(error)))

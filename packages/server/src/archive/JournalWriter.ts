@@ -55,8 +55,10 @@ export class JournalWriter {
   readonly draft: Draft
   ownership: Ownership
   checkpoint: EntryName | undefined
-  /** What the sweeper has found missing, until it is written again. */
+  /** What an audit has found missing, until it is written again. */
   readonly lost = { packs: new Set<string>(), entries: false }
+  /** Whether a restore would prefer a restored copy of this cluster, until a later entry shows that both were running. */
+  seemsReplaced = false
   readonly #parts: JournalParts
   /** Whether an earlier archiver or a failed write may have left an entry with the next sequence number. */
   #mayHaveRival: boolean
@@ -122,6 +124,7 @@ export class JournalWriter {
       ...(completeMs !== undefined && { completeMs })
     })
     this.#mayHaveRival = false
+    this.seemsReplaced = false
     this.catalog.apply(entry)
     this.draft.committed()
   }

@@ -126,14 +126,16 @@ export class Participant {
     const knowsCommits = ({ topic, partition, leaderEpoch, logEndOffset, logStartOffset }: Partition) =>
       topic !== TRANSACTIONS_TOPIC ||
       logEndOffset === logStartOffset ||
-      markers.loadedEpochs.get(partition) === leaderEpoch
+      markers.applied.get(partition)?.leaderEpoch === leaderEpoch
     const led = [...partitions.all()].filter((one) => isServing(one, one.leaderEpoch) && knowsCommits(one))
     const logs = new Map(led.map((one) => [one, this.#cutOf(one)]))
     this.#cut = { round, passes: markers.passes, committing: markers.committing(), logs }
   }
 
   #cutOf(log: Partition): LogCut {
-    const { topicId, partition, leaderEpoch, logStartOffset: startOffset, highWatermark: endOffset, store } = log
+    const { topicId, partition, leaderEpoch, logStartOffset: startOffset, store } = log
+    const applied = log.topic === TRANSACTIONS_TOPIC ? this.#parts.markers.applied.get(partition) : undefined
+    const endOffset = applied?.endOffset ?? log.highWatermark
     return {
       topicId,
       partition,

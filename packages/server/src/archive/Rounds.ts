@@ -37,6 +37,8 @@ export interface Round {
   readonly startedMs: number
   /** Whether someone waits for the result, who must not get it from memory. */
   readonly isAwaited: boolean
+  /** Whether that caller gives up after this round, and may then stop its node or delete a topic. */
+  readonly isLastAttempt: boolean
   readonly onProgress: Effect.Effect<unknown>
 }
 
@@ -80,13 +82,13 @@ export class Rounds {
     draft.begin(cut.logs, topicIds, lostPacks)
     yield* this.#uploadRequired(round, progress)
     const problem = this.#problemOf(cut, round.nodes)
-    if (this.#shouldRetry(problem)) return { outcome: "failed", problem }
+    if (this.#shouldRetry(problem) && !round.isLastAttempt) return { outcome: "failed", problem }
     yield* this.#uploadOptional(round.nodes)
     for (const name of cut.names) draft.conclude(name, cut.committing, journal.ownership.completeMs ?? 0)
     const { transactionSteps } = cut
     const isConsistent = problem === null || transactionSteps === (this.#complete?.transactionSteps ?? 0)
     const kind = isConsistent ? "point" : "partial"
-    if (draft.hasChanges || journal.head?.kind !== kind || !journal.hasState(state))
+    if (draft.hasChanges || journal.seemsReplaced || journal.head?.kind !== kind || !journal.hasState(state))
       yield* journal.append({ ...progress, kind, completeMs: problem === null ? round.startedMs : undefined })
     if (problem !== null) return { outcome: "point", problem }
     for (const pack of lostPacks) lost.packs.delete(pack)
@@ -107,7 +109,7 @@ export class Rounds {
     const { journal } = this
     if (this.#complete?.fingerprint !== fingerprint || this.#incompleteSinceMs !== undefined) return false
     const hasSameLeaders = image.fields.topicsById === this.#complete.image.fields.topicsById
-    const hasWork = journal.draft.hasChanges || journal.draft.hasRewrites || journal.hasLosses
+    const hasWork = journal.draft.hasChanges || journal.draft.hasRewrites || journal.hasLosses || journal.seemsReplaced
     return hasSameLeaders && !hasWork && journal.head?.kind === "point" && journal.hasState(this.#stateOf(image))
   }
 
@@ -158,7 +160,7 @@ export class Rounds {
   #shouldRetry(problem: string | null): boolean {
     const { nowMs, lagMaxMs, patienceMsMin } = this.#parts
     this.#incompleteSinceMs = problem === null ? undefined : (this.#incompleteSinceMs ?? nowMs())
-    return problem !== null && nowMs() - this.#incompleteSinceMs! < Math.max(2 * lagMaxMs, patienceMsMin)
+    return problem !== null && nowMs() - this.#incompleteSinceMs! < Math.max(lagMaxMs / 2, patienceMsMin)
   }
 
   #problemOf({ names, image, transactionSteps }: Cut, { failures }: Nodes): string | null {

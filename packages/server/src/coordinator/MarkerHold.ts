@@ -15,8 +15,8 @@ export interface CommittingTransaction extends Coordinator {
 }
 
 export class MarkerHold {
-  /** By partition, the leader epoch in which the coordinator has loaded its log. Only then does it know its commits. */
-  readonly loadedEpochs = new Map<number, number>()
+  /** By partition, how far the coordinator has applied its log. `committing` knows only the commits below that offset. */
+  readonly applied = new Map<number, { readonly leaderEpoch: number; readonly endOffset: number }>()
   /** Returns the commits whose producer cannot have started another transaction yet. */
   readonly committing: () => ReadonlyArray<CommittingTransaction>
   /** Counts the times that a transaction has started or finished its markers. */

@@ -37,7 +37,7 @@ import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
-import type { Partitions } from "../replication/Partitions.ts"
+import { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
 import { type CoordinatorRuntime, makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
 import { type CoordinatorLocation, locate, periodically } from "./GroupCoordinator.ts"
@@ -121,6 +121,7 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
   const metadata = yield* MetadataStore
   const markers = yield* TransactionMarkers
   const peers = yield* TransactionPeers
+  const partitions = yield* Partitions
   const { nodeId } = yield* NodeConfig
   const scope = yield* Effect.scope
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
@@ -137,7 +138,8 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
   }
   return (machine: TransactionMachine, log: CoordinatorLog): void => {
     const [partition, leaderEpoch] = [log.partition, log.leaderEpoch()]
-    hold.loadedEpochs.set(partition, leaderEpoch)
+    const endOffset = partitions.find(TRANSACTIONS_TOPIC, partition)?.highWatermark ?? 0
+    hold.applied.set(partition, { leaderEpoch, endOffset })
     for (const taken of machine.takeEndings()) {
       const { transactionalId } = taken
       const { state, producerId } = taken.transaction

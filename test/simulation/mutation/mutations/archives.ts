@@ -46,12 +46,7 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
     '[OFFSETS_TOPIC, "groups"]',
     '[OFFSETS_TOPIC, "release"]'
   ),
-  bySeeds(
-    "a cut includes uncommitted records",
-    server("Participant"),
-    "highWatermark: endOffset",
-    "logEndOffset: endOffset"
-  ),
+  bySeeds("a cut includes uncommitted records", server("Participant"), "?? log.highWatermark", "?? log.logEndOffset"),
   whileOffline(
     "a point with part of a transaction is called consistent",
     server("Rounds"),
@@ -117,8 +112,8 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
   bySeeds("the sweeper reads only the first page of a listing", server("Sweeper"), "if (!hasMore || ", "if (true || "),
   inScene("a deposed archiver and its sweeper do no harm")(
     "a deposed sweeper reports losses",
-    server("Sweeper"),
-    "if (!(yield* journal.isCurrent)) return",
+    server("Audit"),
+    "if (!(yield* journal.isCurrent)) return yield* new Unconfirmed()",
     ""
   ),
   inScene("an archiver that is deposed at the first start adds no second timeline")(

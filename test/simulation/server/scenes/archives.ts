@@ -282,6 +282,31 @@ const shutdown: Steps = (scene, archive) => {
   scene.until("all nodes stop", () => nodes.every(({ up }) => !up), 3_000)
 }
 
+const besideOfflinePartition =
+  (stops: boolean): Steps =>
+  (scene, archive) => {
+    const [lone, leader] = scene.othersThan(scene.controller).map((node) => scene.cluster.node(node))
+    archive.create("lone", [[lone!.node]])
+    archive.create(TOPIC, [[leader!.node]])
+    archive.sync()
+    lone!.crash("killed")
+    scene.pass(1_000)
+    archive.put(TOPIC, "a")
+    if (stops) leader!.stop(() => leader!.crash("killed"))
+    scene.until("a point has the record", () => archive.values(TOPIC) === "a", scene.kernel.options.archiveLagMs)
+    scene.until("the node stops", () => !stops || !leader!.up, 10_000)
+  }
+
+const slowRounds: Steps = (scene, archive) => {
+  archive.create(TABLE, [[1]], TABLE_CONFIGS)
+  archive.sync()
+  for (const value of "ab") {
+    archive.put(TABLE, value)
+    scene.pass(1_000)
+  }
+  scene.must("compaction waits", scene.partition(1, TABLE)!.store.manifest.state.cleanedOffset === 0)
+}
+
 const restoreWithCrashes: Steps = (scene, archive) => {
   archive.create(BANK, [[1], [1]])
   const writer = archive.writer(1)
@@ -335,5 +360,15 @@ export const ARCHIVE_SCENES: ReadonlyArray<Play> = [
   }),
   archiveScene("records that are deleted during their upload leave no gap", 1, deletedDuringUpload),
   archiveScene("a cluster that shuts down archives its last records", 3, shutdown, { archiveLagMs: 1_000 }),
+  archiveScene("an offline partition keeps no other log beyond the lag", 3, besideOfflinePartition(false), {
+    archiveLagMs: 10_000
+  }),
+  archiveScene("a shutdown makes a last point although a partition is offline", 3, besideOfflinePartition(true), {
+    archiveLagMs: 10_000
+  }),
+  archiveScene("compaction waits for the next round, however long the lag is", 1, slowRounds, {
+    archiveLagMs: 10_000,
+    compactionWaitMs: 100
+  }),
   archiveScene("a restore is exact although its nodes crash", 1, restoreWithCrashes)
 ]

@@ -4,8 +4,7 @@ import { keyOf, packName, parseEntryName } from "@chronik-effect/core/archive/Na
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { MemoryStore } from "../../../../../test/archive/stores/MemoryStore.ts"
-import type { JournalWriter } from "../../../src/archive/JournalWriter.ts"
-import { sweep } from "../../../src/archive/Sweeper.ts"
+import { expireBefore } from "../../../src/archive/Sweeper.ts"
 import { readEntry, scanEntry, writeEntry } from "../../../src/client/archive/Journal.ts"
 
 const run = Effect.runPromise
@@ -64,7 +63,6 @@ it("keeps the packs of every line in a sweep", async () => {
   const store = await stored()
   const packs = Array.from({ length: 9 }, (_, i) => keyOf("a", "packs", extentAt(i).pack))
   for (const key of packs) store.objects.set(key, new Uint8Array(7))
-  const journal = { head: HEAD, timeline: { id: "a" }, catalog: { logs }, lost: {}, isCurrent: Effect.succeed(true) }
-  await run(sweep(store, journal as unknown as JournalWriter, () => true))
+  await run(expireBefore(store, "a", HEAD))
   expect(packs.filter((key) => store.objects.has(key))).toEqual(packs.slice(0, 7))
 })

@@ -1,0 +1,81 @@
+/** Finds what others have done to the cluster's archive, from listings. The next round repairs it. */
+import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
+import { type EntryName, keyOf, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import { Effect } from "effect"
+import { putDocument } from "../client/archive/Documents.ts"
+import { readHistory } from "../client/archive/History.ts"
+import { listEntries, readTimelines } from "../client/archive/Journal.ts"
+import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
+import type { JournalError, JournalWriter } from "./JournalWriter.ts"
+import { Unconfirmed } from "./Ownership.ts"
+
+/** Adds the size of each pack that the logs use. */
+export const packsOf = (logs: ReadonlyArray<ArchivedLog>, packs = new Map<string, number>()): Map<string, number> => {
+  for (const { extents } of logs) for (const { pack, packBytes } of extents) packs.set(pack, packBytes)
+  return packs
+}
+
+/** Removes the packs that the store has. Most stored packs belong only to older points, so the listing skips ahead. */
+const dropStored = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  packs: Map<string, number>
+): Effect.fn.Return<void, StoreError> {
+  const prefix = keyOf(timeline, "packs")
+  let listed = ""
+  for (const pack of [...packs.keys()].sort()) {
+    while (listed < pack) {
+      const before = pack.slice(0, -1)
+      const { objects, hasMore } = yield* store.list(prefix, prefix + (listed > before ? listed : before))
+      for (const { key, bytes } of objects) {
+        listed = key.slice(prefix.length)
+        if (packs.get(listed) === bytes) packs.delete(listed)
+      }
+      if (!hasMore) return
+    }
+  }
+})
+
+const auditTimelines = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  journal: JournalWriter
+): Effect.fn.Return<void, JournalError> {
+  const { timeline } = journal
+  const all = yield* readTimelines(store)
+  if (!all.some(({ id }) => id === timeline.id)) yield* putDocument(store, TIMELINES + timeline.id, timeline)
+  for (const { id } of all.filter(({ parent }) => parent === timeline.id)) {
+    const { first } = yield* readHistory(store, id, Number.POSITIVE_INFINITY)
+    if (first !== undefined && journal.head!.timeMs <= first.timeMs) journal.seemsReplaced = true
+    yield* Effect.logWarning(
+      `Another cluster has continued the archive ${store.location}, so a restore of this one needs --restore-timeline ` +
+        `${timeline.id}. If that was a rehearsal, stop it, and delete ${id}/ and then ${TIMELINES}${id} from the archive.`
+    )
+  }
+})
+
+/** Records its findings in the journal writer, and returns the checkpoints. No sweep of this node may run meanwhile. */
+export const audit = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  journal: JournalWriter
+): Effect.fn.Return<ReadonlyArray<EntryName>, JournalError> {
+  const { head, timeline, lost } = journal
+  if (head === undefined) return []
+  const missing = packsOf(journal.catalog.logs)
+  const checkpoints = yield* listEntries(store, timeline.id, "checkpoints", 0, head.sequence)
+  const first = Math.min(head.sequence, (checkpoints.at(-1)?.sequence ?? 0) + 1)
+  const entries = yield* listEntries(store, timeline.id, "journal", first, head.sequence)
+  yield* dropStored(store, timeline.id, missing)
+  // A later archiver's sweeper deletes what this catalog still uses.
+  if (!(yield* journal.isCurrent)) return yield* new Unconfirmed()
+  // An unmounted directory has no entries, and must stay empty.
+  if (entries.length > 0) yield* auditTimelines(store, journal)
+  if (new Set(entries.map(({ sequence }) => sequence)).size <= head.sequence - first) lost.entries = true
+  for (const pack of missing.keys()) lost.packs.add(pack)
+  if (journal.hasLosses) {
+    yield* Effect.logError(
+      `Objects are missing from the archive ${store.location}. The current data is uploaded again, but earlier restore ` +
+        "points may be lost. Check that no lifecycle rule or other program deletes objects there."
+    )
+  }
+  return checkpoints
+})
