@@ -1,4 +1,5 @@
 /** A real node with an archive in memory. By default, a round runs only when a test asks for one. */
+
 import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
@@ -6,6 +7,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { Archive } from "@chronik-effect/server/archive/Archive.ts"
 import { openJournal } from "@chronik-effect/server/archive/JournalWriter.ts"
+import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
 import { choosePoint, type PointRequest } from "@chronik-effect/server/client/archive/Points.ts"
 import { committedBatches } from "@chronik-effect/server/client/restore/ArchivedBatches.ts"
 import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
@@ -43,6 +45,8 @@ export const startNode = async (
   const values = { ...defaultNodeConfig, kafkaPort: 0, dataDir: "/data", broker, archive: store.location, ...settings }
   const node = Layer.unwrap(Effect.map(NodeConfig, (config) => layerStandaloneNode(config, platform))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
+    // Compaction must wait for the next round even if the lag exceeds this limit.
+    Layer.provide(Layer.succeed(Tuning, { ...Tuning.defaultValue(), compactionWaitMs: 0 })),
     Layer.provide(layerLogging({ ...values, logLevel: "error" }))
   )
   const scope = Scope.makeUnsafe()

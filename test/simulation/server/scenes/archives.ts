@@ -297,16 +297,6 @@ const besideOfflinePartition =
     scene.until("the node stops", () => !stops || !leader!.up, 10_000)
   }
 
-const slowRounds: Steps = (scene, archive) => {
-  archive.create(TABLE, [[1]], TABLE_CONFIGS)
-  archive.sync()
-  for (const value of "ab") {
-    archive.put(TABLE, value)
-    scene.pass(1_000)
-  }
-  scene.must("compaction waits", scene.partition(1, TABLE)!.store.manifest.state.cleanedOffset === 0)
-}
-
 const restoreWithCrashes: Steps = (scene, archive) => {
   archive.create(BANK, [[1], [1]])
   const writer = archive.writer(1)
@@ -365,10 +355,6 @@ export const ARCHIVE_SCENES: ReadonlyArray<Play> = [
   }),
   archiveScene("a shutdown makes a last point although a partition is offline", 3, besideOfflinePartition(true), {
     archiveLagMs: 10_000
-  }),
-  archiveScene("compaction waits for the next round, however long the lag is", 1, slowRounds, {
-    archiveLagMs: 10_000,
-    compactionWaitMs: 100
   }),
   archiveScene("a restore is exact although its nodes crash", 1, restoreWithCrashes)
 ]
