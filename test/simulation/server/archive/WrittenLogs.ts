@@ -114,8 +114,9 @@ export class WrittenLogs {
       return listen.call(this, listener)
     }
     prototype.append = function (bytes, start, end, baseOffset, epoch, writeSequence) {
-      self.#appends(this, bytes.subarray(start, end), baseOffset, epoch)
-      return append.call(this, bytes, start, end, baseOffset, epoch, writeSequence)
+      const address = append.call(this, bytes, start, end, baseOffset, epoch, writeSequence)
+      if (address >= 0) self.#appends(this, bytes.subarray(start, end), baseOffset, epoch)
+      return address
     }
     try {
       return body()
