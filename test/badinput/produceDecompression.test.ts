@@ -6,7 +6,8 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { afterAll, beforeAll, describe, expect, test } from "vitest"
+import { CodecThread } from "@chronik-effect/server/io/CodecThread.ts"
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { Peer } from "./Peer.ts"
 import {
@@ -164,19 +165,11 @@ test("a topic that limits timestamps checks every record", async () => {
 test("a search by timestamp in a batch that decompresses to 30 MiB does not block the event loop", async () => {
   const topic = await createTopic(peer, "searched", {})
   expect((await produce(peer, topic, zeros(30 * MIB, Codec.GZIP))).errorCode).toBe(ErrorCode.NONE)
-  let turns = 0
-  let responded = false
-  const count = () => {
-    turns++
-    if (!responded) setImmediate(count)
-  }
-  setImmediate(count)
+  using submitted = vi.spyOn(CodecThread.prototype, "submit")
   const found = await peer.call(ListOffsetsApi, 7, {
     replicaId: -1,
     topics: [{ name: topic.name, partitions: [{ partitionIndex: 0, timestamp: NOW }] }]
   })
-  responded = true
   expect(found.topics[0]!.partitions[0]).toMatchObject({ errorCode: ErrorCode.NONE, offset: 0, timestamp: NOW })
-  // The worker thread needs tens of milliseconds, in which an idle event loop ticks thousands of times.
-  expect(turns).toBeGreaterThan(100)
+  expect(submitted.mock.calls.map(([{ kind }]) => kind)).toEqual(["decompress"])
 })
