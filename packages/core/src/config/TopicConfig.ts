@@ -304,11 +304,9 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
 ]
 
 const TIERING = "Accepted for compatibility with Kafka's tools. chronik-effect has no remote storage. "
-const remoteUnavailable = (text: string): string | undefined =>
-  text.toLowerCase() === "true" ? "Tiered Storage functionality is disabled in the broker" : undefined
 
 const REMOTE: ReadonlyArray<ConfigDefinition> = [
-  topic("remote.storage.enable", "boolean", false, [], `${TIERING}Must be false.`, { check: remoteUnavailable }),
+  topic("remote.storage.enable", "boolean", false, [], "Whether old records are served from the archive."),
   topic(
     "remote.log.copy.disable",
     "boolean",

@@ -20,6 +20,11 @@ export interface TopicSettings {
   readonly retentionMs: number
   /** -1 means no size limit. */
   readonly retentionBytes: number
+  /** Whether old records may be only in the archive. If so, `compacts` is false. */
+  readonly isTiered: boolean
+  /** How much of a tiered log stays on disk. -1 means that only the limits above apply. */
+  readonly localRetentionMs: number
+  readonly localRetentionBytes: number
   readonly segmentBytes: number
   readonly segmentMs: number
   readonly segmentJitterMs: number
@@ -91,10 +96,16 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
   const text = (name: string): string => topicConfigValue(overrides, broker, name) ?? ""
   const integer = (name: string): number => integerOf(text(name))
   const policy = text("import.source") === "" ? listElements(text("cleanup.policy")) : []
+  const isTiered = booleanOf(text("remote.storage.enable"))
+  const local = (name: string): number =>
+    isTiered && !booleanOf(text("remote.log.copy.disable")) ? Math.max(-1, integer(name)) : -1
   return {
+    isTiered,
+    localRetentionMs: local("local.retention.ms"),
+    localRetentionBytes: local("local.retention.bytes"),
     importSource: text("import.source"),
     deletes: policy.includes("delete"),
-    compacts: policy.includes("compact"),
+    compacts: policy.includes("compact") && !isTiered,
     retentionMs: integer("retention.ms"),
     retentionBytes: integer("retention.bytes"),
     segmentBytes: integer("segment.bytes"),

@@ -39,6 +39,7 @@ export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => 
     case "RemoveDelegationTokens":
     case "SetFeature":
     case "CompareAndSet":
+    case "AdvanceTiers":
       return "quorum"
     default:
       return unreachable(command)

@@ -195,6 +195,22 @@ export interface CompareAndSet extends Identified {
   readonly value: string | null
 }
 
+export interface TierChange {
+  readonly topicId: string
+  readonly partition: number
+  readonly leaderEpoch: number
+  readonly startOffset: number
+  readonly end: { readonly endOffset: number; readonly timeline: string; readonly epoch: number } | null
+}
+
+/** A leader moves the start of its partitions' tiers, and the archiver moves their ends (`Tiers.ts`). */
+export interface AdvanceTiers extends Identified {
+  readonly _tag: "AdvanceTiers"
+  readonly tiers: ReadonlyArray<TierChange>
+  /** The archiver's variable, which must still have this value. */
+  readonly archiver: { readonly name: string; readonly value: string } | null
+}
+
 /** Creates ACLs. Existing ACLs are left unchanged. */
 export interface CreateAcls extends Identified {
   readonly _tag: "CreateAcls"
@@ -248,4 +264,5 @@ export type Command =
   | AllocateProducerIds
   | SetFeature
   | CompareAndSet
+  | AdvanceTiers
   | SecurityCommand

@@ -9,6 +9,7 @@ import { Packr } from "msgpackr/pack"
 import { unreachable } from "../base/Assert.ts"
 import type { QuotaEntity, QuotaEntityType } from "./ClientQuotas.ts"
 import type {
+  AdvanceTiers,
   AlterConfigs,
   Command,
   ConfigChange,
@@ -62,7 +63,8 @@ const TAG = {
   PutDelegationToken: 15,
   RemoveDelegationTokens: 16,
   ResetPartition: 17,
-  CompareAndSet: 18
+  CompareAndSet: 18,
+  AdvanceTiers: 19
 } as const satisfies Record<Command["_tag"], number>
 
 /** The readable versions by tag. Tags that are not listed have only version 1. */
@@ -126,6 +128,8 @@ const fieldsOf = (command: Command): ReadonlyArray<unknown> => {
       return [command.name, command.level]
     case "CompareAndSet":
       return [command.name, command.expected, command.value]
+    case "AdvanceTiers":
+      return tierFields(command)
     case "CreateAcls":
     case "DeleteAcls":
     case "AlterScramCredentials":
@@ -251,6 +255,8 @@ const commandOf = (tag: number, row: Row): Command => {
       return { _tag: "SetFeature", name: row.string(), level: row.number() }
     case TAG.CompareAndSet:
       return compareAndSetOf(row)
+    case TAG.AdvanceTiers:
+      return advanceTiersOf(row)
     case TAG.CreateAcls:
       return { _tag: "CreateAcls", acls: row.array(aclOf) }
     case TAG.DeleteAcls:
@@ -311,6 +317,31 @@ const compareAndSetOf = (row: Row): Command => ({
   name: row.string(),
   expected: row.nullable(() => row.string()),
   value: row.nullable(() => row.string())
+})
+
+const tierFields = ({ tiers, archiver }: AdvanceTiers): ReadonlyArray<unknown> => [
+  tiers.map(({ topicId, partition, leaderEpoch, startOffset, end }) => [
+    topicId,
+    partition,
+    leaderEpoch,
+    startOffset,
+    end && [end.endOffset, end.timeline, end.epoch]
+  ]),
+  archiver && [archiver.name, archiver.value]
+]
+
+const advanceTiersOf = (row: Row): Command => ({
+  _tag: "AdvanceTiers",
+  tiers: row.array((tier) => ({
+    topicId: tier.string(),
+    partition: tier.number(),
+    leaderEpoch: tier.number(),
+    startOffset: tier.number(),
+    end: tier.nullable(() =>
+      tier.struct((end) => ({ endOffset: end.number(), timeline: end.string(), epoch: end.number() }))
+    )
+  })),
+  archiver: row.nullable(() => row.struct((one) => ({ name: one.string(), value: one.string() })))
 })
 
 const changeOf = (row: Row): ConfigChange => ({

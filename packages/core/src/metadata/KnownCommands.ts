@@ -22,6 +22,7 @@ type GatedCommand =
   | "ShareGroups"
   | "CompareAndSet"
   | "Imports"
+  | "AdvanceTiers"
 
 /**
  * The level that each command requires. Each release that adds commands raises the level. The first release advertises
@@ -37,7 +38,8 @@ const LEVEL_OF: Readonly<Record<GatedCommand, number>> = {
   ResetPartition: 2,
   ShareGroups: 3,
   CompareAndSet: 4,
-  Imports: 4
+  Imports: 4,
+  AdvanceTiers: 5
 }
 
 export const KNOWN_COMMANDS: EndpointImage = {

@@ -10,6 +10,7 @@
  * `ReplayNodes` handles nodes, `ReplayPartitions` partitions, `ReplayConfigs` configs and quotas, and `ReplaySecurity`
  * ACLs and credentials.
  */
+
 import { HashMap } from "effect"
 import { assert, unreachable } from "../base/Assert.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -34,6 +35,7 @@ import {
   putDelegationToken,
   removeDelegationTokens
 } from "./ReplaySecurity.ts"
+import { advanceTiers, withoutTiers } from "./Tiers.ts"
 
 /**
  * The number of log entries for which an applied command's id is remembered. This is far longer than a forwarded
@@ -113,6 +115,8 @@ const apply = (image: MetadataImage, command: Command, endOffset: number): Outco
     }
     case "CompareAndSet":
       return compareAndSet(image, command)
+    case "AdvanceTiers":
+      return advanceTiers(image, command)
     default:
       return unreachable(command)
   }
@@ -174,6 +178,7 @@ const deleteTopic = (image: MetadataImage, command: DeleteTopic): Outcome => {
   const { topicsByName, topicsById, normalizedNames } = image.fields
   return {
     fields: {
+      ...withoutTiers(image, topic),
       topicsByName: HashMap.remove(topicsByName, topic.name),
       topicsById: HashMap.remove(topicsById, topic.topicId),
       normalizedNames: HashMap.remove(normalizedNames, normalizedName(topic.name))

@@ -2,6 +2,7 @@
  * Replay of config and client quota changes. Like the rest of `replay`, it is deterministic and has a result for every
  * command. It rechecks only that the topic still exists.
  */
+
 import { HashMap, Option } from "effect"
 import { listElements } from "../config/ConfigDefinition.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -10,6 +11,7 @@ import { type AlterClientQuotas, type AlterConfigs, type ConfigChange, ConfigOp,
 import { EMPTY_DELTA } from "./MetadataDelta.ts"
 import type { MetadataFields, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
+import { isTiered, withoutTiers } from "./Tiers.ts"
 
 export const withTopic = (image: MetadataImage, topic: TopicImage): Partial<MetadataFields> => ({
   topicsByName: HashMap.set(image.fields.topicsByName, topic.name, topic),
@@ -46,7 +48,7 @@ const alterTopic = (image: MetadataImage, command: AlterConfigs): Outcome => {
   }
   const changed = { ...topic, configs: changedConfigs(topic.configs, command.changes, () => "") }
   return {
-    fields: withTopic(image, changed),
+    fields: { ...withTopic(image, changed), ...(!isTiered(changed) && withoutTiers(image, topic)) },
     delta: { ...EMPTY_DELTA, topicConfigsChanged: [changed] },
     result: APPLIED
   }

@@ -30,8 +30,8 @@ const isUncompacted = ({ store }: Partition, offset: number): boolean =>
 
 const obstacleAt = (log: Partition, { leaderEpoch, baseOffset, previous }: UploadRange): Obstacle | undefined => {
   if (!isServing(log, leaderEpoch)) return "moved"
-  if (baseOffset < log.logStartOffset) return "deleted"
-  const isKnown = previous !== undefined && baseOffset > log.logStartOffset
+  if (baseOffset < log.localStartOffset) return "deleted"
+  const isKnown = previous !== undefined && baseOffset > log.localStartOffset
   return isKnown && log.store.epochs.epochAt(baseOffset - 1) !== previous.epoch ? "diverged" : undefined
 }
 

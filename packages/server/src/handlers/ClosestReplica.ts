@@ -24,7 +24,7 @@ export const closestReplicas = (broker: BrokerConfig, image: () => MetadataImage
 
 const closest = (image: MetadataImage, partition: Partition, offset: number, rack: string): number => {
   const described = image.topicById(partition.topicId)?.partitions[partition.partition]
-  if (described === undefined || offset < partition.logStartOffset) return -1
+  if (described === undefined || offset < partition.localStartOffset) return -1
   const isInRack = (node: number) => image.brokers.get(node)?.rack === rack
   if (isInRack(described.leader)) return -1
   let node = -1

@@ -14,8 +14,10 @@
  * partition goes offline. In a cluster, the actor restarts as a stopped replica, which acknowledges nothing until the
  * controller has replaced it.
  */
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { hasRecords, type Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { failureFromDefect } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
@@ -224,7 +226,17 @@ export class Partition {
   get name(): string {
     return this.actor.name
   }
+  /** The first offset that clients can read. In a tiered log, those below `localStartOffset` are in the archive. */
   get logStartOffset(): number {
+    const { tier, localStartOffset } = this
+    if (tier === undefined) return localStartOffset
+    return hasRecords(tier) ? tier.startOffset : Math.max(tier.startOffset, localStartOffset)
+  }
+  get tier(): Tier | undefined {
+    return this.#state.config.tier
+  }
+  /** The first offset on this node's disk. Storage and replication know only this start. */
+  get localStartOffset(): number {
     return this.#state.watermarks.logStartOffset
   }
   get highWatermark(): number {

@@ -2,10 +2,12 @@
  * The topics that this node knows, and their partitions on this node. The registry opens, configures and removes
  * partitions. Its layer decides which partitions belong here, and gives each its commit path.
  */
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { type TopicSettings, topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { Actor } from "../actor/Actor.ts"
@@ -88,6 +90,7 @@ export class PartitionRegistry {
   created = 0
   /** Waiters for topics that are in the metadata image but not here yet, by topic id. */
   readonly #awaited = new Map<string, Deferred.Deferred<void>>()
+  #variables: MetadataImage["variables"] | undefined
 
   private constructor(parts: Effect.Success<typeof makeParts>) {
     this.parts = parts
@@ -138,7 +141,13 @@ export class PartitionRegistry {
       logId: image.logId,
       settings: () => hosted.settings
     })
-    return new PartitionState(store, configOf(image, hosted.settings), this.parts.wal, this.parts.nowMillis)
+    const tier = tierOf(this.parts.metadata.image(), topic.topicId, image.partition)
+    return new PartitionState(
+      store,
+      { ...configOf(image, hosted.settings), tier },
+      this.parts.wal,
+      this.parts.nowMillis
+    )
   }
 
   /** Creates the partition's actor, and connects it to its store and to the batch proposer. */
@@ -191,6 +200,8 @@ export class PartitionRegistry {
       this.parts.steps.applied(topic, image.offset)
       this.#addTopic(topic)
     }
+    // A partition must have its tier before it leads.
+    this.#updateTiers(image)
     place(delta, image, isFullImage, deleted)
     for (const { topic } of delta.partitionsAdded) {
       const hosted = this.byId.get(topic.topicId)
@@ -204,6 +215,15 @@ export class PartitionRegistry {
       const waiter = this.#awaited.get(topicId)
       this.#awaited.delete(topicId)
       if (waiter !== undefined) Deferred.doneUnsafe(waiter, Exit.void)
+    }
+  }
+
+  #updateTiers(image: MetadataImage): void {
+    if (image.variables === this.#variables) return
+    this.#variables = image.variables
+    for (const { topicId, partition, tier: before, actor } of this.all()) {
+      const tier = tierOf(image, topicId, partition)
+      if (tier !== before) actor.signal({ _tag: "Configure", config: { tier } })
     }
   }
 

@@ -2,9 +2,11 @@
  * The state of one partition on this node: its log, its watermarks, and the requests that wait on it. It belongs
  * to the partition's actor. Other code reads it through `Partition`.
  */
+
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ExpectedRetries } from "@chronik-effect/core/log/ExpectedRetries.ts"
 import type { TransactionTable } from "@chronik-effect/core/log/TransactionTable.ts"
+import type { Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { NO_PRODUCER_ID, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
@@ -22,6 +24,7 @@ export interface PartitionConfig {
   readonly replicas: number
   readonly inSyncReplicas: number
   readonly settings: TopicSettings
+  readonly tier?: Tier | undefined
 }
 
 export class PartitionState {

@@ -27,6 +27,9 @@ export const CHUNK_BYTES = 64 * 1024
 export const SETTINGS: TopicSettings = {
   deletes: true,
   compacts: false,
+  isTiered: false,
+  localRetentionMs: -1,
+  localRetentionBytes: -1,
   acceptsDeadLetters: false,
   importSource: "",
   retentionMs: -1,
