@@ -18,6 +18,8 @@ export const LogCut = Struct({
   isImporting: Flag,
   /** Set for a compacted log. `source` changes whenever compaction rewrites a file. */
   compacted: optionalKey(Struct({ source: Text, bytes: Int })),
+  /** Set if the log was tiered when the cut began. Its local retention lets the records below `offloadOffset` go. */
+  tiered: optionalKey(Struct({ offloadOffset: Int, stableOffset: Int, retentionMs: Finite })),
   /** For a partition of `__transaction_state`, the producers whose commit markers are being written. */
   committing: optionalKey(List(Int))
 })
@@ -36,8 +38,10 @@ export const UploadRange = Struct({
   previous: optionalKey(Struct({ epoch: Int, open: List(OpenTransaction) })),
   /** If set, batches that compaction may have changed are accepted only from this source. */
   source: optionalKey(Text),
-  /** Whether even recently written batches are verified, because they will replace a copy. */
-  verifies: optionalKey(Flag)
+  /** Whether even recently written batches are verified, because they will replace another copy. */
+  verifies: optionalKey(Flag),
+  /** If set, the batches come from these extents instead of the disk. */
+  stored: optionalKey(List(Extent))
 })
 export type UploadRange = typeof UploadRange.Type
 

@@ -15,15 +15,26 @@ export const logKey = ({ topicId, partition }: LogName): string => `${topicId}/$
 
 export const endOffsetOf = ({ startOffset, extents }: ArchivedLog): number => extents.at(-1)?.endOffset ?? startOffset
 
-export const extentEndingAt = ({ extents }: ArchivedLog, offset: number): Extent | undefined => {
+/** Returns the index of the first extent that ends after `offset`. */
+export const indexAfter = (extents: ReadonlyArray<Extent>, offset: number): number => {
   let [low, high] = [0, extents.length]
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (extents[middle]!.endOffset < offset) low = middle + 1
+    if (extents[middle]!.endOffset <= offset) low = middle + 1
     else high = middle
   }
-  return extents[low]?.endOffset === offset ? extents[low] : undefined
+  return low
 }
+
+/** Returns the extents that end after `after`, and at `last` at the latest. */
+export const extentsEndingIn = (
+  { extents }: ArchivedLog,
+  after: number,
+  last: number = Number.POSITIVE_INFINITY
+): ReadonlyArray<Extent> => extents.slice(indexAfter(extents, after), indexAfter(extents, last))
+
+export const extentEndingAt = (log: ArchivedLog, offset: number): Extent | undefined =>
+  extentsEndingIn(log, offset - 1, offset)[0]
 
 export const bytesOf = (extents: ReadonlyArray<Extent>): number => extents.reduce((sum, { bytes }) => sum + bytes, 0)
 

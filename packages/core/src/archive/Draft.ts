@@ -11,12 +11,13 @@ import {
   type Catalog,
   endOffsetOf,
   extentEndingAt,
+  extentsEndingIn,
   isContiguous,
   type LogName,
   logKey
 } from "./Catalog.ts"
 import type { Entry, Extent, LogChange } from "./Format.ts"
-import { planMerges, sparsePacks } from "./MergePlan.ts"
+import { planMerges, sparsePacks, tierJoins } from "./MergePlan.ts"
 import { sequenceOfPack } from "./Names.ts"
 
 /** A compacted log is copied again once its copy exceeds twice its size by this much. */
@@ -25,6 +26,13 @@ const SLACK_BYTES = 64 * 1024
 const MERGES_PER_LOG_MAX = 128
 const MERGES_PER_LOG_MIN = 4
 const MERGES_MAX = 8_192
+/** The extents that one round reads from the store. The point waits for them. */
+const STORED_READS_MAX = 128
+
+export interface DraftCut extends LogCut {
+  /** The end of the log's tier, if that has records. No disk can replace the extents below it. */
+  readonly tierEnd?: number
+}
 
 /** A second copy of a log or of a part of it, which replaces the first once it is complete. */
 interface Rewrite {
@@ -33,10 +41,12 @@ interface Rewrite {
   readonly endOffset?: number
   /** Whether it must have the same batches as the extents that it replaces. Otherwise it begins at the log's start. */
   readonly isMerge?: boolean
+  /** Whether it merges extents of the tier, which are read from the store. */
+  readonly isStored?: boolean
 }
 
 export interface UploadTask {
-  readonly cut: LogCut
+  readonly cut: DraftCut
   readonly range: UploadRange
   readonly rewrite: Rewrite | undefined
 }
@@ -54,12 +64,15 @@ const startingAt = (log: ArchivedLog, startOffset: number): ArchivedLog =>
   startOffset <= log.startOffset ? log : applyChange(log, { ...log, startOffset, extents: [] })
 
 /** An uploader detects the other case, in which the log has grown again. */
-const hasDiverged = (log: ArchivedLog, { endOffset, epoch }: LogCut): boolean =>
-  endOffset < endOffsetOf(log) || (endOffset === endOffsetOf(log) && (log.extents.at(-1)?.epoch ?? epoch) !== epoch)
+const hasDiverged = (log: ArchivedLog, { endOffset, epoch, tierEnd }: DraftCut): boolean =>
+  endOffset < endOffsetOf(log) ||
+  (endOffset === endOffsetOf(log) && endOffset !== tierEnd && (log.extents.at(-1)?.epoch ?? epoch) !== epoch)
+
+const aboveTier = (log: ArchivedLog, { tierEnd = 0 }: DraftCut): ReadonlyArray<Extent> => extentsEndingIn(log, tierEnd)
 
 /** Another replica may be less compacted, and have records whose tombstone or abort the later extents no longer show. */
-const hasSameBatches = (log: ArchivedLog, copy: ArchivedLog, { compacted }: LogCut): boolean => {
-  const old = log.extents.filter(({ endOffset }) => endOffset > copy.startOffset && endOffset <= endOffsetOf(copy))
+const hasSameBatches = (log: ArchivedLog, copy: ArchivedLog, { compacted }: DraftCut): boolean => {
+  const old = extentsEndingIn(log, copy.startOffset, endOffsetOf(copy))
   if (old[0]?.baseOffset === copy.extents[0]?.baseOffset) return bytesOf(old) === bytesOf(copy.extents)
   return log.source === undefined || log.source === compacted?.source
 }
@@ -70,7 +83,7 @@ export class Draft {
   readonly #changed = new Map<string, ArchivedLog>()
   /** For each log, either one rewrite of the whole, or rewrites of separate parts. */
   readonly #rewrites = new Map<string, Array<Rewrite>>()
-  #cuts: ReadonlyMap<string, LogCut> = new Map()
+  #cuts: ReadonlyMap<string, DraftCut> = new Map()
   /** The logs that cannot be uploaded any further in this round. */
   readonly obstacles = new Map<string, Obstacle>()
 
@@ -90,7 +103,7 @@ export class Draft {
   }
 
   /** Starts a round. `lostPacks` are the packs that the store no longer has. */
-  begin(cuts: ReadonlyArray<LogCut>, topicIds: ReadonlySet<string>, lostPacks: ReadonlySet<string>): void {
+  begin(cuts: ReadonlyArray<DraftCut>, topicIds: ReadonlySet<string>, lostPacks: ReadonlySet<string>): void {
     this.#cuts = new Map(cuts.map((cut) => [logKey(cut), cut]))
     this.obstacles.clear()
     for (const [key, { topicId }] of this.#changed) if (!topicIds.has(topicId)) this.#changed.delete(key)
@@ -103,7 +116,7 @@ export class Draft {
         rewrite.copy = startingAt(rewrite.copy, cut.startOffset)
         if (hasDiverged(rewrite.copy, cut)) this.#rewrites.delete(key)
       }
-      const isLost = lostPacks.size > 0 && log.extents.some(({ pack }) => lostPacks.has(pack))
+      const isLost = lostPacks.size > 0 && aboveTier(log, cut).some(({ pack }) => lostPacks.has(pack))
       if (this.#required(key) === undefined && (isLost || hasDiverged(log, cut))) this.#copyAgain(cut, true)
       if (this.#rewrites.has(key)) this.#finishRewrites(cut)
     }
@@ -126,10 +139,20 @@ export class Draft {
 
   /** Returns the uploads that only make the archive smaller. */
   optionalTasks(): ReadonlyArray<UploadTask> {
-    return [...this.#rewrites].flatMap(([key, rewrites]) => {
+    const tasks = [...this.#rewrites].flatMap(([key, rewrites]) => {
       const cut = this.#cuts.get(key)!
       return this.isCurrent(cut) ? rewrites.map((rewrite) => this.#task(cut, rewrite)) : []
     })
+    let reads = 0
+    return tasks.filter(({ range: { stored } }) => {
+      reads += stored?.length ?? 0
+      return stored === undefined || reads <= STORED_READS_MAX
+    })
+  }
+
+  /** Call this before the log's tier grows to `offset`. */
+  cancelRewritesBelow(name: LogName, offset: number): void {
+    this.#keepRewrites(logKey(name), ({ isStored, copy }) => isStored || copy.startOffset >= offset)
   }
 
   planRewrites(sequence: number): void {
@@ -142,13 +165,15 @@ export class Draft {
     for (const cut of cuts) {
       if (this.#rewrites.has(logKey(cut)) || !this.isCurrent(cut)) continue
       const log = this.#log(cut)
-      const ranges = planMerges(log.extents, sparse).slice(0, MERGES_PER_LOG_MAX)
+      const mayJoin = tierJoins(cut.tierEnd, cut.tiered?.retentionMs)
+      const ranges = planMerges(log.extents, sparse, mayJoin).slice(0, MERGES_PER_LOG_MAX)
       const merges = ranges.map(({ baseOffset, endOffset }) => ({
         copy: { ...log, startOffset: Math.max(baseOffset, log.startOffset), extents: [] },
         endOffset,
-        isMerge: true
+        isMerge: true,
+ isStored: endOffset <= (cut.tierEnd ?? 0)
       }))
-      if (cut.compacted && bytesOf(log.extents) > 2 * cut.compacted.bytes + SLACK_BYTES) this.#copyAgain(cut, false)
+      if (cut.compacted && bytesOf(aboveTier(log, cut)) > 2 * cut.compacted.bytes + SLACK_BYTES) this.#copyAgain(cut, false)
       else if (merges.length > 0) planned.set(logKey(cut), merges)
     }
     const share = Math.max(MERGES_PER_LOG_MIN, MERGES_MAX / planned.size)
@@ -168,6 +193,7 @@ export class Draft {
     const isRequired = rewrite?.endOffset === undefined
     if (obstacle !== undefined) this.obstacles.set(key, obstacle)
     if (obstacle === "diverged" || obstacle === "compacted") this.#copyAgain(cut, isRequired)
+    else if (obstacle !== undefined && rewrite?.isStored) this.#keepRewrites(key, (other) => other !== rewrite)
     else if (obstacle !== undefined && !isRequired) this.#rewrites.delete(key)
     if (this.#rewrites.has(key)) this.#finishRewrites(cut)
   }
@@ -196,7 +222,8 @@ export class Draft {
         while (at < known.length && known[at]!.endOffset < extent.endOffset) at++
         return known[at] !== extent
       })
-      return { ...log, extents, ...(extents.length === log.extents.length && { replaces: true }) }
+      const isShorter = endOffsetOf(log) < (known.at(-1)?.endOffset ?? 0)
+      return isShorter || extents.length === log.extents.length ? { ...log, replaces: true } : { ...log, extents }
     })
     let packsFrom = sequence + 1
     for (const { copy } of [...this.#rewrites.values()].flat())
@@ -218,16 +245,30 @@ export class Draft {
     return this.#rewrites.get(key)?.find(({ endOffset }) => endOffset === undefined)
   }
 
-  /** An optional copy has a fixed end. Compaction waits for it, and it may be slower than the log's producers. */
-  #copyAgain({ topicId, partition, startOffset }: LogCut, isRequired: boolean): void {
-    const copy = { topicId, partition, startOffset, extents: [] }
-    this.#rewrites.set(logKey(copy), [isRequired ? { copy } : { copy, endOffset: endOffsetOf(this.#log(copy)) }])
+  #keepRewrites(key: string, isKept: (rewrite: Rewrite) => boolean): void {
+    const kept = this.#rewrites.get(key)?.filter(isKept) ?? []
+    if (kept.length === 0) this.#rewrites.delete(key)
+    else this.#rewrites.set(key, kept)
   }
 
-  #task(cut: LogCut, rewrite: Rewrite | undefined): UploadTask {
+  /** An optional copy has a fixed end. Compaction waits for it, and it may be slower than the log's producers. */
+  #copyAgain({ topicId, partition, startOffset, tierEnd = 0, compacted }: DraftCut, isRequired: boolean): void {
+    const log = this.#log({ topicId, partition })
+    const extents = extentsEndingIn(log, 0, tierEnd)
+    const kept = extents.length > 0 && { startOffset: log.startOffset, ...(compacted && { source: compacted.source }) }
+    const copy = { topicId, partition, startOffset, extents, ...kept }
+    this.#rewrites.set(logKey(copy), [isRequired ? { copy } : { copy, endOffset: endOffsetOf(log) }])
+  }
+
+  #task(cut: DraftCut, rewrite: Rewrite | undefined): UploadTask {
     const { topicId, partition, leaderEpoch, compacted } = cut
     const copy = rewrite?.copy ?? this.#log(cut)
     const baseOffset = endOffsetOf(copy)
+    if (rewrite?.isStored) {
+      const stored = extentsEndingIn(this.#log(cut), baseOffset, rewrite.endOffset).slice(0, STORED_READS_MAX)
+      const { endOffset } = stored.at(-1)!
+      return { cut, rewrite, range: { topicId, partition, leaderEpoch, baseOffset, endOffset, stored } }
+    }
     const isPart = rewrite?.isMerge === true
     const last = copy.extents.at(-1) ?? (isPart ? extentEndingAt(this.#log(cut), baseOffset) : undefined)
     // Batches from before a compaction and from after it do not add up: a key could lose its tombstone.
@@ -238,21 +279,22 @@ export class Draft {
       leaderEpoch,
       baseOffset,
       endOffset: rewrite?.endOffset ?? cut.endOffset,
-      ...(rewrite && { verifies: true }),
+      ...((rewrite || cut.tiered) && { verifies: true }),
       ...(last && { previous: { epoch: last.epoch, open: last.open ?? [] } }),
       ...(compacted && { source: hasOneSource ? compacted.source : "" })
     }
     return { cut, range, rewrite }
   }
 
-  #finishRewrites(cut: LogCut): void {
+  #finishRewrites(cut: DraftCut): void {
     const key = logKey(cut)
     const unfinished: Array<Rewrite> = []
     for (const rewrite of this.#rewrites.get(key) ?? []) {
-      const { copy, endOffset, isMerge } = rewrite
+      const { copy, endOffset, isMerge, isStored } = rewrite
       const log = this.#log(cut, key)
       if (endOffsetOf(copy) < (endOffset ?? cut.endOffset)) unfinished.push(rewrite)
       else if (endOffset === undefined) this.#changed.set(key, copy)
+      else if (isStored) this.#changed.set(key, extended(log, copy.extents))
       else if (isMerge && !hasSameBatches(log, copy, cut)) return void this.#copyAgain(cut, false)
       else this.#changed.set(key, extended(copy.source ? { ...log, source: copy.source } : log, copy.extents))
     }

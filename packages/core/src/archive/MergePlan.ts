@@ -12,6 +12,7 @@ const TINY_BYTES = 1024
 const MERGED_MIN = 4
 /** A pack's other extents get this many entries to expire or to be merged. */
 const PACK_AGE_MIN = 512
+const PERIODS_PER_RETENTION = 8
 
 export interface OffsetRange {
   readonly baseOffset: number
@@ -27,14 +28,23 @@ export const sparsePacks = (logs: ReadonlyArray<ArchivedLog>, sequence: number):
   return new Set([...lacking].flatMap(([pack, bytes]) => (bytes > 0 && isOld(pack) ? [pack] : [])))
 }
 
+/** A tier must end where an extent does. It also expires an extent at a time, so merges must not keep records young. */
+export const tierJoins = (tierEnd: number | undefined, retentionMs: number = -1) => {
+  const periodOf = ({ maxTimestamp }: Extent): number =>
+    retentionMs > 0 ? Math.floor((PERIODS_PER_RETENTION * maxTimestamp) / retentionMs) : 0
+  return (older: Extent, newer: Extent): boolean => older.endOffset !== tierEnd && periodOf(older) === periodOf(newer)
+}
+
 /** An extent joins the newer ones only if they have half its size, so a byte is rewritten a logarithmic number of times. */
-export const planMerges = (extents: ReadonlyArray<Extent>, sparse: ReadonlySet<string>): ReadonlyArray<OffsetRange> => {
+export const planMerges = (extents: ReadonlyArray<Extent>, sparse: ReadonlySet<string>, mayJoin: (older: Extent, newer: Extent) => boolean = () => true): ReadonlyArray<OffsetRange> => {
   const ranges: Array<OffsetRange> = []
   for (let end = extents.length; end > 0; ) {
     let first = end - 1
     let { bytes } = extents[first]!
     const isSmall = bytes < LARGE_BYTES
-    while (isSmall && first > 0 && extents[first - 1]!.bytes < Math.min(LARGE_BYTES, 2 * bytes + TINY_BYTES))
+    const joins = (older: Extent): boolean =>
+      older.bytes < Math.min(LARGE_BYTES, 2 * bytes + TINY_BYTES) && mayJoin(older, extents[first]!)
+    while (isSmall && first > 0 && joins(extents[first - 1]!))
       bytes += extents[--first]!.bytes
     if (end - first >= MERGED_MIN || extents.slice(first, end).some(({ pack }) => sparse.has(pack)))
       ranges.push({ baseOffset: extents[first]!.baseOffset, endOffset: extents[end - 1]!.endOffset })

@@ -16,7 +16,7 @@ export const packsOf = (logs: ReadonlyArray<ArchivedLog>, packs = new Map<string
 }
 
 /** Removes the packs that the store has. Most stored packs belong only to older points, so the listing skips ahead. */
-const dropStored = Effect.fnUntraced(function* (
+export const dropStored = Effect.fnUntraced(function* (
   store: ObjectStore,
   timeline: string,
   packs: Map<string, number>

@@ -1,5 +1,7 @@
 /** The archiver's calls to the nodes of its cluster, including its own. */
 
+import type { DraftCut } from "@chronik-effect/core/archive/Draft.ts"
+import { hasRecords, tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { LogCut, RoundReport, Upload, Uploaded, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -25,7 +27,7 @@ export interface Cut {
   /** The metadata just after the cut. */
   readonly image: MetadataImage
   /** The logs whose leader has responded, without `__transaction_state`. */
-  readonly logs: ReadonlyArray<LogCut>
+  readonly logs: ReadonlyArray<DraftCut>
   /** Every log that the point should have. */
   readonly names: ReadonlyArray<LogName>
   readonly committing: ReadonlySet<number>
@@ -126,6 +128,14 @@ export class Nodes {
   }
 }
 
+/** Whatever a leader reports, only the metadata can remove records from a tier. */
+const withTier = (log: LogCut, image: MetadataImage): ReadonlyArray<DraftCut> => {
+  const tier = tierOf(image, log.topicId, log.partition)
+  if (tier === undefined || !hasRecords(tier)) return [log]
+  if (log.endOffset < tier.endOffset) return []
+  return [{ ...log, startOffset: Math.min(log.startOffset, tier.startOffset), tierEnd: tier.endOffset }]
+}
+
 /** A deposed leader may not know that it is, so `image` decides. A log that is newer than `before` is left out. */
 const cutOf = (before: MetadataImage, reported: ReadonlyArray<LogCut>, image: MetadataImage): Cut => {
   const fromLeaders = reported.filter(({ topicId, partition, leader, leaderEpoch, isImporting }) => {
@@ -144,7 +154,7 @@ const cutOf = (before: MetadataImage, reported: ReadonlyArray<LogCut>, image: Me
   const isWhole = coordinators.length === names.filter(isCoordinator).length
   return {
     image,
-    logs: fromLeaders.filter((log) => !isCoordinator(log)),
+    logs: fromLeaders.flatMap((log) => (isCoordinator(log) ? [] : withTier(log, image))),
     names: names.filter((name) => !isCoordinator(name)),
     committing: new Set(coordinators.flatMap(({ committing = [] }) => committing)),
     transactionSteps: isWhole ? coordinators.reduce((sum, { endOffset }) => sum + endOffset, 0) : undefined

@@ -12,7 +12,7 @@ import type { ObjectStore } from "../client/objects/ObjectStore.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 
 const PREFIX = "archive/"
-const METADATA_TIMEOUT_MS = 10_000
+export const METADATA_TIMEOUT_MS = 10_000
 
 /** The value of the metadata variable `archive/<timeline>`. */
 export interface Ownership {
@@ -43,6 +43,11 @@ export const currentImage = ({ shared, image }: MetadataStore["Service"]): Effec
     isCurrent && shared?.log.leads() !== false ? Effect.succeed(image()) : Effect.fail(new Unconfirmed())
   )
 
+export const variableOf = (ownership: Ownership): { readonly name: string; readonly value: string } => ({
+  name: PREFIX + ownership.timeline,
+  value: JSON.stringify(ownership)
+})
+
 export const isInImage = (ownership: Ownership, { variables }: MetadataImage): boolean =>
   variables.get(PREFIX + ownership.timeline) === JSON.stringify(ownership)
 
@@ -69,12 +74,7 @@ export const commitOwnership = Effect.fnUntraced(function* (
     return yield* new ArchiveError({ reason: "rejected", message })
   }
   const expected = before === undefined ? null : JSON.stringify(before)
-  const command = {
-    _tag: "CompareAndSet",
-    name: PREFIX + next.timeline,
-    expected,
-    value: JSON.stringify(next)
-  } as const
+  const command = { _tag: "CompareAndSet", ...variableOf(next), expected } as const
   const result = yield* Effect.mapError(metadata.propose(command, METADATA_TIMEOUT_MS), () => new Unconfirmed())
   return result._tag === "Applied" ? next : yield* new Unconfirmed()
 })

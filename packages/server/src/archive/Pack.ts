@@ -1,4 +1,6 @@
 /** Collects the batches of many logs in one buffer. They are copied, so that a slow store pins no memory of the log. */
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import type { StoreError } from "../client/objects/ObjectStore.ts"
 import type { Obstacle, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import { ExtentScan } from "@chronik-effect/core/archive/ExtentScan.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
@@ -70,6 +72,40 @@ export class Pack {
       yield* Effect.yieldNow
     }
     return rest
+  }
+
+  /** Like `add`, for a range with `stored` extents. `read` returns undefined for one that is lost or damaged. */
+  *addStored(
+    read: (extent: Extent) => Effect.Effect<Uint8Array | undefined, StoreError>,
+    range: UploadRange,
+    index: number
+  ): Effect.fn.Return<UploadRange | Obstacle, StoreError> {
+    const [position, stored] = [this.#length, [...range.stored!]]
+    const taken: Array<Extent> = []
+    let bytes = 0
+    while (stored.length > 0 && position + bytes < this.#fullBytes) {
+      bytes += stored[0]!.bytes
+      taken.push(stored.shift()!)
+    }
+    // Only the first batch of an extent may overlap the batches before it.
+    const slices = (yield* Effect.forEach(taken, read, { concurrency: 16 })).filter(
+      (one, i): one is Uint8Array => one !== undefined && (i === 0 || RecordBatch.baseOffset(one, 0) === taken[i]!.baseOffset)
+    )
+    if (slices.length < taken.length) return "unreadable"
+    this.#append(slices, bytes)
+    this.crc32c = crc32c(this.#buffer, position, this.#length, this.crc32c)
+    const aborted = taken.flatMap((one) => one.aborted ?? [])
+    const last = taken.at(-1)!
+    this.#extents.set(index, {
+      ...last,
+      baseOffset: range.baseOffset,
+      maxTimestamp: Math.max(...taken.map((one) => one.maxTimestamp)),
+      position,
+      bytes,
+      crc32c: crc32c(this.#buffer, position, this.#length),
+      ...(aborted.length > 0 && { aborted })
+    })
+    return { ...range, baseOffset: last.endOffset, stored }
   }
 
   #append(slices: ReadonlyArray<Uint8Array>, bytes: number): void {

@@ -1,4 +1,5 @@
 /** A node's part in the archiver's rounds: it reports its logs, and learns how far they are archived. */
+import { offloadOffsetOf } from "../storage/cleaning/Retention.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { CutStep, LogCut, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
 import { logKey } from "@chronik-effect/core/archive/Catalog.ts"
@@ -53,6 +54,8 @@ export class Participant {
   #cut: OpenCut | undefined
   /** By log id, how far each compacted log is archived at least. */
   #archivedEnds = new Map<number, number>()
+  /** For each tiered log that this node led at the last poll, the offset below which it need not be on disk. */
+  readonly #offloadOffsets = new Map<Partition, number>()
   #progressMs: number
 
   constructor(parts: ParticipantParts) {
@@ -65,10 +68,14 @@ export class Participant {
   poll(round: string): number {
     const ends = new Map<number, number>()
     let sum = 0
+    this.#offloadOffsets.clear()
     for (const partition of this.#parts.partitions.all()) {
       if (partition.settings.compacts) ends.set(partition.logId, partition.highWatermark)
       if (partition.leads) sum += partition.logStartOffset + partition.highWatermark
+      if (partition.settings.isTiered && isServing(partition, partition.leaderEpoch))
+        this.#offloadOffsets.set(partition, offloadOffsetOf(partition.store))
     }
+    for (const offset of this.#offloadOffsets.values()) sum += offset
     this.#poll = { round, atMs: this.#parts.nowMs(), ends }
     return sum
   }
@@ -109,6 +116,18 @@ export class Participant {
     if (outcome !== "failed") this.#progressMs = this.#parts.nowMs()
     if (outcome === "complete") this.completeMs = this.#poll.atMs - report.pollMs
     if (outcome === "complete" || outcome === "point") this.#archivedEnds = this.#poll.ends
+    if (outcome !== "failed") this.trim()
+  }
+
+  /** Deletes the local records that the metadata has deleted, and those in a tier that the local retention lets go. */
+  trim(): void {
+    for (const log of this.#parts.partitions.all()) {
+      const { tier } = log
+      if (tier === undefined || !isServing(log, log.leaderEpoch)) continue
+      const offloaded = Math.min(this.#offloadOffsets.get(log) ?? 0, tier.endOffset)
+      const offset = Math.min(Math.max(tier.startOffset, offloaded), log.highWatermark)
+      if (offset > log.localStartOffset) log.store.listener.startAt(offset)
+    }
   }
 
   /** Returns the offset that compaction should not pass. Passing it costs a new copy of the log, but loses nothing. */
@@ -136,6 +155,8 @@ export class Participant {
     const { topicId, partition, leaderEpoch, logStartOffset: startOffset, store } = log
     const applied = log.topic === TRANSACTIONS_TOPIC ? this.#parts.markers.applied.get(partition) : undefined
     const endOffset = applied?.endOffset ?? log.highWatermark
+    const offloadOffset = this.#offloadOffsets.get(log)
+    const { retentionMs } = log.settings
     return {
       topicId,
       partition,
@@ -145,6 +166,7 @@ export class Participant {
       endOffset,
       isImporting: log.settings.importSource !== "",
       epoch: store.epochs.epochAt(endOffset - 1),
+      ...(offloadOffset !== undefined && { tiered: { offloadOffset, stableOffset: log.lastStableOffset, retentionMs } }),
       ...(isCompacted(log) && { compacted: { source: sourceOf(log), bytes: store.sizeBytes } })
     }
   }

@@ -1,4 +1,6 @@
 /** The rounds of one archiver, from the moment that it has opened the journal (docs/internals/archive.md, "A round"). */
+import { coversTier, offload } from "./Offload.ts"
+import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { Obstacle, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
 import { type LogName, logKey, slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
 import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
@@ -75,6 +77,8 @@ export class Rounds {
     if (lost.entries) yield* journal.writeCheckpoint()
     if (this.#isIdle(round, image)) return COMPLETE
     const cut = yield* round.nodes.cut()
+    if (!tiersOf(cut.image).every((tier) => coversTier(journal.timeline.id, journal.catalog, tier)))
+      return yield* new Unconfirmed()
     const topicIds = new Set(cut.names.map(({ topicId }) => topicId))
     const state = withTopics(this.#stateOf(cut.image), topicIds)
     const progress: NewEntry = { kind: "progress", timeMs: this.#parts.wallMs(), state }
@@ -90,6 +94,7 @@ export class Rounds {
     const kind = isConsistent ? "point" : "partial"
     if (draft.hasChanges || journal.seemsReplaced || journal.head?.kind !== kind || !journal.hasState(state))
       yield* journal.append({ ...progress, kind, completeMs: problem === null ? round.startedMs : undefined })
+    yield* offload(this.#parts, journal, cut)
     if (problem !== null) return { outcome: "point", problem }
     for (const pack of lostPacks) lost.packs.delete(pack)
     this.#complete = { image, transactionSteps, fingerprint: round.fingerprint }

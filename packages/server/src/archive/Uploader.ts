@@ -2,7 +2,8 @@
  * A node's uploader: the actor that copies ranges of its logs into packs, and stores them. It keeps nothing between two
  * requests, so after a defect only the current request fails.
  */
-import type { Obstacle, Upload, Uploaded } from "@chronik-effect/core/archive/Calls.ts"
+import { readExtent } from "../client/archive/Documents.ts"
+import type { Obstacle, Upload, Uploaded, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf, packName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { Deferred, Effect, Exit, Fiber } from "effect"
@@ -98,10 +99,8 @@ export class Uploader implements Behavior<UploadMessage> {
       const buffer = this.#buffers[turn]?.deref() ?? new Uint8Array(packBytes + readBytes)
       const pack = new Pack(packName(sequence, randomId()), buffer, packBytes)
       while (index < ranges.length && !pack.isFull) {
-        const range = remaining[index]!
-        const log = this.#partitions.findById(range.topicId, range.partition)
         results[index] ??= { extents: [] }
-        const rest = log === undefined ? "moved" : yield* pack.add(log, range, index)
+        const rest = yield* this.#add(pack, timeline, remaining[index]!, index)
         if (typeof rest === "string") results[index++]!.obstacle = rest
         else if (rest.baseOffset < rest.endOffset) remaining[index] = rest
         else index++
@@ -118,6 +117,16 @@ export class Uploader implements Behavior<UploadMessage> {
       )
     }
     for (const stored of storing) yield* stored
+  }
+
+  *#add(pack: Pack, timeline: string, range: UploadRange, index: number): Effect.fn.Return<UploadRange | Obstacle, StoreError> {
+    const read = (extent: Extent) =>
+      Effect.catchTag(readExtent(this.#store, timeline, extent), "ArchiveError", ({ message }) =>
+        Effect.as(Effect.logWarning(message), undefined)
+      )
+    if (range.stored !== undefined) return yield* pack.addStored(read, range, index)
+    const log = this.#partitions.findById(range.topicId, range.partition)
+    return log === undefined ? "moved" : yield* pack.add(log, range, index)
   }
 
   /** Equal settings prove nothing: the same path may be another directory on each host. */

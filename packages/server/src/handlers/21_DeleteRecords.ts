@@ -12,6 +12,7 @@
  * - Every error comes with a low watermark of -1.
  * @see KIP-107
  */
+import { deleteFromTier } from "../replication/TierStart.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DeleteRecordsApi,
@@ -19,7 +20,7 @@ import {
   type DeleteRecordsResponse
 } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { Effect } from "effect"
-import { PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
+import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Handler } from "./Handler.ts"
@@ -32,6 +33,7 @@ const NO_WATERMARK = -1
 
 export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
+  const metadata = yield* MetadataStore
   const handler: Handler<DeleteRecordsRequest, DeleteRecordsResponse> = {
     api: DeleteRecordsApi,
     handle: ({ topics, timeoutMs }) =>
@@ -40,7 +42,7 @@ export const make = Effect.gen(function* () {
         ([name, requested]) =>
           Effect.forEach(
             requested.values(),
-            (one) => deleteFrom(partitions.serving(name, one.partitionIndex), one, timeoutMs),
+            (one) => deleteFrom(metadata, partitions.serving(name, one.partitionIndex), one, timeoutMs),
             {
               concurrency: "unbounded"
             }
@@ -78,6 +80,7 @@ const rejectionOf = (partition: Partition, offset: number): ErrorCode => {
 }
 
 const deleteFrom = (
+  metadata: MetadataStore["Service"],
   partition: Partition | ErrorCode,
   requested: RequestedPartition,
   timeoutMs: number
@@ -86,20 +89,22 @@ const deleteFrom = (
   const rejection = rejectionOf(partition, requested.offset)
   if (rejection !== ErrorCode.NONE) return Effect.succeed(rejected(requested, rejection))
   const offset = requested.offset === HIGH_WATERMARK ? partition.highWatermark : requested.offset
-  return partition.deleteRecords(offset).pipe(
+  // Use the default timeout if the request's is 0, because the request must still wait for its fsync. In Kafka the
+  // timeout covers only the wait for followers.
+  const duration = timeoutMs > 0 ? timeoutMs : PROPOSE_TIMEOUT_MS
+  const fromTier = deleteFromTier(metadata, partition, offset, duration)
+  return fromTier.pipe(
+    Effect.andThen(() => partition.deleteRecords(offset)),
+    // The topic may have become tiered meanwhile.
+    Effect.andThen(fromTier),
     Effect.map(
-      (lowWatermark): Response => ({
+      (): Response => ({
         partitionIndex: requested.partitionIndex,
-        lowWatermark,
+        lowWatermark: partition.logStartOffset,
         errorCode: ErrorCode.NONE
       })
     ),
-    Effect.timeoutOrElse({
-      // Use the default timeout if the request's is 0, because the request must still wait for its fsync. In Kafka the
-      // timeout covers only the wait for followers.
-      duration: timeoutMs > 0 ? timeoutMs : PROPOSE_TIMEOUT_MS,
-      orElse: () => Effect.succeed(rejected(requested, ErrorCode.REQUEST_TIMED_OUT))
-    }),
+    Effect.timeoutOrElse({ duration, orElse: () => Effect.succeed(rejected(requested, ErrorCode.REQUEST_TIMED_OUT)) }),
     Effect.catchTag("AppendFailed", ({ errorCode }) => Effect.succeed(rejected(requested, errorCode)))
   )
 }

@@ -22,20 +22,27 @@ import { watchClockJumps } from "../../actor/WallClock.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
-import { onAgeClock, withoutJumps } from "./Ages.ts"
+import { ageClockMillis, onAgeClock, withoutJumps } from "./Ages.ts"
 
 export interface RetentionOptions {
   /** `log.retention.check.interval.ms`. */
   readonly checkIntervalMs: number
 }
 
+/** One round for the tiered logs. `plan` returns a log's new start, given the segments before its local ones. */
+export type TierRetention = (
+  plan: (store: PartitionStore, startOffset: number, older: ReadonlyArray<RetentionSegment>) => number
+) => Effect.Effect<void>
+
 export class Retention extends Context.Service<
   Retention,
   {
-    /** Runs one round over all partitions now. Returns the number whose log start offset moved. */
+    /** Runs one round over all partitions now. Returns the number of untiered ones whose log start offset moved. */
     readonly round: Effect.Effect<number>
     /** Makes the next periodic round skip a topic, if that round begins within `UNDO_MS`. */
     readonly postpone: (topicId: string) => void
+    /** Until this is called, tiered logs keep all their records. */
+    readonly delegate: (tiered: TierRetention) => void
   }
 >()("chronik/Retention") {}
 
@@ -50,6 +57,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   /** When each topic was postponed, on the monotonic clock. Every periodic round removes the expired entries. */
   const postponed = new Map<string, bigint>()
   let warnedJumpMs = 0
+  let retainTiered: TierRetention = () => Effect.void
   const roundWithout = Effect.fnUntraced(function* (skipped: Pick<ReadonlySet<string>, "has">) {
     let moved = 0
     let seen = 0
@@ -65,6 +73,9 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       }
       if (++seen % STORES_PER_TICK === 0) yield* Effect.yieldNow
     }
+    yield* retainTiered((store, start, older) =>
+      skipped.has(store.identity.topicId) ? start : plannedStart(store, stores.context.nowMillis(), observeJumps(), start, older)
+    )
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
   }, Effect.withSpan("log retention"))
@@ -81,6 +92,9 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   )
   return Retention.of({
     round: roundWithout(new Set()),
+    delegate: (tiered) => {
+ retainTiered = tiered
+ },
     postpone: (topicId) => void postponed.set(topicId, clock.monotonicTimeNanosUnsafe())
   })
 })
@@ -101,7 +115,7 @@ const isSpared = (store: PartitionStore, nowMillis: number, jumps: ClockJumps): 
   hasLimits(store) &&
   plannedStart(store, nowMillis) > plannedStart(store, nowMillis, jumps)
 
-const hasLimits = (store: PartitionStore): boolean => {
+export const hasLimits = (store: PartitionStore): boolean => {
   const { deletes, retentionMs, retentionBytes } = store.identity.settings()
   return deletes && (retentionMs >= 0 || retentionBytes >= 0)
 }
@@ -112,7 +126,7 @@ export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?:
   const { listener } = store
   listener.expireProducers(nowMillis)
   if (store.manifest.awaitsSnapshot) store.saveProducers()
-  if (!hasLimits(store)) return false
+  if (!hasLimits(store) || store.identity.settings().isTiered) return false
   const start = plannedStart(store, nowMillis, jumps)
   if (start <= store.logStartOffset) return false
   if (costlyAssertions) assert(start <= listener.highWatermark(), "retention must delete only committed records")
@@ -120,14 +134,22 @@ export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?:
   return true
 }
 
-const plannedStart = (store: PartitionStore, nowMillis: number, jumps?: ClockJumps): number =>
+const plannedStart = (store: PartitionStore, nowMillis: number, jumps?: ClockJumps, startOffset: number = store.logStartOffset, older: ReadonlyArray<RetentionSegment> = []): number =>
   planRetention(
-    retentionSegments(store).map((one) => withoutJumps(one, jumps)),
-    store.logStartOffset,
+    older.concat(retentionSegments(store)).map((one) => withoutJumps(one, jumps)),
+    startOffset,
     Math.min(store.listener.highWatermark(), store.logEndOffset),
     store.identity.settings(),
     nowMillis + store.context.skipped.totalMs()
   )
+
+/** Returns the offset below which a tiered log need not be on disk. A wrong clock loses nothing here. */
+export const offloadOffsetOf = (store: PartitionStore): number => {
+  const { localRetentionMs: retentionMs, localRetentionBytes: retentionBytes } = store.identity.settings()
+  const endOffset = Math.min(store.listener.lastStableOffset(), store.logEndOffset)
+  const limits = { retentionMs, retentionBytes }
+  return planRetention(retentionSegments(store), store.logStartOffset, endOffset, limits, ageClockMillis(store.context))
+}
 
 /** A file that compaction has reduced to a filler has no age of its own, and expires with the segment after it. */
 const retentionSegments = (store: PartitionStore): ReadonlyArray<RetentionSegment> => {
