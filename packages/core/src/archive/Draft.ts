@@ -171,9 +171,10 @@ export class Draft {
         copy: { ...log, startOffset: Math.max(baseOffset, log.startOffset), extents: [] },
         endOffset,
         isMerge: true,
- isStored: endOffset <= (cut.tierEnd ?? 0)
+        isStored: endOffset <= (cut.tierEnd ?? 0)
       }))
-      if (cut.compacted && bytesOf(aboveTier(log, cut)) > 2 * cut.compacted.bytes + SLACK_BYTES) this.#copyAgain(cut, false)
+      if (cut.compacted && bytesOf(aboveTier(log, cut)) > 2 * cut.compacted.bytes + SLACK_BYTES)
+        this.#copyAgain(cut, false)
       else if (merges.length > 0) planned.set(logKey(cut), merges)
     }
     const share = Math.max(MERGES_PER_LOG_MIN, MERGES_MAX / planned.size)

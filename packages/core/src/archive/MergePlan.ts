@@ -36,7 +36,11 @@ export const tierJoins = (tierEnd: number | undefined, retentionMs: number = -1)
 }
 
 /** An extent joins the newer ones only if they have half its size, so a byte is rewritten a logarithmic number of times. */
-export const planMerges = (extents: ReadonlyArray<Extent>, sparse: ReadonlySet<string>, mayJoin: (older: Extent, newer: Extent) => boolean = () => true): ReadonlyArray<OffsetRange> => {
+export const planMerges = (
+  extents: ReadonlyArray<Extent>,
+  sparse: ReadonlySet<string>,
+  mayJoin: (older: Extent, newer: Extent) => boolean = () => true
+): ReadonlyArray<OffsetRange> => {
   const ranges: Array<OffsetRange> = []
   for (let end = extents.length; end > 0; ) {
     let first = end - 1
@@ -44,8 +48,7 @@ export const planMerges = (extents: ReadonlyArray<Extent>, sparse: ReadonlySet<s
     const isSmall = bytes < LARGE_BYTES
     const joins = (older: Extent): boolean =>
       older.bytes < Math.min(LARGE_BYTES, 2 * bytes + TINY_BYTES) && mayJoin(older, extents[first]!)
-    while (isSmall && first > 0 && joins(extents[first - 1]!))
-      bytes += extents[--first]!.bytes
+    while (isSmall && first > 0 && joins(extents[first - 1]!)) bytes += extents[--first]!.bytes
     if (end - first >= MERGED_MIN || extents.slice(first, end).some(({ pack }) => sparse.has(pack)))
       ranges.push({ baseOffset: extents[first]!.baseOffset, endOffset: extents[end - 1]!.endOffset })
     end = first

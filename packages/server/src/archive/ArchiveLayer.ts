@@ -18,7 +18,9 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { type CallHandler, PeerRpc } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { TieredLogs } from "../replication/TieredLogs.ts"
 import { LogCleaner } from "../storage/cleaning/LogCleaner.ts"
+import { Retention } from "../storage/cleaning/Retention.ts"
 import { Archive, type ArchiveService } from "./Archive.ts"
 import { Archiver, type ArchiverMessage } from "./Archiver.ts"
 import { audit } from "./Audit.ts"
@@ -27,6 +29,7 @@ import { ownershipsOf, Unconfirmed } from "./Ownership.ts"
 import { Participant } from "./Participant.ts"
 import type { ArchiverParts } from "./Rounds.ts"
 import { sweep } from "./Sweeper.ts"
+import { tierRetention } from "./TierRetention.ts"
 import { Tuning } from "./Tuning.ts"
 import { Uploader } from "./Uploader.ts"
 
@@ -152,6 +155,18 @@ const statusOf = (
   }
 }
 
+const connectStorage = Effect.fnUntraced(function* (participant: Participant, tiered: TieredLogs) {
+  const [metadata, cleaner, retention] = [yield* MetadataStore, yield* LogCleaner, yield* Retention]
+  cleaner.limitTo(participant.compactionLimit)
+  retention.delegate(tierRetention(yield* Partitions, metadata, tiered))
+  let { variables } = metadata.image()
+  const unsubscribe = metadata.subscribe((_, image) => {
+    if (image.variables !== variables) participant.trim()
+    variables = image.variables
+  })
+  yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
+})
+
 const make = Effect.fnUntraced(function* (location: string, replacement: ObjectStore | undefined) {
   const { nodeId, broker } = yield* NodeConfig
   const metadata = yield* MetadataStore
@@ -177,8 +192,7 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
     nowMs: parts.nowMs
   })
   yield* Effect.addFinalizer(() => Effect.sync(() => participant.release()))
-  const cleaner = yield* LogCleaner
-  cleaner.limitTo(participant.compactionLimit)
+  yield* connectStorage(participant, yield* TieredLogs)
   const status = statusOf(parts, participant)
   const { call, inFlight } = yield* startActors(parts, participant)
   const sync = (audits: boolean) =>

@@ -1,11 +1,11 @@
 /** The archiver's calls to the nodes of its cluster, including its own. */
 
-import type { DraftCut } from "@chronik-effect/core/archive/Draft.ts"
-import { hasRecords, tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { LogCut, RoundReport, Upload, Uploaded, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
+import type { DraftCut } from "@chronik-effect/core/archive/Draft.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { hasRecords, tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { CallTag, PayloadOf, PeerUnavailable, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Effect } from "effect"
 import { TRANSACTIONS_TOPIC } from "../coordinator/TransactionCoordinator.ts"

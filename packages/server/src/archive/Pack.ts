@@ -1,11 +1,12 @@
 /** Collects the batches of many logs in one buffer. They are copied, so that a slow store pins no memory of the log. */
-import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import type { StoreError } from "../client/objects/ObjectStore.ts"
+
 import type { Obstacle, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import { ExtentScan } from "@chronik-effect/core/archive/ExtentScan.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
+import type { StoreError } from "../client/objects/ObjectStore.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { readRange } from "./LedLog.ts"
 
@@ -89,7 +90,8 @@ export class Pack {
     }
     // Only the first batch of an extent may overlap the batches before it.
     const slices = (yield* Effect.forEach(taken, read, { concurrency: 16 })).filter(
-      (one, i): one is Uint8Array => one !== undefined && (i === 0 || RecordBatch.baseOffset(one, 0) === taken[i]!.baseOffset)
+      (one, i): one is Uint8Array =>
+        one !== undefined && (i === 0 || RecordBatch.baseOffset(one, 0) === taken[i]!.baseOffset)
     )
     if (slices.length < taken.length) return "unreadable"
     this.#append(slices, bytes)

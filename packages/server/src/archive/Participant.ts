@@ -1,5 +1,5 @@
 /** A node's part in the archiver's rounds: it reports its logs, and learns how far they are archived. */
-import { offloadOffsetOf } from "../storage/cleaning/Retention.ts"
+
 import { REDRIVE_PREFIX } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { CutStep, LogCut, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
 import { logKey } from "@chronik-effect/core/archive/Catalog.ts"
@@ -11,6 +11,7 @@ import type { CommittingTransaction, MarkerHold } from "../coordinator/MarkerHol
 import { TRANSACTIONS_TOPIC } from "../coordinator/TransactionCoordinator.ts"
 import type { Partition } from "../replication/Partition.ts"
 import type { Partitions } from "../replication/Partitions.ts"
+import { offloadOffsetOf } from "../storage/cleaning/Retention.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import { isCompacted, isServing, sourceOf } from "./LedLog.ts"
 
@@ -166,7 +167,9 @@ export class Participant {
       endOffset,
       isImporting: log.settings.importSource !== "",
       epoch: store.epochs.epochAt(endOffset - 1),
-      ...(offloadOffset !== undefined && { tiered: { offloadOffset, stableOffset: log.lastStableOffset, retentionMs } }),
+      ...(offloadOffset !== undefined && {
+        tiered: { offloadOffset, stableOffset: log.lastStableOffset, retentionMs }
+      }),
       ...(isCompacted(log) && { compacted: { source: sourceOf(log), bytes: store.sizeBytes } })
     }
   }

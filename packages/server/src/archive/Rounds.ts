@@ -1,14 +1,15 @@
 /** The rounds of one archiver, from the moment that it has opened the journal (docs/internals/archive.md, "A round"). */
-import { coversTier, offload } from "./Offload.ts"
-import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
+
 import type { Obstacle, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
 import { type LogName, logKey, slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
 import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import type { UploadTask } from "@chronik-effect/core/archive/Draft.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect } from "effect"
 import type { JournalError, JournalParts, JournalWriter, NewEntry } from "./JournalWriter.ts"
 import type { Cut, Nodes } from "./Nodes.ts"
+import { coversTier, offload } from "./Offload.ts"
 import { currentImage, isInImage, Unconfirmed } from "./Ownership.ts"
 import type { Tuning } from "./Tuning.ts"
 

@@ -2,13 +2,14 @@
  * A node's uploader: the actor that copies ranges of its logs into packs, and stores them. It keeps nothing between two
  * requests, so after a defect only the current request fails.
  */
-import { readExtent } from "../client/archive/Documents.ts"
+
 import type { Obstacle, Upload, Uploaded, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf, packName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { Deferred, Effect, Exit, Fiber } from "effect"
 import type { Behavior } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
+import { readExtent } from "../client/archive/Documents.ts"
 import { isUrl } from "../client/objects/Location.ts"
 import { type ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
@@ -119,7 +120,12 @@ export class Uploader implements Behavior<UploadMessage> {
     for (const stored of storing) yield* stored
   }
 
-  *#add(pack: Pack, timeline: string, range: UploadRange, index: number): Effect.fn.Return<UploadRange | Obstacle, StoreError> {
+  *#add(
+    pack: Pack,
+    timeline: string,
+    range: UploadRange,
+    index: number
+  ): Effect.fn.Return<UploadRange | Obstacle, StoreError> {
     const read = (extent: Extent) =>
       Effect.catchTag(readExtent(this.#store, timeline, extent), "ArchiveError", ({ message }) =>
         Effect.as(Effect.logWarning(message), undefined)

@@ -12,7 +12,7 @@
  * - Every error comes with a low watermark of -1.
  * @see KIP-107
  */
-import { deleteFromTier } from "../replication/TierStart.ts"
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DeleteRecordsApi,
@@ -23,6 +23,7 @@ import { Effect } from "effect"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { deleteFromTier } from "../replication/TierStart.ts"
 import type { Handler } from "./Handler.ts"
 
 type RequestedPartition = DeleteRecordsRequest["topics"][number]["partitions"][number]

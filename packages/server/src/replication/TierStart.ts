@@ -1,9 +1,10 @@
 /** Deletes records of tiered logs. The metadata comes first, because a local deletion alone means only "offloaded". */
-import { AppendFailed } from "./Append.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+
 import type { TierChange } from "@chronik-effect/core/metadata/Command.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
+import { AppendFailed } from "./Append.ts"
 import type { Partition } from "./Partition.ts"
 
 /** The partitions in one metadata command. */

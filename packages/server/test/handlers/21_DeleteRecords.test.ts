@@ -1,5 +1,6 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { make } from "@chronik-effect/server/handlers/21_DeleteRecords.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { AppendFailed } from "@chronik-effect/server/replication/Append.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
@@ -13,8 +14,17 @@ import { ask } from "./ClusterHarness.ts"
  * else.
  */
 const layerOf = (deleteRecords: Partition["deleteRecords"]) => {
-  const partition = { internal: false, settings: { deletes: true }, highWatermark: 10, deleteRecords }
-  return Layer.succeed(Partitions, Partitions.of({ serving: () => partition } as unknown as Partitions["Service"]))
+  const partition = {
+    internal: false,
+    settings: { deletes: true },
+    logStartOffset: 5,
+    highWatermark: 10,
+    deleteRecords
+  }
+  return Layer.merge(
+    Layer.succeed(MetadataStore, {} as MetadataStore["Service"]),
+    Layer.succeed(Partitions, Partitions.of({ serving: () => partition } as unknown as Partitions["Service"]))
+  )
 }
 
 const cut = (timeoutMs: number) =>

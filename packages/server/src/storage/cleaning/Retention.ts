@@ -74,7 +74,9 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       if (++seen % STORES_PER_TICK === 0) yield* Effect.yieldNow
     }
     yield* retainTiered((store, start, older) =>
-      skipped.has(store.identity.topicId) ? start : plannedStart(store, stores.context.nowMillis(), observeJumps(), start, older)
+      skipped.has(store.identity.topicId)
+        ? start
+        : plannedStart(store, stores.context.nowMillis(), observeJumps(), start, older)
     )
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
@@ -93,8 +95,8 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   return Retention.of({
     round: roundWithout(new Set()),
     delegate: (tiered) => {
- retainTiered = tiered
- },
+      retainTiered = tiered
+    },
     postpone: (topicId) => void postponed.set(topicId, clock.monotonicTimeNanosUnsafe())
   })
 })
@@ -134,7 +136,13 @@ export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?:
   return true
 }
 
-const plannedStart = (store: PartitionStore, nowMillis: number, jumps?: ClockJumps, startOffset: number = store.logStartOffset, older: ReadonlyArray<RetentionSegment> = []): number =>
+const plannedStart = (
+  store: PartitionStore,
+  nowMillis: number,
+  jumps?: ClockJumps,
+  startOffset: number = store.logStartOffset,
+  older: ReadonlyArray<RetentionSegment> = []
+): number =>
   planRetention(
     older.concat(retentionSegments(store)).map((one) => withoutJumps(one, jumps)),
     startOffset,

@@ -1,0 +1,190 @@
+/** When a tiered log's records leave the disk and the archive. The names cite the reports of other brokers' faults. */
+import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
+import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
+import { Context, Effect } from "effect"
+import { describe, expect, test } from "vitest"
+import { createTopic } from "../badinput/Requests.ts"
+import { TransactionClient } from "../badinput/TransactionClient.ts"
+import { archived, keysIn, pointOf, startNode } from "./ArchivingNode.ts"
+import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+
+const run = Effect.runPromise
+const HOUR_MS = 3_600_000
+/** One such record fills a segment. */
+const LARGE = 600_000
+const TIERED = {
+  "remote.storage.enable": "true",
+  "local.retention.bytes": "0",
+  "retention.ms": "-1",
+  "segment.bytes": "1048576"
+}
+
+const setUp = async (configs = {}) => {
+  const store = new MemoryStore()
+  const node = await startNode(store)
+  const topic = await createTopic(node.peer, "orders", { ...TIERED, ...configs })
+  await node.sync()
+  const log = Context.get(node.services, Partitions).find("orders", 0)!
+  return {
+    ...node,
+    store,
+    topic,
+    log,
+    starts: () => ({ log: log.logStartOffset, local: log.localStartOffset }),
+    round: () => run(node.archive.trySync()),
+    retain: () => run(Context.get(node.services, Retention).round),
+    read: () => archived(store, topic),
+    extents: async () => (await pointOf(store)).catalog.log(log).extents,
+    fill: async (values: string, timestamp = Date.now()) => {
+      for (const value of values) await node.write(topic, value.padEnd(LARGE), { timestamp })
+    },
+    configure: async (changes: Record<string, string>) => {
+      const configs = Object.entries(changes).map(([name, value]) => ({ name, value, configOperation: 0 }))
+      const resources = [{ resourceType: 2, resourceName: "orders", configs }]
+      const { responses } = await node.peer.call(IncrementalAlterConfigsApi, 1, { resources })
+      expect(responses[0]!.errorCode).toBe(0)
+    }
+  }
+}
+
+describe("offloading", () => {
+  test.each([
+    [{ "local.retention.bytes": String(2 * LARGE) }, 2],
+    [{ "local.retention.bytes": "-2", "local.retention.ms": String(HOUR_MS) }, 1],
+    [{ "local.retention.bytes": "-2" }, 0],
+    [{ "remote.storage.enable": "false" }, 0]
+  ])("with %o moves the local start to %i, and then makes no request (Redpanda 14484)", async (configs, local) => {
+    await using node = await setUp(configs)
+    await node.fill("a", Date.now() - 2 * HOUR_MS)
+    await node.fill("bcd")
+    await node.sync()
+    expect(node.starts()).toEqual({ log: 0, local })
+    node.store.requests.length = 0
+    await node.sync()
+    expect(node.store.requests.filter(({ operation }) => operation === "put")).toEqual([])
+    expect(await node.read()).toEqual(["0 a", "1 b", "2 c", "3 d"])
+  })
+
+  test.each([
+    ["put", "packs"],
+    ["put", "journal"],
+    ["list", "packs"],
+    ["get", "packs"]
+  ])("deletes nothing while the store forbids a %s of %s", async (forbidden, folder) => {
+    await using node = await setUp()
+    node.store.fault = ({ operation, key }, perform) =>
+      operation === forbidden && key.includes(folder) ? storeFailure("rejected") : perform
+    await node.fill("ab")
+    expect(await node.failedSync()).toContain("(rejected)")
+    await node.retain()
+    expect(node.starts()).toEqual({ log: 0, local: 0 })
+    node.store.fault = undefined
+    await node.sync()
+    expect(node.starts()).toEqual({ log: 0, local: 2 })
+  })
+
+  test("first replaces a lost pack, and keeps the tier below it", async () => {
+    await using node = await setUp({ "local.retention.bytes": String(2 * LARGE) })
+    for (const value of "abc") await node.fill(value).then(node.round)
+    node.store.objects.delete(keysIn(node.store, "packs")[2]!)
+    await node.fill("de").then(node.round)
+    expect(node.starts()).toEqual({ log: 0, local: 1 })
+    await node.round()
+    expect(node.starts()).toEqual({ log: 0, local: 3 })
+    expect(await node.read()).toEqual(["0 a", "1 b", "2 c", "3 d", "4 e"])
+  })
+
+  test("waits for an open transaction in the same extent", async () => {
+    await using node = await setUp()
+    const client = new TransactionClient(node.peer, "teller", 2)
+    await client.initialize()
+    await node.fill("ab")
+    await client.send(node.topic, "open")
+    await node.sync()
+    expect(node.log.tier).toBeUndefined()
+    await client.end(false)
+    await expect.poll(() => node.sync().then(node.starts)).toEqual({ log: 0, local: 4 })
+  })
+
+  test("merges a tier's small extents from the store, with their aborted transactions", async () => {
+    await using node = await setUp()
+    const client = new TransactionClient(node.peer, "teller", 2)
+    await client.initialize()
+    const expected: Array<string> = []
+    for (let i = 0; i < Tuning.defaultValue().mergeInterval; i++) {
+      await client.send(node.topic, `v${i}`)
+      await node.round()
+      await client.end(i % 3 > 0)
+      await node.round()
+      if (i % 3 > 0) expected.push(`${2 * i} v${i}`)
+    }
+    expect(await node.read()).toEqual(expected)
+    expect((await node.extents()).length).toBeLessThan(expected.length)
+  })
+})
+
+describe("a tiered log's start", () => {
+  test("counts no byte twice toward retention.bytes (KAFKA-20732)", async () => {
+    await using node = await setUp({ "local.retention.bytes": String(2 * LARGE), "retention.bytes": String(4 * LARGE) })
+    for (const values of ["a", "b", "cde"]) await node.fill(values).then(node.round)
+    await node.retain()
+    expect(node.starts()).toEqual({ log: 0, local: 3 })
+    await node.fill("fg").then(node.round)
+    await node.retain()
+    expect(node.starts()).toEqual({ log: 2, local: 5 })
+  })
+
+  test("follows one rule for age in both parts (KAFKA-20091)", async () => {
+    await using node = await setUp({ "retention.ms": String(3 * HOUR_MS) })
+    for (const hours of [4, 2, 4]) await node.fill("a", Date.now() - hours * HOUR_MS).then(node.round)
+    await node.fill("b", Date.now() - 4 * HOUR_MS)
+    await node.retain()
+    expect(node.starts()).toEqual({ log: 1, local: 3 })
+    await node.configure({ "retention.ms": String(HOUR_MS) })
+    await node.retain()
+    expect(node.starts()).toEqual({ log: 4, local: 4 })
+    await node.sync()
+    expect(await node.extents()).toEqual([])
+  })
+
+  test("obeys retention.bytes while the store is down", async () => {
+    await using node = await setUp({ "retention.bytes": String(2 * LARGE) })
+    await node.fill("a").then(node.round)
+    node.store.fault = () => storeFailure("unavailable")
+    await node.fill("bcd")
+    await node.retain()
+    expect(node.starts()).toEqual({ log: 2, local: 2 })
+    node.store.fault = undefined
+    await node.sync()
+    expect(await node.read()).toEqual(["2 c", "3 d"])
+  })
+
+  test("stays where DeleteRecords put it during an upload (Redpanda 27952)", async () => {
+    await using node = await setUp()
+    await node.fill("abc")
+    node.store.fault = ({ operation }, perform) =>
+      operation === "put"
+        ? Effect.andThen(
+            Effect.promise(() => node.deleteBelow(node.topic, 1)),
+            perform
+          )
+        : perform
+    await node.sync()
+    expect(node.starts()).toEqual({ log: 1, local: 3 })
+    expect((await node.deleteBelow(node.topic, 2)).topics[0]!.partitions[0]!.lowWatermark).toBe(2)
+    await node.sync()
+    expect(await node.read()).toEqual(["2 c"])
+  })
+
+  test("becomes the local start when tiered storage is turned off, and stays there", async () => {
+    await using node = await setUp({ "local.retention.bytes": String(LARGE) })
+    await node.fill("abc").then(node.round)
+    await node.configure({ "remote.storage.enable": "false", "remote.log.delete.on.disable": "true" })
+    await node.configure({ "remote.storage.enable": "true" })
+    await node.fill("d").then(node.round)
+    expect(node.starts()).toEqual({ log: 2, local: 3 })
+    expect(await node.read()).toEqual(["2 c", "3 d"])
+  })
+})
