@@ -58,5 +58,10 @@ export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partit
     from: 11,
     what: "its metadata can now record an archive and an unfinished restore, which older versions cannot read",
     run: Effect.void
+  },
+  {
+    from: 12,
+    what: "its topics can now keep old records only in the archive, where older versions would not find them",
+    run: Effect.void
   }
 ]
