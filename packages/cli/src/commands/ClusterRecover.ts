@@ -22,6 +22,9 @@ const LOSSES: ReadonlyArray<readonly [ReplicaState, replica: string, loss: strin
   ["only-replica", "the only one", "nothing"]
 ]
 
+const TIERED =
+  "Tiered topics need the same --archive. If the archive is newer than this node, start a new cluster with --restore-from instead."
+
 export async function recover(parsed: Parsed): Promise<number> {
   const directory = parsed.flags.get("data-dir")?.[0]
   if (directory === undefined) throw usage("Specify the data directory of the surviving node with --data-dir.")
@@ -50,7 +53,7 @@ export function recoveryText({
       topic,
       ranges(some.map(({ partition }) => partition)),
       replica,
-      loss
+      state === "no-replica" && some[0]!.tiered ? "all records that are not in tiered storage" : loss
     ])
   })
   const columns = ["TOPIC", "PARTITIONS", `REPLICA ON NODE ${node}`, "MAY BE LOST"].map((title) => ({ title }))
@@ -60,6 +63,7 @@ export function recoveryText({
     ...(rows.length === 0 ? ["There are no topics."] : renderTable(columns, rows)),
     "",
     `This is the state that node ${node} saw last. If the cluster ran on without it, all later records and changes are lost too.`,
+    ...(partitions.some(({ tiered }) => tiered) ? [TIERED] : []),
     ...(hasLost("__consumer_offsets") ? ["Some consumer groups lose their committed offsets."] : []),
     ...(partitions.some(({ topic }) => topic === "__transaction_state")
       ? ['Transactions can be left open: check with "transaction find-hanging" afterwards.']

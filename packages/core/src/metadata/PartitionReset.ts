@@ -17,6 +17,7 @@ import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
 import { NO_NODE } from "./ReassignmentState.ts"
 import { withTopic } from "./ReplayConfigs.ts"
 import { countedReplicas, isLive, learners, NO_LEARNERS } from "./Replicas.ts"
+import { hasRecords, tierOf } from "./Tiers.ts"
 import { isUnhealthy } from "./UnhealthyNodes.ts"
 
 export interface ResetPlan {
@@ -97,9 +98,11 @@ export const decideReset = (
   const causes = countedReplicas(partition).map((lost) =>
     isRemoved(image, lost.node) ? `node ${lost.node} was removed` : `node ${lost.node} has a new disk`
   )
+  const tier = tierOf(image, topic.topicId, partition.partition)
+  const loss = hasRecords(tier) ? "All records that are not in tiered storage" : "All records"
   const outcome =
     learner === undefined
-      ? `All records are lost. The partition restarts at offset 0 on node ${node}.`
+      ? `${loss} are lost. The partition restarts at offset ${tier?.endOffset ?? 0} on node ${node}.`
       : `Node ${node} has an incomplete copy from a reassignment. The partition continues from it, and later records are lost.`
   return Result.succeed({
     command: {

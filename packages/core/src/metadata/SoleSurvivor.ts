@@ -6,6 +6,7 @@ import { HashMap } from "effect"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import { MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
+import { isTiered } from "./Tiers.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "./WantedReplicas.ts"
 
 /**
@@ -22,6 +23,8 @@ export interface SurvivingPartition {
   readonly topic: string
   readonly partition: number
   readonly state: ReplicaState
+  /** Set for a topic with tiered storage, whose offloaded records need no replica. */
+  readonly tiered?: true
 }
 
 export interface RecoveryReport {
@@ -38,7 +41,7 @@ export interface RecoveryReport {
  * Added to every leader epoch. The lost nodes may have held elections that the survivor missed, and clients ignore
  * epochs lower than one they have seen.
  */
-const EPOCH_GAP = 1_000
+export const EPOCH_GAP = 1_000
 /**
  * Added to the next producer id, because the lost nodes may have issued more ids. If two producers shared an id, the
  * batches of one would look like duplicates of the other's.
@@ -58,11 +61,12 @@ const stateOf = (partitionImage: PartitionImage, { node, directoryId }: ReplicaI
 export const survivingPartitions = (image: MetadataImage, self: ReplicaId): ReadonlyArray<SurvivingPartition> =>
   [...image.topics()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .flatMap(({ name, partitions }) =>
+    .flatMap(({ name, partitions, configs }) =>
       partitions.map((partitionImage) => ({
         topic: name,
         partition: partitionImage.partition,
-        state: stateOf(partitionImage, self)
+        state: stateOf(partitionImage, self),
+        ...(isTiered({ configs }) && { tiered: true as const })
       }))
     )
 

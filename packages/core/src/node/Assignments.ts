@@ -2,8 +2,10 @@
 import type { MetadataImage, PartitionImage } from "../metadata/MetadataImage.ts"
 import { NO_NODE, pendingOf } from "../metadata/ReassignmentState.ts"
 import { countedReplicas, learners } from "../metadata/Replicas.ts"
+import { hasRecords, type Tier } from "../metadata/Tiers.ts"
 import { storesRecords } from "../metadata/UnhealthyNodes.ts"
 import type { Assignment } from "../replication/Assignment.ts"
+import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 
 /**
  * Caps `min.insync.replicas` at the size of the current or target replica set, whichever is larger. Using the target
@@ -12,11 +14,15 @@ import type { Assignment } from "../replication/Assignment.ts"
 const minInSyncOf = ({ replicas, target }: PartitionImage, configured: number): number =>
   Math.min(configured, Math.max(replicas.length, target.length))
 
+export const tierEndOf = (tier: Tier | undefined): OffsetAndEpoch | undefined =>
+  tier && { epoch: hasRecords(tier) ? tier.epoch : -1, offset: tier.endOffset }
+
 export const assignmentOf = (
   image: MetadataImage,
   partition: PartitionImage,
   self: { readonly node: number; readonly incarnation: number },
-  minInSync: number
+  minInSync: number,
+  tier?: Tier
 ): Assignment => {
   const counted = countedReplicas(partition)
   const broker = image.brokers.get(self.node)
@@ -30,6 +36,7 @@ export const assignmentOf = (
     pending: pendingOf(partition) === NO_NODE ? undefined : pendingOf(partition),
     minInSync: minInSyncOf(partition, minInSync),
     isr: partition.isr,
+    tierEnd: tierEndOf(tier),
     // Rule 19: never lead an epoch that started before this process registered.
     mayLead:
       broker !== undefined && broker.incarnation === self.incarnation && partition.electedAt > broker.registeredAt,

@@ -17,6 +17,7 @@ import { assert } from "../base/Assert.ts"
 import type { PartitionReport, Report } from "../controller/Messages.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
+import { tierOf } from "../metadata/Tiers.ts"
 import type { AppendRequest, ReplicaId, ReplicaMessage } from "../replication/AppendRequest.ts"
 import type { ReplicaOptions } from "../replication/Assignment.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
@@ -195,7 +196,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if (hosted === undefined) return
     const minInSync = this.#ports.minInSync(topic)
     if (hosted.failure !== undefined) this.#applyFailure(hosted, partition)
-    const assignment = assignmentOf(this.#image, partition, this.#host, minInSync)
+    const tier = tierOf(this.#image, topic.topicId, partition.partition)
+    const assignment = assignmentOf(this.#image, partition, this.#host, minInSync, tier)
     this.#deliver(hosted, { _tag: "Assign", assignment })
   }
 

@@ -3,6 +3,7 @@
  * an assignment.
  */
 import type { ReplicaId } from "./AppendRequest.ts"
+import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import { sameReplica } from "./ReplicaContext.ts"
 
 export interface Assignment {
@@ -40,6 +41,8 @@ export interface Assignment {
    * directory meanwhile, which changes a learner without a new config version. The log is then about to be dropped.
    */
   readonly awaitsRegistration?: boolean
+  /** The end of the partition's tier, if it has one (rule 42). */
+  readonly tierEnd?: OffsetAndEpoch | undefined
 }
 
 const sameReplicas = (a: ReadonlyArray<ReplicaId>, b: ReadonlyArray<ReplicaId>): boolean => {
@@ -48,7 +51,7 @@ const sameReplicas = (a: ReadonlyArray<ReplicaId>, b: ReadonlyArray<ReplicaId>):
   return true
 }
 
-/** Compares two assignments, ignoring the in-sync set, which matters only when an epoch starts. */
+/** Compares two assignments, ignoring the in-sync set and the tier, which matter only when an epoch starts. */
 export const sameAssignment = (a: Assignment, b: Assignment): boolean =>
   a.epoch === b.epoch &&
   a.configVersion === b.configVersion &&

@@ -28,6 +28,9 @@ export class EpochStart {
   get first(): OffsetAndEpoch {
     return { epoch: this.#epochs.firstEpoch, offset: this.#epochs.firstStart }
   }
+  get size(): number {
+    return this.#epochs.size
+  }
   get latestEpoch(): number {
     return this.#epochs.latestEpoch
   }

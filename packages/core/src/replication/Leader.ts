@@ -30,6 +30,7 @@ import { QuorumWatch } from "./QuorumWatch.ts"
 import { type ReplicaContext, sameReplica } from "./ReplicaContext.ts"
 import { buildRequest, planRequest } from "./Requesting.ts"
 import type { SendPlan } from "./SendPlan.ts"
+import { lacksTierEnd } from "./TierEnd.ts"
 
 export class Leader<D> {
   readonly epoch: number
@@ -61,20 +62,23 @@ export class Leader<D> {
   /** The caller has checked that this replica may lead (rules 9 and 19). */
   constructor(nowMs: number, context: ReplicaContext<D>, assignment: Assignment) {
     const { log } = context
-    const { epoch } = assignment
+    const { epoch, tierEnd } = assignment
     this.#context = context
     this.epoch = epoch
     this.#assignment = assignment
-    const before = log.end
+    const restarts = tierEnd !== undefined && lacksTierEnd(log.watermarks, log.markers, tierEnd)
+    const before = restarts ? { epoch, offset: tierEnd.offset } : log.end
     this.epochStartOffset = epoch === 0 ? 0 : before.offset
     if (log.promised < epoch) log.promise(epoch, false)
     // CreateTopic is the election for epoch 0. Every log starts with that epoch, so its start record need not be
     // replicated.
     assert(
-      epoch === 0 ? before.epoch === 0 : before.epoch < epoch,
+      epoch === 0 ? log.end.epoch === 0 : log.end.epoch < epoch,
       "a leader must start an epoch that is not in its log yet"
     )
-    if (epoch > 0) log.appendEpochStart({ epoch, offset: before.offset, unclean: assignment.unclean })
+    // Rule 42: no follower has this position, so all of them reset too, and agree on the producer state.
+    if (restarts) log.reset(before, true, true, undefined)
+    else if (epoch > 0) log.appendEpochStart({ epoch, offset: before.offset, unclean: assignment.unclean })
     this.#epochCommitted = epoch === 0
     this.#confirmTarget = log.end.offset
     this.#inSync = new InSyncSet(nowMs, context, epoch, epoch === 0 || assignment.isr !== undefined)

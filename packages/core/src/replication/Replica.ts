@@ -42,6 +42,7 @@
  * | 23 committing an epoch | `Leader` (`#advance`), `serves` |
  * | 30 reports carry (epoch, configVersion) | `Leader`, `InSync` |
  * | 39 to 41 proposals | `Proposing`, `Follower` (`continuesWith`, `stateOf`), `node/*Proposals` |
+ * | 42 a leader continues its tier | `TierEnd`, `Leader` (constructor) |
  */
 
 import { assert, unreachable } from "../base/Assert.ts"

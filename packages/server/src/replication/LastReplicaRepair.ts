@@ -21,6 +21,12 @@ const CONSEQUENCES: ReadonlyMap<string, string> = new Map([
 ])
 const COMPACTED = "A key whose latest record is lost has its previous value again, or none."
 const TRANSACTIONS = 'If a transaction marker is among them, see "transaction find-hanging".'
+const NOT_TRIMMED = "The leader has changed, or cannot write to its disk. Try again."
+
+const rangesFrom = (offset: number, ranges: ReadonlyArray<OffsetRange>): ReadonlyArray<OffsetRange> =>
+  ranges.flatMap(({ baseOffset, endOffset }) =>
+    endOffset > offset ? [{ baseOffset: Math.max(baseOffset, offset), endOffset }] : []
+  )
 
 const describe = ({ topic, settings }: Partition, lost: ReadonlyArray<OffsetRange>): string => {
   if (lost.length === 0) return `${REPAIR_PREFIX} No record is lost.`
@@ -43,10 +49,14 @@ export const repairLastReplica = Effect.fnUntraced(
     const { store } = partition
     if (!partition.isOnlyReplica || store.failure?.kind === "broken") return undefined
     const damage = yield* findDamage(store)
+    const tierEnd = partition.tier?.endOffset ?? 0
     if (damage.files.length === 0 && store.failure?.kind !== "damaged") return undefined
-    const message = describe(partition, damage.lost)
+    const message = describe(partition, rangesFrom(tierEnd, damage.lost))
     if (execute) {
-      yield* giveUpDamage(store, damage)
+      // Empty batches must not hide records that the archive has.
+      const isInTier = damage.lost.some(({ baseOffset }) => baseOffset < tierEnd)
+      if (isInTier) yield* Effect.mapError(partition.deleteRecords(tierEnd), () => ({ message: NOT_TRIMMED }))
+      yield* giveUpDamage(store, isInTier ? yield* findDamage(store) : damage)
       yield* Effect.logWarning(
         `Partition ${partition.topic}-${partition.partition} was repaired on request. ${message}`
       )

@@ -25,6 +25,7 @@ import { Pause } from "./Pause.ts"
 import type { Replication } from "./Replication.ts"
 import { ReplicaWriter, type WriterParts } from "./ReplicaWriter.ts"
 import type { SavedRecords } from "./SavedRecords.ts"
+import { warnOfTierReset } from "./TierReset.ts"
 
 export type Hosted = HostedReplica<Uint8Array, PartitionReplica>
 
@@ -259,6 +260,8 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   }
 
   write(sequence: number, write: ReplicaWrite<Uint8Array>): void {
+    if (write._tag === "Reset" && this.#hosted.replica.role !== "follower")
+      warnOfTierReset(this.#state.store, write.to.offset)
     this.#writer.write(sequence, write)
   }
 

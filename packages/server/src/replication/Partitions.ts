@@ -20,6 +20,7 @@ import { LocalCommit } from "./LocalCommit.ts"
 import type { Partition } from "./Partition.ts"
 import { type HostedTopic, PartitionRegistry } from "./PartitionRegistry.ts"
 import type { Replication } from "./Replication.ts"
+import { continueTier } from "./TierReset.ts"
 
 export class Partitions extends Context.Service<
   Partitions,
@@ -99,6 +100,7 @@ export const layer: Layer.Layer<Partitions, never, PartitionServices> = Layer.ef
     const open = (topic: TopicImage, from = 0): void => {
       for (const image of topic.partitions.slice(from)) {
         const state = registry.openLog(topic, image)
+        continueTier(state)
         const partition = registry.add(topic, state, new LocalCommit(state))
         if (state.store.failure !== undefined) registry.failureChanged(partition)
       }

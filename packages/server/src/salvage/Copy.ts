@@ -4,6 +4,7 @@ import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { firstProducerId } from "@chronik-effect/core/metadata/ProducerIds.ts"
 import { withTopic } from "@chronik-effect/core/metadata/ReplayConfigs.ts"
+import { hasRecords, tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { writeWhole } from "../io/Disk.ts"
 import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../storage/directory/Entries.ts"
 import { encodeCheckpoint } from "../storage/manifest/Checkpoint.ts"
@@ -37,7 +38,7 @@ const replicaProblem = ({ replicas, isr }: PartitionImage, node: number, hasLog:
 
 export const copyAll = (context: CopyContext, catalog: Catalog, { file, wasMember }: Identity): Copied => {
   const { disk, target } = context
-  const { losses } = context.findings
+  const { losses, notes } = context.findings
   const logs = new Map<number, LogManifest>()
   const partitions: Array<SalvagedPartition> = []
   let { image } = catalog
@@ -51,8 +52,13 @@ export const copyAll = (context: CopyContext, catalog: Catalog, { file, wasMembe
       const log = catalog.logOf(topicId, partition)
       const problem = replicaProblem(one, file.nodeId, log !== undefined)
       if (problem) losses.push({ kind: "replica", topic, partition, message: `${topic}-${partition}: ${problem}.` })
-      const copy = log && copyLog(context, log, abortsOpen)
-      const { startOffset = 0, endOffset = 0 } = copy?.manifest.state ?? {}
+      const tier = tierOf(image, topicId, partition)
+      if (hasRecords(tier))
+        notes.push(
+          `${topic}-${partition}: the records below offset ${tier!.endOffset} stay in tiered storage. Use the same --archive.`
+        )
+      const copy = log && copyLog(context, log, abortsOpen, tier)
+      const { startOffset = tier?.endOffset ?? 0, endOffset = startOffset } = copy?.manifest.state ?? {}
       partitions.push({ topic, partition, startOffset, endOffset, records: copy?.records ?? 0 })
       if (copy === undefined) return one
       logs.set(logId, copy.manifest)

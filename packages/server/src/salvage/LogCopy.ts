@@ -3,6 +3,7 @@ import { concatBytes, readInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import type { SnapshotEntry } from "@chronik-effect/core/log/Edit.ts"
 import { BLANK_LOG, LogManifest } from "@chronik-effect/core/log/LogManifest.ts"
 import { TransactionTable } from "@chronik-effect/core/log/TransactionTable.ts"
+import type { Tier } from "@chronik-effect/core/metadata/Tiers.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Disk } from "../io/Disk.ts"
@@ -35,9 +36,16 @@ export interface CopiedLog {
   readonly highestProducerId: number
 }
 
-export const copyLog = (context: CopyContext, log: PlacedLog, abortsOpen: boolean): CopiedLog => {
+/** The archive has the records of a tier intact, so a local copy with gaps must not hide them. */
+const planFrom = (plan: LogPlan, tierEnd: number): LogPlan => ({
+  ...plan,
+  startOffset: Math.max(plan.startOffset, tierEnd),
+  endOffset: Math.max(plan.endOffset, tierEnd)
+})
+
+export const copyLog = (context: CopyContext, log: PlacedLog, abortsOpen: boolean, tier?: Tier): CopiedLog => {
   const { source, disk } = context
-  const { plan } = log
+  const plan = planFrom(log.plan, tier?.endOffset ?? 0)
   const { startOffset, endOffset } = plan
   const snapshot = loadSnapshot(source, log.found)
   const repairs = plan.pieces.some(({ extent }) => extent.hasTransactions)
@@ -48,12 +56,9 @@ export const copyLog = (context: CopyContext, log: PlacedLog, abortsOpen: boolea
         abortsOpen
       )
     : NO_REPAIRS
-  const writer = new LogWriter(
-    disk,
-    disk.join(context.target, TOPICS_DIRECTORY, directoryName(log, 0)),
-    startOffset,
-    log.epochMax
-  )
+  const directory = disk.join(context.target, TOPICS_DIRECTORY, directoryName(log, 0))
+  const writer = new LogWriter(disk, directory, startOffset, log.epochMax)
+  if (tier !== undefined) writer.epochs.assign(tier.epoch, 0)
   const markers = [...repairs.markers].sort(([a], [b]) => b - a)
   const lost: Array<Range> = []
   const skipTo = (offset: number, markersEnd = offset): void => {
@@ -86,7 +91,7 @@ export const copyLog = (context: CopyContext, log: PlacedLog, abortsOpen: boolea
   }
   skipTo(endOffset, Number.POSITIVE_INFINITY)
   writer.endFile()
-  report(context.findings, log, lost, repairs)
+  report(context.findings, { ...log, plan }, lost, repairs)
   // The node replays the batches from `unsavedFrom` on at its first start.
   const isCurrent = snapshot !== undefined && lost.length === 0 && snapshot.fromOffset >= startOffset
   const saved = isCurrent ? snapshot : snapshot && withoutTransactions(snapshot, startOffset)

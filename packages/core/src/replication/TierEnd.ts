@@ -1,0 +1,15 @@
+/** Rule 42: a leader never assigns an offset below the end of its tier, and never serves other records there. */
+import { EPOCHS_MAX, type LeaderEpochs } from "../log/LeaderEpochs.ts"
+import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
+
+/** Returns whether a log must restart at the tier's end before it leads. An empty tier's epoch is -1. */
+export const lacksTierEnd = (
+  { logStartOffset, logEndOffset }: { readonly logStartOffset: number; readonly logEndOffset: number },
+  epochs: Pick<LeaderEpochs, "epochAt" | "size">,
+  { epoch, offset }: OffsetAndEpoch
+): boolean => {
+  if (logEndOffset < offset) return true
+  // With so many epochs, some replica may have evicted the oldest, and a difference proves nothing.
+  const isComparable = epoch >= 0 && logStartOffset < offset && epochs.size < EPOCHS_MAX / 2
+  return isComparable && epochs.epochAt(offset - 1) !== epoch
+}
