@@ -2,7 +2,15 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { Context, type Effect } from "effect"
 
+/** What this node has downloaded for readers of tiered topics since its start. */
+export interface TierReads {
+  bytes: number
+  failures: number
+  lastFailure: { readonly message: string; readonly timeMs: number } | undefined
+}
+
 export interface ArchiveService {
+  readonly tierReads: Readonly<TierReads>
   /** Returns the last status that this node has learned. Its lag keeps growing if the archiver is silent. */
   readonly status: () => ArchiveStatus
   /**

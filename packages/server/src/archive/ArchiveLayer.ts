@@ -3,7 +3,7 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
-import { Clock, Effect, Exit, Layer, Option, Semaphore } from "effect"
+import { Clock, Context, Effect, Exit, Layer, Option, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
@@ -14,6 +14,7 @@ import { openStore } from "../client/objects/Open.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import { processEnvironment } from "../io/Environment.ts"
+import { MEMORY } from "../io/MemoryBudgets.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { type CallHandler, PeerRpc } from "../peer/PeerRpc.ts"
@@ -31,6 +32,7 @@ import type { ArchiverParts } from "./Rounds.ts"
 import { sweep } from "./Sweeper.ts"
 import { tierRetention } from "./TierRetention.ts"
 import { Tuning } from "./Tuning.ts"
+import { makeTierReader } from "./tier/TierReader.ts"
 import { Uploader } from "./Uploader.ts"
 
 const SWEEP_INTERVAL_MS_MAX = 3_600_000
@@ -133,7 +135,7 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
       const waitsFor = behavior.waitsFor?.()
       return waitsFor === undefined ? [] : [{ heldBy, waitsFor, ageMs: behavior.waitingMicros!()! / 1_000 }]
     })
-  return { call, inFlight }
+  return { journal: () => archiver.journal, call, inFlight }
 })
 
 /** Until an archiver reports, the status comes from the metadata. */
@@ -192,9 +194,10 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
     nowMs: parts.nowMs
   })
   yield* Effect.addFinalizer(() => Effect.sync(() => participant.release()))
-  yield* connectStorage(participant, yield* TieredLogs)
   const status = statusOf(parts, participant)
-  const { call, inFlight } = yield* startActors(parts, participant)
+  const { journal, call, inFlight } = yield* startActors(parts, participant)
+  const tiered = yield* makeTierReader({ ...parts, image: metadata.image, journal, cacheBytes: MEMORY.tierCacheBytes })
+  yield* connectStorage(participant, tiered)
   const sync = (audits: boolean) =>
     Effect.suspend(() => call(metadata.shared?.log.leader()?.node ?? nodeId, "ArchiveSync", { audits })).pipe(
       Effect.mapError(({ message }) => `The controller is unavailable or runs without --archive: ${message}.`),
@@ -211,8 +214,9 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   // A cluster node does this earlier, while it still leads its partitions.
   if (metadata.shared === undefined)
     yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? trySync() : Effect.void))
-  return { status, sync: sync(true), totals, trySync, inFlight } satisfies ArchiveService
+  const archive: ArchiveService = { status, sync: sync(true), totals, tierReads: tiered.totals, trySync, inFlight }
+  return Context.make(Archive, archive).pipe(Context.add(TieredLogs, tiered))
 })
 
 export const layerArchive = (location: string, replacement: ObjectStore | undefined) =>
-  Layer.effect(Archive, make(location, replacement))
+  Layer.effectContext(make(location, replacement))

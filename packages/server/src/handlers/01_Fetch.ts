@@ -29,7 +29,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
+import { ByteWait, type ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
 import { Cause, Context, Effect, type Scope, Semaphore } from "effect"
 import { logAssertion } from "../actor/Assertions.ts"
@@ -44,11 +44,19 @@ import { type Handling, METADATA_CATCH_UP, type PartitionName, type PastWait, ty
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { TieredLogs } from "../replication/TieredLogs.ts"
 import { BUFFERS_KEPT } from "../storage/segment/SegmentFileBuffers.ts"
 import { makeRecordAccess, type RecordAccess, readAccessCheck } from "./access/RecordAccess.ts"
 import { closestReplicas } from "./ClosestReplica.ts"
 import { CurrentLeaders } from "./CurrentLeaders.ts"
-import { type PartitionRead, type ReadOptions, readPartitions, releaseReads, withoutRevoked } from "./FetchRead.ts"
+import {
+  type PartitionRead,
+  type ReadOptions,
+  readPartitions,
+  releaseReads,
+  requestMisses,
+  withoutRevoked
+} from "./FetchRead.ts"
 import { buildFetchResult, isLedElsewhere } from "./FetchResult.ts"
 import { type FetchContext, FetchSessions, type FetchTarget } from "./FetchSessions.ts"
 import type { HotHandler } from "./Handler.ts"
@@ -72,10 +80,13 @@ const LEADERS_FROM = 16
  * need its own buffer while it waits for the disk.
  */
 const COLD_READS_MAX = BUFFERS_KEPT
+/** A fetch with nothing to return waits at least this long for the archive, so that its client does not spin. */
+const DOWNLOAD_WAIT_MS = 500
 const SESSION_EVICTION_MS = 120_000
 
 interface Services {
   readonly partitions: Partitions["Service"]
+  readonly tiered: TieredLogs
   readonly deadlines: Deadlines["Service"]
   readonly delayed: DelayedFetches
   readonly turn: EventLoopTick
@@ -99,6 +110,7 @@ const rejectionsOf = ({ access }: Services, { connection }: Request, isReplica: 
 
 const LONG_POLL: Wait = { stage: "wait", by: "delayed fetches", text: "the client asked to wait for new records" }
 const COLD_READ: Wait = { stage: "read", by: "log", text: "the records are being read from disk" }
+const DOWNLOAD: Wait = { stage: "read", by: "archive", text: "the records are being downloaded from the archive" }
 const BUDGET: Wait = { stage: "look", by: "response budget", text: "other fetch responses are being sent first" }
 
 class PendingFetch implements EndOfTickTask, Handling {
@@ -107,10 +119,12 @@ class PendingFetch implements EndOfTickTask, Handling {
   readonly #request: Request
   readonly #context: FetchContext
   readonly #readOptions: ReadOptions
-  readonly #minBytes: number
+  #minBytes: number
   readonly #maxBytes: number
   #wait: ByteWait | undefined
   #deadline: Deadline | undefined
+  /** Set if the last read lacked archived records. */
+  #downloads: ReadonlyArray<ReadableBytes> | undefined
   #woken = false
   #delayedMicros = 0
   /** When the delayed fetch stopped waiting. */
@@ -130,6 +144,7 @@ class PendingFetch implements EndOfTickTask, Handling {
     this.#maxBytes = maxBytes
     this.#readOptions = {
       partitions: services.partitions,
+      tiered: services.tiered,
       runFork: services.runFork,
       byId: request.apiVersion >= 13,
       closest: request.apiVersion >= CLOSEST_FROM ? services.closestIn(body.rackId) : undefined,
@@ -151,6 +166,7 @@ class PendingFetch implements EndOfTickTask, Handling {
 
   currentWait(): Wait {
     if (this.#isCatchingUp) return METADATA_CATCH_UP
+    if (this.isLongPoll && this.#downloads !== undefined) return DOWNLOAD
     return this.isLongPoll ? LONG_POLL : this.#responded ? COLD_READ : BUDGET
   }
 
@@ -203,11 +219,12 @@ class PendingFetch implements EndOfTickTask, Handling {
       releaseReads(reads)
       return this.#request.respondNothing()
     }
+    const waitMs = this.#downloads === undefined ? maxWaitMs : Math.max(maxWaitMs, DOWNLOAD_WAIT_MS)
+    // Local records must not wait longer than the client asked.
+    if (waitMs > maxWaitMs) this.#minBytes = 1
     const missing = this.#missingBytes(reads)
-    if (maxWaitMs <= 0 || missing <= 0) return this.#complete(reads)
-    this.#deadline = this.#services.deadlines.add(maxWaitMs, () =>
-      this.#withinBudget(() => this.#complete(this.#read()))
-    )
+    if (waitMs <= 0 || missing <= 0) return this.#complete(reads)
+    this.#deadline = this.#services.deadlines.add(waitMs, () => this.#withinBudget(() => this.#complete(this.#read())))
     this.#services.delayed.add(this.#request.connection, this)
     this.#delayedMicros = monotonicMicros()
     this.#delay(reads, missing)
@@ -218,12 +235,16 @@ class PendingFetch implements EndOfTickTask, Handling {
     releaseReads(reads)
     const wait = this.#wait ?? new ByteWait(() => this.#wake())
     this.#wait = wait
-    for (const { partition, target, countedBytes } of reads) {
+    for (const { partition, target, countedBytes, miss } of reads) {
       // The first batch is returned whole however small the limit is, so a single new byte always justifies another
       // read.
       if (partition !== undefined)
-        wait.addPartition(partition.readable(this.#readOptions.committedOnly), remainingBytes(target, countedBytes))
+        wait.addPartition(
+          partition.readable(this.#readOptions.committedOnly),
+          miss ? 0 : remainingBytes(target, countedBytes)
+        )
     }
+    if (this.#downloads !== undefined) for (const download of this.#downloads) wait.addPartition(download, 0)
     wait.waitFor(missing)
   }
 
@@ -265,6 +286,7 @@ class PendingFetch implements EndOfTickTask, Handling {
 
   #read(spans = this.#request.maySendAhead): ReadonlyArray<PartitionRead> {
     const reads = readPartitions(this.#readOptions, this.#context.targets, this.#bytesMax, spans)
+    this.#downloads = requestMisses(this.#readOptions, reads)
     // If there are both file spans (ranges to send directly from a file) and cold reads, read again without spans. A
     // span is valid only during this callback, but a cold read finishes later.
     if (!reads.some(({ read }) => read?.span) || !reads.some(({ read }) => read?.cold)) return reads
@@ -276,6 +298,7 @@ class PendingFetch implements EndOfTickTask, Handling {
   #missingBytes(reads: ReadonlyArray<PartitionRead>): number {
     if (reads.length === 0) return 0
     let missing = Math.min(this.#minBytes, this.#bytesMax)
+    if (this.#downloads !== undefined) missing = Math.max(missing, 1)
     for (const partitionRead of reads) missing -= partitionRead.countedBytes
     return missing
   }
@@ -469,6 +492,7 @@ export const make = Effect.gen(function* () {
   const waitMs = yield* FetchWaitMs
   const services: Services = {
     partitions: yield* Partitions,
+    tiered: yield* TieredLogs,
     deadlines: yield* Deadlines,
     delayed: new DelayedFetches(),
     turn,

@@ -5,10 +5,12 @@
  * released. Reading changes no state and does not decide whether the fetch waits.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Cause, type Effect } from "effect"
 import type { Partition } from "../replication/Partition.ts"
 import type { Partitions } from "../replication/Partitions.ts"
-import type { Read } from "../storage/log/LogReader.ts"
+import type { CachedRead, TieredLogs, TierMiss } from "../replication/TieredLogs.ts"
+import { emptyRead, type Read } from "../storage/log/LogReader.ts"
 import { readSpan } from "../storage/log/SpanReader.ts"
 import type { TopicAccessCheck } from "./access/RecordAccess.ts"
 import type { FetchTarget } from "./FetchSessions.ts"
@@ -31,11 +33,15 @@ export interface PartitionRead {
   readonly cleanings: number
   /** The bytes that count toward `min.bytes`. Infinite if the fetch must be completed immediately. */
   readonly countedBytes: number
+  /** Set if the records come from the archive, or must first be downloaded from it. */
+  readonly cached?: CachedRead
+  readonly miss?: TierMiss
 }
 
 /** The options for reading the partitions of one request. */
 export interface ReadOptions {
   readonly partitions: Partitions["Service"]
+  readonly tiered: TieredLogs
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly byId: boolean
   /**
@@ -75,6 +81,17 @@ export const readPartitions = (
     }
   }
   return reads
+}
+
+/** Requests the archived records that the reads lack, and returns what to wait on. Returns undefined if they lack none. */
+export const requestMisses = (
+  { tiered }: ReadOptions,
+  reads: ReadonlyArray<PartitionRead>
+): ReadonlyArray<ReadableBytes> | undefined => {
+  if (reads.every(({ miss }) => miss === undefined)) return undefined
+  const misses = reads.flatMap(({ miss }) => miss ?? [])
+  const isServed = reads.some(({ cached }) => cached !== undefined)
+  return tiered.request(misses, isServed)
 }
 
 /** Replaces the reads of topics that the client may no longer read. Call it if the reads have waited for the disk. */
@@ -123,13 +140,34 @@ const readPartition = (
   if (fetchOffset >= end || (left <= 0 && !first)) return found(target, partition, undefined, undefined, 0)
   try {
     const limit = Math.min(target.maxBytes, Math.max(left, 0))
-    const span = spans ? readSpan(partition.store, fetchOffset, end, limit) : undefined
-    const read = span ?? partition.read(fetchOffset, end, limit, first)
+    const from =
+      fetchOffset < partition.localStartOffset ? readTier(options, target, partition, end, limit, first) : fetchOffset
+    if (typeof from !== "number") return from
+    const span = spans ? readSpan(partition.store, from, end, limit) : undefined
+    const read = span ?? partition.read(from, end, limit, first)
     return found(target, partition, read, undefined, countedBytesOf(read, end, limit))
   } catch (error) {
     options.runFork(logReadError(partition, `A fetch at offset ${fetchOffset}`, Cause.fail(error)))
     return failed(target, partition, readErrorCode(partition, Cause.fail(error)))
   }
+}
+
+/** Returns an offset in the local log instead if the rest of the tier has only empty batches. */
+const readTier = (
+  { tiered }: ReadOptions,
+  target: FetchTarget,
+  log: Partition,
+  end: number,
+  maxBytes: number,
+  first: boolean
+): PartitionRead | number => {
+  const cached = tiered.readCached(log, target.fetchOffset, end, maxBytes, first)
+  const nothing = found(target, log, undefined, undefined, 0)
+  if (typeof cached === "number") return { ...nothing, miss: { log, offset: cached, maxBytes } }
+  const { nextOffset, hasRecords } = cached
+  if (!hasRecords && nextOffset < end)
+    return nextOffset < log.localStartOffset ? { ...nothing, countedBytes: maxBytes } : nextOffset
+  return { ...nothing, read: { ...emptyRead(nextOffset), ...cached }, cached, countedBytes: Number.POSITIVE_INFINITY }
 }
 
 const partitionOf = ({ partitions, byId }: ReadOptions, target: FetchTarget): Partition | ErrorCode => {
@@ -151,6 +189,8 @@ const rejection = (target: FetchTarget, partition: Partition, followersServe: bo
   const stale = leaderEpochError(Math.max(-1, target.currentLeaderEpoch), partition.epoch)
   if (stale !== ErrorCode.NONE) return stale
   if (!followersServe && !partition.leads) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+  if (!partition.leads && partition.settings.isTiered && target.fetchOffset < partition.localStartOffset)
+    return ErrorCode.NOT_LEADER_OR_FOLLOWER
   if (target.fetchOffset < partition.logStartOffset) return ErrorCode.OFFSET_OUT_OF_RANGE
   // Treat a last fetched epoch in the future as out of range. Such a record cannot have come from this log, and this
   // log cannot tell where the client's log diverged from it.

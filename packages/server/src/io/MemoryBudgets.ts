@@ -61,6 +61,8 @@ export const divideMemory = (totalBytes: number) => {
     replicationBytes: Math.max(17 * MIB, scaled(64 * MIB)),
     /** The packs of 9 MiB that the archive uploads at once. */
     archivePacks: share(256 * MIB, 4),
+    /** Downloaded records of tiered topics. */
+    tierCacheBytes: share(16, 40 * MIB),
     /** The newest data that is assumed to be in the page cache. */
     pageCacheBytes: share(4),
 

@@ -1,9 +1,11 @@
 /** How a node reads the records below a partition's local start. `archive/` implements it. */
 import type { AbortedTransaction, Extent } from "@chronik-effect/core/archive/Format.ts"
+import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Context, Data, Effect } from "effect"
+import type { Read } from "../storage/log/LogReader.ts"
 import type { Partition } from "./Partition.ts"
 
-/** Clients always get a retriable error for it. */
+/** Clients wait, or get a retriable error. */
 export class TierUnavailable extends Data.TaggedError("TierUnavailable")<{ readonly message: string }> {}
 
 export interface TieredRead {
@@ -14,15 +16,45 @@ export interface TieredRead {
   readonly aborted: ReadonlyArray<AbortedTransaction>
 }
 
+/** The slices are views of much larger buffers, so the reader must copy what it keeps. */
+export interface CachedRead extends Pick<Read, "slices" | "bytes" | "hasRecords" | "nextOffset"> {
+  readonly aborted: () => ReadonlyArray<AbortedTransaction>
+}
+
+/** A read that needs a download. */
+export interface TierMiss {
+  readonly log: Partition
+  readonly offset: number
+  readonly maxBytes: number
+}
+
 export interface TieredLogs {
   /** Returns extents that cover at least the partition's tier, as of the call. They may begin before it and end after it. */
   readonly extents: (log: Partition) => Effect.Effect<ReadonlyArray<Extent>, TierUnavailable>
   /** Reads the batch that contains `offset`, and possibly further ones up to `maxBytes`. */
   readonly read: (log: Partition, offset: number, maxBytes: number) => Effect.Effect<TieredRead, TierUnavailable>
+  /** Reads like `Partition.read` from what is in memory, and reads ahead. Otherwise returns the offset to request. */
+  readonly readCached: (
+    log: Partition,
+    offset: number,
+    end: number,
+    maxBytes: number,
+    minOneBatch: boolean
+  ) => CachedRead | number
+  /**
+   * Starts the downloads for one fetch that fit in memory, and returns what wakes the fetch. It gets at least one, unless
+   * it `isServed` other archived records.
+   */
+  readonly request: (misses: ReadonlyArray<TierMiss>, isServed: boolean) => ReadonlyArray<ReadableBytes>
 }
 
 const withoutArchive = () => Effect.fail(new TierUnavailable({ message: "This node runs without --archive." }))
 
 export const TieredLogs: Context.Reference<TieredLogs> = Context.Reference("chronik/TieredLogs", {
-  defaultValue: (): TieredLogs => ({ extents: withoutArchive, read: withoutArchive })
+  defaultValue: (): TieredLogs => ({
+    extents: withoutArchive,
+    read: withoutArchive,
+    readCached: (_log, offset) => offset,
+    request: () => []
+  })
 })

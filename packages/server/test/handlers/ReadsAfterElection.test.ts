@@ -2,6 +2,7 @@
  * A new leader's responses to consumers while its high watermark is still below the previous leader's. No response may
  * make a consumer rewind or skip records.
  */
+
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { expect, it } from "@effect/vitest"
@@ -11,6 +12,7 @@ import * as OffsetForLeaderEpoch from "../../src/handlers/23_OffsetForLeaderEpoc
 import { readPartitions } from "../../src/handlers/FetchRead.ts"
 import type { FetchTarget } from "../../src/handlers/FetchSessions.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
+import { TieredLogs } from "../../src/replication/TieredLogs.ts"
 import { callerOf } from "./Caller.ts"
 
 /** Consumers have reached offset 100 in epoch 5. The epoch start record of epoch 6 is waiting for space in the log. */
@@ -55,7 +57,11 @@ const lookFrom = (from: Partial<FetchTarget>, epochs = partition.store.epochs) =
   const found = { ...partition, read, store: { ...partition.store, epochs } }
   const all = { readable: () => found } as unknown as Partitions["Service"]
   const looking = { partitions: all, runFork: () => {}, byId: false, committedOnly: false }
-  return readPartitions({ ...looking, closest: undefined, accessCheck: undefined }, [target], 1)[0]
+  return readPartitions(
+    { ...looking, closest: undefined, accessCheck: undefined, tiered: TieredLogs.defaultValue() },
+    [target],
+    1
+  )[0]
 }
 
 it("a fetch beyond its high watermark waits, and is not reported as diverging", () => {

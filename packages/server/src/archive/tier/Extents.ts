@@ -1,0 +1,31 @@
+/** What a log's extents tell a reader without a request to the store. */
+import type { AbortedTransaction, Extent } from "@chronik-effect/core/archive/Format.ts"
+
+/** Returns the index of the first extent that ends after `offset`. */
+export const extentIndexAt = (extents: ReadonlyArray<Extent>, offset: number): number => {
+  let [low, high] = [0, extents.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (extents[middle]!.endOffset <= offset) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** Returns the aborted transactions that overlap a range. One whose marker is in no extent counts as aborted. */
+export const abortedBetween = (
+  extents: ReadonlyArray<Extent>,
+  from: number,
+  to: number
+): ReadonlyArray<AbortedTransaction> => {
+  const found: Array<AbortedTransaction> = []
+  for (let index = extentIndexAt(extents, from); index < extents.length; index++) {
+    const { aborted = [], open = [], endOffset } = extents[index]!
+    for (const one of aborted) if (one.firstOffset < to && one.lastOffset >= from) found.push(one)
+    const undecided = open.filter(({ firstOffset }) => firstOffset < to)
+    if (endOffset >= to && undecided.length === 0) break
+    if (index === extents.length - 1)
+      for (const one of undecided) found.push({ ...one, lastOffset: Number.MAX_SAFE_INTEGER })
+  }
+  return found.sort((a, b) => a.firstOffset - b.firstOffset)
+}

@@ -1,0 +1,148 @@
+/**
+ * Decides what to download, and how much of it. With memory to spare, it reads whole extents, and reads ahead. Without,
+ * each reader gets one download of the size that it asked for, so readers do not evict each other's chunks.
+ */
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { keyOf } from "@chronik-effect/core/archive/Names.ts"
+import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
+import { Deferred, Effect, Semaphore } from "effect"
+import { type ArchiveError, damaged } from "../../client/archive/Documents.ts"
+import type { ObjectStore, StoreError } from "../../client/objects/ObjectStore.ts"
+import type { Partition } from "../../replication/Partition.ts"
+import type { TierMiss } from "../../replication/TieredLogs.ts"
+import type { CatalogFollower } from "./CatalogFollower.ts"
+import { downloadBytes, verifyChunk } from "./Chunk.ts"
+import { type ChunkCache, extentKey } from "./ChunkCache.ts"
+import type { Download, Downloads } from "./Downloads.ts"
+import { extentIndexAt } from "./Extents.ts"
+
+export const REQUESTS_MAX = 16
+const QUEUED_MAX = 1_024
+const CHUNK_BYTES_MIN = 64 * 1024
+const CHUNK_BYTES = 1024 * 1024
+
+export interface LoaderParts {
+  readonly store: ObjectStore
+  readonly follower: CatalogFollower
+  readonly cache: ChunkCache
+  readonly cacheBytes: number
+  readonly downloads: Downloads
+}
+
+export class TierLoader {
+  readonly #parts: LoaderParts
+  readonly #requests = Semaphore.makeUnsafe(REQUESTS_MAX)
+  /** Batches that exceed their share of the memory take turns. */
+  readonly #largeBatch = Semaphore.makeUnsafe(1)
+
+  constructor(parts: LoaderParts) {
+    this.#parts = parts
+  }
+
+  get #spareBytes(): number {
+    const { cache, downloads } = this.#parts
+    return downloads.count < REQUESTS_MAX ? cache.spareBytes() - downloads.bytes : 0
+  }
+
+  /** Implements `TieredLogs.request`. */
+  request(misses: ReadonlyArray<TierMiss>, isServed: boolean): ReadonlyArray<ReadableBytes> {
+    const { downloads } = this.#parts
+    const known = misses.map((miss) => downloads.get(this.#keyOf(miss)))
+    let needsOne = !isServed && downloads.count < QUEUED_MAX && known.every((one) => one?.hasFailed !== false)
+    for (const [index, miss] of misses.entries()) {
+      if (known[index] !== undefined) continue
+      if (!needsOne && this.#spareBytes < this.#parts.cacheBytes / 4) break
+      known[index] = this.load(miss, misses.length)
+      needsOne = false
+    }
+    return [...new Set(known)].flatMap((one) => one?.waiters ?? [])
+  }
+
+  /** Downloads what a read lacks. `sharers` is the number of reads that divide the spare memory. */
+  load(miss: TierMiss, sharers = 1): Download {
+    const { log, offset, maxBytes } = miss
+    const extent = this.#extentOf(miss)
+    if (extent === "outdated") return this.catchUp(log.tier!.timeline)
+    if (extent === undefined) {
+      const message = "The catalog lacks that offset. Run `chronik-effect archive verify`."
+      return this.#parts.downloads.start(this.#keyOf(miss), describe(miss), 0, Effect.fail({ message }))
+    }
+    const asked = Math.min(Math.max(maxBytes, CHUNK_BYTES_MIN), CHUNK_BYTES)
+    const share = Math.floor((this.#spareBytes - this.#parts.cacheBytes / 2) / 2 / sharers)
+    return this.#start(log, extent, offset, Math.max(asked, share))
+  }
+
+  catchUp(timeline: string): Download {
+    const work = Effect.gen(() => this.#parts.follower.catchUp(timeline))
+    return this.#parts.downloads.start(timeline, "the catalog", 0, work)
+  }
+
+  /** Downloads what follows `from`, while a third of the memory and half of the requests stay free. */
+  readAhead(log: Partition, extents: ReadonlyArray<Extent>, from: number): void {
+    const { cache, cacheBytes, downloads } = this.#parts
+    const first = extentIndexAt(extents, from)
+    let offset = from
+    for (const extent of extents.slice(first, first + REQUESTS_MAX)) {
+      for (let chunk = cache.find(extent, offset); chunk; chunk = cache.find(extent, offset)) offset = chunk.end.offset
+      if (offset >= log.localStartOffset || downloads.count >= REQUESTS_MAX / 2) return
+      if (offset < extent.endOffset && downloads.get(extentKey(extent)) === undefined) {
+        const bytes = Math.min(extent.bytes - cache.boundary(extent, offset).position, cacheBytes / 4)
+        if (this.#spareBytes - bytes < cacheBytes / 3) return
+        this.#start(log, extent, offset, bytes)
+      }
+      offset = extent.endOffset
+    }
+  }
+
+  #extentOf({ log, offset }: Omit<TierMiss, "maxBytes">): Extent | "outdated" | undefined {
+    if (log.tier === undefined || offset >= log.tier.endOffset) return undefined
+    const extents = this.#parts.follower.extents(log.tier.timeline, log)
+    if (extents === undefined) return "outdated"
+    const extent = extents[extentIndexAt(extents, offset)]
+    return extent !== undefined && extent.baseOffset <= offset ? extent : undefined
+  }
+
+  #keyOf(miss: Omit<TierMiss, "maxBytes">): string {
+    const extent = this.#extentOf(miss)
+    return extent === "outdated" ? miss.log.tier!.timeline : extent === undefined ? miss.log.name : extentKey(extent)
+  }
+
+  #start(log: Partition, extent: Extent, offset: number, bytes: number): Download {
+    const { timeline } = log.tier!
+    const key = extentKey(extent)
+    const work = Effect.gen(() => this.#download(timeline, extent, offset, bytes)).pipe(
+      this.#requests.withPermits(1),
+      // A merge or a repair may have replaced the extent.
+      Effect.catch((error) =>
+        Effect.flatMap(Deferred.await(this.catchUp(timeline).done), () =>
+          this.#keyOf({ log, offset }) === key ? Effect.fail(error) : Effect.void
+        )
+      )
+    )
+    return this.#parts.downloads.start(key, describe({ log, offset }), Math.min(bytes, extent.bytes), work)
+  }
+
+  /** Reads from the nearest known boundary until a chunk contains `offset`. */
+  *#download(
+    timeline: string,
+    extent: Extent,
+    offset: number,
+    size: number
+  ): Effect.fn.Return<void, StoreError | ArchiveError> {
+    const { store, cache, downloads } = this.#parts
+    const key = keyOf(timeline, "packs", extent.pack)
+    for (let start = cache.boundary(extent, offset); ; ) {
+      const bytes = downloadBytes(extent, start, start.offset < offset ? Math.max(size, CHUNK_BYTES) : size)
+      const get = store.get(key, { position: extent.position + start.position, bytes })
+      const found = yield* bytes > size + CHUNK_BYTES * 2 ? this.#largeBatch.withPermit(get) : get
+      downloads.totals.bytes += found.length
+      const chunk = found.length === bytes ? verifyChunk(extent, start, found) : undefined
+      if (chunk === undefined) return yield* damaged(store, key, "has other contents than were uploaded")
+      if (chunk.end.offset > offset) return cache.add(extent, chunk)
+      start = chunk.end
+    }
+  }
+}
+
+const describe = ({ log, offset }: Omit<TierMiss, "maxBytes">): string =>
+  `offset ${offset} of ${log.topic}-${log.partition}`

@@ -1,0 +1,116 @@
+/** Serves the records of tiers from downloaded chunks (docs/internals/tiered-storage.md). */
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { hasRecords } from "@chronik-effect/core/metadata/Tiers.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { Deferred, Effect, FiberSet, type Scope } from "effect"
+import { type ObjectStore, StoreError } from "../../client/objects/ObjectStore.ts"
+import { type CachedRead, type TieredLogs, TierUnavailable } from "../../replication/TieredLogs.ts"
+import type { TierReads } from "../Archive.ts"
+import { CatalogFollower, type FollowerParts } from "./CatalogFollower.ts"
+import { bytesFrom, type Chunk } from "./Chunk.ts"
+import { ChunkCache } from "./ChunkCache.ts"
+import { Downloads } from "./Downloads.ts"
+import { abortedBetween, extentIndexAt } from "./Extents.ts"
+import { TierLoader } from "./TierLoader.ts"
+
+/** A store notices a stalled request sooner, but not a response that trickles. */
+const REQUEST_SECONDS_MAX = 180
+
+export interface ReaderParts extends FollowerParts {
+  readonly cacheBytes: number
+  readonly nowMs: () => number
+  readonly wallMs: () => number
+}
+
+const withDeadline = (store: ObjectStore): ObjectStore => {
+  const message = `${store.location} did not respond within ${REQUEST_SECONDS_MAX} s. Check the store and the network.`
+  const limited = Effect.timeoutOrElse({
+    duration: REQUEST_SECONDS_MAX * 1_000,
+    orElse: () => Effect.fail(new StoreError({ reason: "unavailable", message }))
+  })
+  return { ...store, get: (...args) => limited(store.get(...args)), list: (...args) => limited(store.list(...args)) }
+}
+
+/** Returns the batches from `from`, or the first offset that must be downloaded before the result can have a record. */
+const gather = (
+  cache: ChunkCache,
+  extents: ReadonlyArray<Extent>,
+  from: number,
+  end: number,
+  maxBytes: number,
+  minOneBatch: boolean
+): CachedRead | number => {
+  const read = { slices: [] as Array<Uint8Array>, bytes: 0, hasRecords: false, nextOffset: from }
+  const used: Array<Chunk> = []
+  for (let isFull = false; !isFull && read.nextOffset < end; ) {
+    const extent = extents[extentIndexAt(extents, read.nextOffset)]
+    const chunk = extent && cache.find(extent, read.nextOffset)
+    if (chunk === undefined) {
+      if (read.hasRecords) break
+      for (const one of used) cache.use(one, from)
+      return read.nextOffset
+    }
+    const bytes = bytesFrom(chunk, read.nextOffset)
+    let pos = 0
+    while (pos < bytes.length && read.nextOffset < end) {
+      const size = RecordBatch.sizeInBytes(bytes, pos)
+      isFull = read.bytes + size > maxBytes && (read.hasRecords || !minOneBatch)
+      if (isFull) break
+      read.hasRecords ||= RecordBatch.recordsCount(bytes, pos) > 0
+      read.nextOffset = RecordBatch.endOffset(bytes, pos)
+      read.bytes += size
+      pos += size
+    }
+    if (pos > 0) read.slices.push(bytes.subarray(0, pos))
+    used.push(chunk)
+  }
+  for (const chunk of used) cache.use(chunk, read.nextOffset)
+  return { ...read, aborted: () => abortedBetween(extents, from, read.nextOffset) }
+}
+
+export const makeTierReader = Effect.fnUntraced(function* (
+  parts: ReaderParts
+): Effect.fn.Return<TieredLogs & { readonly totals: TierReads }, never, Scope.Scope> {
+  const { cacheBytes } = parts
+  const store = withDeadline(parts.store)
+  const follower = new CatalogFollower({ ...parts, store })
+  const cache = new ChunkCache(cacheBytes, parts.nowMs)
+  const downloads = new Downloads(yield* FiberSet.makeRuntime(), parts.wallMs)
+  const loader = new TierLoader({ store, follower, cache, cacheBytes, downloads })
+  const readCached =
+    (readsAhead: boolean): TieredLogs["readCached"] =>
+    (log, offset, end, maxBytes, minOneBatch) => {
+      const { tier } = log
+      const extents = tier && offset < tier.endOffset && follower.extents(tier.timeline, log)
+      if (!extents) return offset
+      const read = gather(cache, extents, offset, Math.min(end, tier.endOffset), maxBytes, minOneBatch)
+      if (readsAhead && typeof read !== "number") loader.readAhead(log, extents, read.nextOffset)
+      return read
+    }
+  return {
+    totals: downloads.totals,
+    readCached: readCached(true),
+    request: (misses, isServed) => loader.request(misses, isServed),
+    extents: Effect.fnUntraced(function* (log) {
+      while (log.tier !== undefined && hasRecords(log.tier)) {
+        const { timeline, startOffset, endOffset } = log.tier
+        const extents = follower.extents(timeline, log)
+        if (extents === undefined) yield* Deferred.await(loader.catchUp(timeline).done)
+        else if (extents[0] && extents[0].baseOffset <= startOffset && extents.at(-1)!.endOffset >= endOffset)
+          return extents
+        else
+          return yield* new TierUnavailable({ message: `The archive lacks records of ${log.topic}-${log.partition}.` })
+      }
+      return []
+    }),
+    read: Effect.fnUntraced(function* (log, offset, maxBytes) {
+      while (true) {
+        const read = readCached(false)(log, offset, Number.POSITIVE_INFINITY, maxBytes, true)
+        // The copy keeps the caller from pinning an evicted chunk.
+        if (typeof read !== "number")
+          return { batches: Buffer.concat(read.slices), nextOffset: read.nextOffset, aborted: read.aborted() }
+        yield* Deferred.await(loader.load({ log, offset: read, maxBytes }).done)
+      }
+    })
+  }
+})
