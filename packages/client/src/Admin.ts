@@ -24,10 +24,18 @@ export interface NewTopic {
   readonly configs?: ReadonlyMap<string, string> | undefined
 }
 
+export interface CreatedConfig {
+  readonly name: string
+  readonly value: string | null
+  readonly configSource: number
+}
+
 export interface CreatedTopic {
   /** -1 if the broker does not report it. */
   readonly partitions: number
   readonly replicationFactor: number
+  /** Empty if the broker does not report them. */
+  readonly configs: ReadonlyArray<CreatedConfig>
 }
 
 export interface ConfigEntry {
@@ -38,6 +46,7 @@ export interface ConfigEntry {
 }
 
 export const EARLIEST = -2
+export const EARLIEST_LOCAL = -4
 export const LATEST = -1
 
 const TOPIC_RESOURCE = 2
@@ -46,7 +55,8 @@ const BROKER_DEFAULT = -1
 export const createTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect<CreatedTopic, ClientError> =>
   Effect.map(requestTopic(client, topic, false), (created) => ({
     partitions: created.numPartitions,
-    replicationFactor: created.replicationFactor
+    replicationFactor: created.replicationFactor,
+    configs: created.configs ?? []
   }))
 
 /**

@@ -35,6 +35,7 @@ import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { METADATA_LOG_ID } from "./metadata/RaftRecords.ts"
 import { watchRestore } from "./metadata/RestoreWatch.ts"
 import { layerStoreChanges } from "./metadata/StoreChanges.ts"
+import { layerTierCheck } from "./metadata/TierCheck.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { makeListenerCertificates } from "./network/Certificates.ts"
 import { connectionLimitsOf, connectionRatesOf, inFlightBytesMaxOf } from "./network/ConnectionLimits.ts"
@@ -430,7 +431,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     Layer.provideMerge(layerArchiveIfUsed(config, platform)),
     Layer.provideMerge(Coordinators),
     Layer.provideMerge(layerMigration(directory)),
-    Layer.provideMerge(Registration)
+    Layer.provideMerge(Layer.provideMerge(layerTierCheck, Registration))
   )
   const restore = restoreLayers(config, { objectStore: platform.objectStore, rejected }, platform.restoreCode)
   const Listener = registry.Running.pipe(

@@ -8,6 +8,7 @@ import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { decideElectionsAfterRestart } from "@chronik-effect/core/metadata/Decide.ts"
 import { incarnationOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import { archiveEndpoints } from "@chronik-effect/core/metadata/TieredTopics.ts"
 import { Cause, Context, Data, Effect, Exit, Layer, Random, Scope } from "effect"
 import { layerLogging } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues } from "./config/NodeConfig.ts"
@@ -54,7 +55,13 @@ const Registration = Layer.effectDiscard(
       nodeId: config.nodeId,
       incarnation: incarnationOf(identity.incarnation, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))),
       directoryId: identity.directoryId,
-      endpoints: [...port.endpoints, ...(yield* AdminPort).endpoints, ...(yield* registryEndpoints), KNOWN_COMMANDS],
+      endpoints: [
+        ...port.endpoints,
+        ...(yield* AdminPort).endpoints,
+        ...(yield* registryEndpoints),
+        ...archiveEndpoints(config.archive),
+        KNOWN_COMMANDS
+      ],
       rack: config.broker.text("broker.rack") ?? null
     })
     if (registered._tag === "Rejected") return yield* new RegistrationRejected({ reason: registered.message })

@@ -1,18 +1,21 @@
-/** Warnings about retention configs that may delete more than the operator means to. */
+/** Warnings about retention configs that may delete more than the operator means to, and about tiered storage. */
 
+import type * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import {
   durationInWords,
   newlyDeleted,
   type RetentionRules,
   retentionWarning
 } from "@chronik-effect/core/config/RetentionChange.ts"
+import { type EffectiveConfigs, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import * as Effect from "effect/Effect"
 import { warn } from "../render/Output.ts"
 
-const RETENTION_CONFIG = /^(log\.)?(retention\.|cleanup\.policy$)/
+const RETENTION_CONFIG = /^(log\.)?(retention\.|cleanup\.policy$)|^(remote\.|local\.retention\.)/
 
 const SHORT_RETENTION_MS = 3_600_000
 
@@ -42,6 +45,19 @@ const rulesOf = (configs: ReadonlyArray<ConfigAdmin.DescribedConfig>): Retention
   }
 }
 
+const effectiveOf = (configs: ReadonlyArray<Admin.CreatedConfig>): EffectiveConfigs => ({
+  text: (key) => configs.find(({ name }) => name === key)?.value ?? "",
+  isOwn: (key) => configs.some(({ name, configSource }) => name === key && configSource === ConfigSource.TOPIC)
+})
+
+export function warnAboutTier(
+  topic: string,
+  after: ReadonlyArray<Admin.CreatedConfig>,
+  before?: ReadonlyArray<Admin.CreatedConfig>
+): void {
+  for (const text of tierWarnings(effectiveOf(after), before && effectiveOf(before))) warn(`Topic ${topic} ${text}`)
+}
+
 /**
  * Changes configs, and warns if a topic now deletes records that it kept before. `effective` is the resource that shows
  * the resulting values, if `resource` holds only overrides.
@@ -54,15 +70,16 @@ export const alterAndWarn = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, ClientError> {
   const alter = ConfigAdmin.alterConfigs(client, resource, changes)
   if (!changes.some(({ name }) => RETENTION_CONFIG.test(name))) return yield* alter
-  const rules = Effect.flatMap(effective, (shown) => Effect.map(ConfigAdmin.describeConfigs(client, shown), rulesOf))
+  const configs = Effect.flatMap(effective, (shown) => ConfigAdmin.describeConfigs(client, shown))
   const subject = resource.kind === "topic" ? `Topic ${resource.name}` : "Every topic that inherits this config"
   // The change must not depend on the check: a user may be allowed to alter configs but not to describe them.
-  const before = yield* Effect.exit(rules)
+  const before = yield* Effect.exit(configs)
   yield* alter
-  const warning = yield* Effect.match(Effect.all([before, rules]), {
+  const warning = yield* Effect.match(Effect.all([before, configs]), {
     onFailure: ({ message }) => `The config has changed, but it is unknown whether records will be deleted. ${message}`,
     onSuccess: ([old, now]) => {
-      const deleted = newlyDeleted(old, now)
+      if (resource.kind === "topic") warnAboutTier(resource.name, now, old)
+      const deleted = newlyDeleted(rulesOf(old), rulesOf(now))
       return deleted && retentionWarning(subject, deleted)
     }
   })

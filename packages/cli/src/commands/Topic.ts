@@ -6,8 +6,10 @@ import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { nodeCount } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { deletionWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
@@ -18,7 +20,7 @@ import { plural } from "../render/plural.ts"
 import { type Column, renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
 import { isSet } from "./Flags.ts"
-import { alterAndWarn, unitWarning } from "./RetentionWarning.ts"
+import { alterAndWarn, unitWarning, warnAboutTier } from "./RetentionWarning.ts"
 import { checkSizes } from "./SizeWarning.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
 import { withClient } from "./WithClient.ts"
@@ -75,6 +77,7 @@ export function create(parsed: Parsed): Promise<number> {
         warn
       )
       const created = yield* Admin.createTopic(client, { name, ...settings })
+      warnAboutTier(name, created.configs)
       if (hasFewReplicas(created.replicationFactor, nodes))
         warn(fewReplicasWarning([name], created.replicationFactor, nodes))
       return `Topic ${name} created${sizeOf(created)}.`
@@ -121,7 +124,10 @@ export async function list(parsed: Parsed): Promise<number> {
 interface Described {
   readonly topic: TopicMetadata
   /** Undefined for a partition without a leader. */
-  readonly offsets: ReadonlyArray<{ readonly start: number; readonly end: number } | undefined>
+  readonly offsets: ReadonlyArray<
+    { readonly start: number; readonly local: number | undefined; readonly end: number } | undefined
+  >
+  readonly isTiered: boolean
   readonly configs: ReadonlyArray<Admin.ConfigEntry>
 }
 
@@ -129,6 +135,8 @@ const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Describ
   Effect.gen(function* () {
     const topic = yield* Admin.findTopic(client, name)
     const partitions = [...topic.partitions].sort((a, b) => a.partitionIndex - b.partitionIndex)
+    const configs = yield* Admin.topicConfigs(client, name)
+    const isTiered = configs.some((config) => config.name === TIERED && booleanOf(config.value ?? ""))
     const offsets = yield* Effect.forEach(
       partitions,
       ({ partitionIndex, leaderId }) =>
@@ -136,11 +144,12 @@ const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Describ
           ? Effect.succeed(undefined)
           : Effect.all({
               start: Admin.listOffset(client, name, partitionIndex, Admin.EARLIEST),
+              local: isTiered ? Admin.listOffset(client, name, partitionIndex, Admin.EARLIEST_LOCAL) : Effect.undefined,
               end: Admin.listOffset(client, name, partitionIndex, Admin.LATEST)
             }),
       { concurrency: 16 }
     )
-    return { topic: { ...topic, partitions }, offsets, configs: yield* Admin.topicConfigs(client, name) }
+    return { topic: { ...topic, partitions }, offsets, isTiered, configs }
   })
 
 const TOPIC_SOURCE = 1
@@ -150,7 +159,7 @@ export const describe = (parsed: Parsed): Promise<number> =>
     Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, isSet(parsed, "json")))
   )
 
-function renderTopic(name: string, { topic, offsets, configs }: Described, json: boolean): Text {
+function renderTopic(name: string, { topic, offsets, isTiered, configs }: Described, json: boolean): Text {
   const own = configs.filter((config) => config.source === TOPIC_SOURCE)
   if (json) {
     const partitions = topic.partitions.map((partition, i) => ({
@@ -160,12 +169,23 @@ function renderTopic(name: string, { topic, offsets, configs }: Described, json:
       replicas: partition.replicaNodes,
       isr: partition.isrNodes,
       startOffset: offsets[i]?.start ?? null,
+      ...(isTiered && { localStartOffset: offsets[i]?.local ?? null }),
       endOffset: offsets[i]?.end ?? null
     }))
     const set = Object.fromEntries(own.map((config) => [config.name, config.value]))
     return JSON.stringify({ name, topicId: topic.topicId, internal: topic.isInternal, partitions, configs: set })
   }
-  const titles = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END", "RECORDS"]
+  const titles = [
+    "PARTITION",
+    "LEADER",
+    "EPOCH",
+    "REPLICAS",
+    "ISR",
+    "START",
+    "END",
+    "RECORDS",
+    ...(isTiered ? ["LOCAL START"] : [])
+  ]
   const rows = topic.partitions.map((partition, i) => [
     String(partition.partitionIndex),
     partition.leaderId < 0 ? "none" : String(partition.leaderId),
@@ -174,7 +194,8 @@ function renderTopic(name: string, { topic, offsets, configs }: Described, json:
     partition.isrNodes.join(",") || "-",
     String(offsets[i]?.start ?? "-"),
     String(offsets[i]?.end ?? "-"),
-    offsets[i] === undefined ? "-" : String(offsets[i].end - offsets[i].start)
+    offsets[i] === undefined ? "-" : String(offsets[i].end - offsets[i].start),
+    ...(isTiered ? [String(offsets[i]?.local ?? "-")] : [])
   ])
   const columns = titles.map((title): Column => ({ title, align: "right" }))
   return [

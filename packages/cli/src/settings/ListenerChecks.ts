@@ -4,6 +4,7 @@ import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { harmlessHint } from "@chronik-effect/core/config/SettingRule.ts"
 import { reviewBroker } from "@chronik-effect/server/config/BrokerReview.ts"
 import { listenersOf, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
@@ -57,7 +58,9 @@ export function checkListeners(values: NodeConfigValues, resolution: Resolution)
   }
   warnings.push(...review.warnings)
   if (review.harmless.length > 0)
-    warnings.push(`These broker configs have no effect in chronik-effect: ${review.harmless.join(", ")}.`)
+    warnings.push(
+      `These broker configs have no effect in chronik-effect: ${review.harmless.join(", ")}.${harmlessHint(review.harmless)}`
+    )
 }
 
 /**

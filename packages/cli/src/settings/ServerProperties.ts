@@ -6,7 +6,7 @@
 
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
-import { KERBEROS_KEY, keepsEmptyValue, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
+import { harmlessHint, KERBEROS_KEY, keepsEmptyValue, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import { DEFAULT_LISTENER, listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import * as Result from "effect/Result"
@@ -176,7 +176,7 @@ export function applyKafkaProperties(
   }
   if (ignored.size > 0) {
     resolution.warnings.push(
-      `These properties in ${source} have no effect in chronik-effect: ${[...ignored].join(", ")}.`
+      `These properties in ${source} have no effect in chronik-effect: ${[...ignored].join(", ")}.${harmlessHint(ignored)}`
     )
   }
 }

@@ -124,20 +124,33 @@ function Edit({ kind, name, config, onDone, onClose }: EditProps) {
       onClose()
     })
   const isOwn = config.source === kind || (kind === "broker" && name === "" && config.source === "all brokers")
+  const [typed, setTyped] = useState("")
+  const dropsTier = config.name === "remote.storage.enable" && /true/i.test(config.value ?? "")
+  const isConfirmed = !dropsTier || typed === name
   return (
     <Dialog
       title={config.name}
       action="Set"
       busy={busy}
       error={error}
-      ready={value !== config.value}
+      isDangerous={dropsTier}
+      ready={value !== config.value && isConfirmed}
       onAction={() => alter({ set: { [config.name]: value } })}
       onClose={onClose}
     >
       {config.doc !== null && <p class="soft">{config.doc}</p>}
       <Field label={`Value (${config.type})`} value={value} onValue={setValue} isFirst />
+      {dropsTier && (
+        <>
+          <p>
+            Turning this off deletes the records that have left the disks, and needs remote.log.delete.on.disable=true.
+            Type the topic's name to confirm.
+          </p>
+          <Field label="Name" value={typed} onValue={setTyped} />
+        </>
+      )}
       {isOwn && (
-        <button type="button" class="quiet" onClick={() => alter({ reset: [config.name] })}>
+        <button type="button" class="quiet" disabled={!isConfirmed} onClick={() => alter({ reset: [config.name] })}>
           Reset to default
         </button>
       )}

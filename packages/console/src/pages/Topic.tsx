@@ -71,6 +71,7 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
 
 function Partitions({ view: { topic, partitions } }: { readonly view: TopicView }) {
   const maxEndOffset = Math.max(1, ...partitions.map(({ endOffset }) => endOffset ?? 0))
+  const isTiered = partitions[0]?.localStartOffset !== undefined
   const share = (offset: number) => `${((offset / maxEndOffset) * 100).toFixed(2)}%`
   return (
     <div class="wide" {...SCROLLABLE}>
@@ -81,33 +82,37 @@ function Partitions({ view: { topic, partitions } }: { readonly view: TopicView 
             <th>Leader</th>
             <th>Replicas</th>
             <th class="number">Start offset</th>
+            {isTiered && <th class="number">Local start</th>}
             <th class="number">End offset</th>
             <th class="log">Log</th>
           </tr>
         </thead>
         <tbody>
-          {partitions.map(({ partition, leader, replicas, inSync, startOffset, endOffset }) => (
-            <tr key={partition}>
-              <th scope="row">{partition}</th>
-              <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : `node ${leader}`}</td>
-              <td>
-                {replicas.map((node, i) => (
-                  <span key={node} class={inSync.includes(node) ? "" : "warn"}>
-                    {i > 0 && ", "}
-                    {node}
-                    {inSync.includes(node) ? "" : " (out of sync)"}
+          {partitions.map(
+            ({ partition, leader, replicas, inSync, startOffset, localStartOffset = null, endOffset }) => (
+              <tr key={partition}>
+                <th scope="row">{partition}</th>
+                <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : `node ${leader}`}</td>
+                <td>
+                  {replicas.map((node, i) => (
+                    <span key={node} class={inSync.includes(node) ? "" : "warn"}>
+                      {i > 0 && ", "}
+                      {node}
+                      {inSync.includes(node) ? "" : " (out of sync)"}
+                    </span>
+                  ))}
+                </td>
+                <td class="number">{startOffset === null ? "–" : count(startOffset)}</td>
+                {isTiered && <td class="number">{localStartOffset === null ? "–" : count(localStartOffset)}</td>}
+                <td class="number">{endOffset === null ? "–" : count(endOffset)}</td>
+                <td class="log">
+                  <span class="track">
+                    <i style={{ left: share(startOffset ?? 0), width: share((endOffset ?? 0) - (startOffset ?? 0)) }} />
                   </span>
-                ))}
-              </td>
-              <td class="number">{startOffset === null ? "–" : count(startOffset)}</td>
-              <td class="number">{endOffset === null ? "–" : count(endOffset)}</td>
-              <td class="log">
-                <span class="track">
-                  <i style={{ left: share(startOffset ?? 0), width: share((endOffset ?? 0) - (startOffset ?? 0)) }} />
-                </span>
-              </td>
-            </tr>
-          ))}
+                </td>
+              </tr>
+            )
+          )}
         </tbody>
       </table>
     </div>

@@ -52,6 +52,8 @@ export const TopicPartitionStatus = Schema.Struct({
   inSync: Schema.Array(Schema.Int),
   /** The log start offset, or null while the partition has no leader. */
   startOffset: Schema.NullOr(Schema.Number),
+  /** Only for a tiered topic. The records below this offset are read from the archive. */
+  localStartOffset: Schema.optionalKey(Schema.NullOr(Schema.Number)),
   /** The high watermark: consumers can read up to this offset. */
   endOffset: Schema.NullOr(Schema.Number)
 })

@@ -211,8 +211,14 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define("log.dir.failure.timeout.ms", "long", 30_000, `${NO_EFFECT}A node stops immediately if its disk fails.`, {
     min: 1
   }),
-  define("log.local.retention.ms", "long", -2, NO_EFFECT, { min: -2, ...CLUSTER_WIDE }),
-  define("log.local.retention.bytes", "long", -2, NO_EFFECT, { min: -2, ...CLUSTER_WIDE }),
+  define("log.local.retention.ms", "long", -2, "The default for the topic config local.retention.ms.", {
+    min: -2,
+    ...CLUSTER_WIDE
+  }),
+  define("log.local.retention.bytes", "long", -2, "The default for the topic config local.retention.bytes.", {
+    min: -2,
+    ...CLUSTER_WIDE
+  }),
   define("message.max.bytes", "int", 1_048_588, "The default for the topic config max.message.bytes.", {
     min: 0,
     check: messageBytesProblem,

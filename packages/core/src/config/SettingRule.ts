@@ -101,6 +101,12 @@ const HARMLESS = [
     metric.reporters metrics.* telemetry.max.bytes unstable.*`)
 ]
 
+/** Returns a sentence to append to a warning about these harmless keys, or "". */
+export const harmlessHint = (names: Iterable<string>): string =>
+  [...names].some((name) => name.startsWith("remote."))
+    ? " Tiered storage needs only --archive, and remote.storage.enable=true on a topic."
+    : ""
+
 const ABOUT_SECURITY =
   /^(ssl|sasl|tls|security|authorizer|principal|super|delegation|allow\.everyone|listener\.name|config\.providers|java\.security|controller\.quorum|ldap|plain|scram|oauthbearer|\w+\.authorizer|connections\.max\.reauth)\b/i
 const PER_LISTENER = /^(ssl\.|sasl\.(?!server\.max)|connection\.failed\.|connections\.max\.reauth)/

@@ -303,30 +303,34 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
   )
 ]
 
-const TIERING = "Accepted for compatibility with Kafka's tools. chronik-effect has no remote storage. "
-
 const REMOTE: ReadonlyArray<ConfigDefinition> = [
-  topic("remote.storage.enable", "boolean", false, [], "Whether old records are served from the archive."),
+  topic(
+    "remote.storage.enable",
+    "boolean",
+    false,
+    [],
+    "Whether records beyond the local retention leave the disks, and are served from the archive. Every node needs --archive."
+  ),
   topic(
     "remote.log.copy.disable",
     "boolean",
     false,
     [],
-    `${TIERING}In Kafka, this config stops copying to remote storage.`
+    "Whether a tiered topic keeps all further records on disk. Older records stay readable, and the backup continues."
   ),
   topic(
     "remote.log.delete.on.disable",
     "boolean",
     false,
     [],
-    `${TIERING}In Kafka, this config deletes remote data when remote storage is disabled.`
+    "Must be true to turn remote.storage.enable off, which deletes the records that have left the disks."
   ),
   topic(
     "local.retention.ms",
     "long",
     -2,
     ["log.local.retention.ms"],
-    `${TIERING}In Kafka, -2 means the same value as retention.ms.`,
+    "How long a tiered topic keeps an archived segment on disk. -2 means the value of retention.ms.",
     { min: -2 }
   ),
   topic(
@@ -334,7 +338,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     "long",
     -2,
     ["log.local.retention.bytes"],
-    `${TIERING}In Kafka, -2 means the same value as retention.bytes.`,
+    "The size per partition above which a tiered topic's archived segments leave the disk. -2 means the value of retention.bytes.",
     {
       min: -2
     }

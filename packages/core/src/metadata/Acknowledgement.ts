@@ -7,6 +7,7 @@
  * undo something that other nodes have already acted on.
  */
 import { unreachable } from "../base/Assert.ts"
+import { TIERED } from "../config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "../config/TopicConfig.ts"
 import type { Command } from "./Command.ts"
 import { MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
@@ -17,8 +18,10 @@ export type MetadataAcks = "quorum" | "leader"
 export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => {
   switch (command._tag) {
     case "AlterConfigs":
-      // Node membership, replica counts and the end of an import are stored as configs, but must not be lost.
-      return command.changes.some(({ name }) => [MEMBERSHIP_CONFIG, REPLICAS_CONFIG, IMPORT_SOURCE].includes(name))
+      // Node membership, replica counts, tiering and the end of an import are stored as configs, but must not be lost.
+      return command.changes.some(({ name }) =>
+        [MEMBERSHIP_CONFIG, REPLICAS_CONFIG, TIERED, IMPORT_SOURCE].includes(name)
+      )
         ? "quorum"
         : policy
     case "AlterClientQuotas":

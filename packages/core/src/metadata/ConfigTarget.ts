@@ -29,6 +29,7 @@ import { type Decision, type Rejection, reject, topicNameProblem } from "./Decid
 import { importConfigProblem } from "./ImportSupport.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 import { validationProblem } from "./RegistryNodes.ts"
+import { tieredDefaultProblem, tieredTopicProblem } from "./TieredTopics.ts"
 import { visibleConfigs } from "./WantedReplicas.ts"
 
 /** The maximum number of groups with their own configs. The same limit applies to client metrics subscriptions. */
@@ -109,7 +110,8 @@ const topicTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
       invalidConfig(
         topicConfigsProblem(values, broker) ??
           validationProblem(values, image, topic.configs) ??
-          importConfigProblem(values, image, topic.internal)
+          importConfigProblem(values, image, topic.internal) ??
+          tieredTopicProblem({ ...topic, configs: values }, image, broker, topic)
       ),
     isList: (key) => TOPIC_CONFIGS.get(key)?.type === "list",
     noList: notAList
@@ -201,7 +203,7 @@ const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig):
         resource === ""
           ? broker.withDynamic(values, broker.dynamicOwn)
           : broker.withDynamic(broker.dynamicDefault, values)
-      const ruleProblem = brokerRulesProblem(changed)
+      const ruleProblem = brokerRulesProblem(changed) ?? tieredDefaultProblem(image, broker, changed)
       return ruleProblem === undefined ? undefined : invalidRequest(ruleProblem)
     },
     isList: (key) => BROKER_CONFIGS.get(key)?.type === "list",

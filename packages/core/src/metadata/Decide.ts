@@ -20,6 +20,7 @@ import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
 import { validationProblem } from "./RegistryNodes.ts"
 import { shareConfigProblem } from "./ShareVersion.ts"
+import { tieredTopicProblem } from "./TieredTopics.ts"
 import { storesRecords } from "./UnhealthyNodes.ts"
 import { configuredReplicas, isDeadLetterTopic, REPLICAS_CONFIG } from "./WantedReplicas.ts"
 
@@ -100,7 +101,7 @@ export const decideCreateTopic = (requested: TopicRequest, context: DecisionCont
   const request = withCoordinatorSettings(requested, context.broker)
   const nameCheck = checkName(request.name, image)
   if (Result.isFailure(nameCheck)) return Result.fail(nameCheck.failure)
-  const configs = decideConfigs(request.configs, context)
+  const configs = decideConfigs(request, context)
   if (Result.isFailure(configs)) return Result.fail(configs.failure)
   const sized = withDefaultFactor(request, configs.success, context.broker)
   const partitions =
@@ -181,7 +182,7 @@ const checkName = (name: string, image: MetadataImage): Decision<void> => {
 }
 
 const decideConfigs = (
-  configs: TopicRequest["configs"],
+  { name: topic, configs }: TopicRequest,
   { broker, image }: DecisionContext
 ): Decision<ReadonlyMap<string, string>> => {
   const values = new Map<string, string>()
@@ -195,7 +196,8 @@ const decideConfigs = (
     topicConfigsProblem(values, broker) ??
     validationProblem(values, image) ??
     shareConfigProblem(values.keys(), image) ??
-    importConfigProblem(values, image)
+    importConfigProblem(values, image) ??
+    tieredTopicProblem({ name: topic, internal: isInternalTopic(topic), configs: values }, image, broker)
   return problem === undefined ? Result.succeed(values) : reject(ErrorCode.INVALID_CONFIG, problem)
 }
 

@@ -1,6 +1,6 @@
 /**
  * Replay of config and client quota changes. Like the rest of `replay`, it is deterministic and has a result for every
- * command. It rechecks only that the topic still exists.
+ * command. It rechecks only that the topic still exists, and that no tier is dropped by accident.
  */
 
 import { HashMap, Option } from "effect"
@@ -11,6 +11,7 @@ import { type AlterClientQuotas, type AlterConfigs, type ConfigChange, ConfigOp,
 import { EMPTY_DELTA } from "./MetadataDelta.ts"
 import type { MetadataFields, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
+import { disablingProblem } from "./TieredTopics.ts"
 import { isTiered, withoutTiers } from "./Tiers.ts"
 
 export const withTopic = (image: MetadataImage, topic: TopicImage): Partial<MetadataFields> => ({
@@ -47,6 +48,8 @@ const alterTopic = (image: MetadataImage, command: AlterConfigs): Outcome => {
     return rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no topic with the id ${command.resource}.`)
   }
   const changed = { ...topic, configs: changedConfigs(topic.configs, command.changes, () => "") }
+  const problem = disablingProblem(topic, changed)
+  if (problem !== undefined) return rejected(ErrorCode.INVALID_CONFIG, problem)
   return {
     fields: { ...withTopic(image, changed), ...(!isTiered(changed) && withoutTiers(image, topic)) },
     delta: { ...EMPTY_DELTA, topicConfigsChanged: [changed] },

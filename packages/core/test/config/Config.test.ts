@@ -96,7 +96,6 @@ describe("topic configs", () => {
     ["unclean.leader.election.enable", "maybe", "true or false"],
     ["compression.gzip.level", "0", "between 1 and 9"],
     ["leader.replication.throttled.replicas", "0-1", "[partitionId]:[brokerId]"],
-    ["remote.storage.enable", "true", "Tiered Storage functionality is disabled"],
     ["min.insync.replicas", "0", "at least 1"]
   ])("rejects %s=%s", (name, value, reason) => {
     expect(problem([name, value])).toContain(`Invalid value ${value} for configuration ${name}: `)

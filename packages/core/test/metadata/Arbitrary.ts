@@ -96,7 +96,7 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     topicId,
     internal: fc.boolean(),
     partitions,
-    configs: fc.constantFrom([], [["retention.ms", "7"] as const])
+    configs: fc.constantFrom([], [["retention.ms", "7"] as const], [["remote.storage.enable", "true"] as const])
   }),
   fc.record({ _tag: fc.constant("DeleteTopic" as const), commandId, topicId }),
   fc.record({
@@ -152,6 +152,21 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     name: fc.constantFrom("a", "b"),
     expected: fc.constantFrom(null, "x"),
     value: fc.constantFrom(null, "", "x")
+  }),
+  fc.record({
+    _tag: fc.constant("AdvanceTiers" as const),
+    commandId,
+    tiers: fc.array(
+      fc.record({
+        topicId,
+        partition: fc.nat(2),
+        leaderEpoch: fc.nat(1),
+        startOffset: fc.nat(9),
+        end: fc.option(fc.record({ endOffset: fc.maxSafeNat(), timeline: fc.constant("t"), epoch: fc.nat(1) }))
+      }),
+      { maxLength: 4 }
+    ),
+    archiver: fc.constantFrom(null, { name: "a", value: "x" })
   }),
   fc.record({
     _tag: fc.constant("SetFeature" as const),

@@ -287,6 +287,24 @@ describe("command bytes", () => {
     [{ _tag: "SetFeature", name: "f", level: 1 }, "950a01c0a16601"],
     [{ _tag: "CompareAndSet", name: "v", expected: null, value: "x" }, "961201c0a176c0a178"],
     [
+      {
+        _tag: "AdvanceTiers",
+        tiers: [{ topicId: "t", partition: 1, leaderEpoch: 2, startOffset: 3, end: null }],
+        archiver: null
+      },
+      "951301c09195a174010203c0c0"
+    ],
+    [
+      {
+        _tag: "AdvanceTiers",
+        tiers: [
+          { topicId: "t", partition: 1, leaderEpoch: 2, startOffset: 3, end: { endOffset: 4, timeline: "l", epoch: 5 } }
+        ],
+        archiver: { name: "v", value: "x" }
+      },
+      "951301c09195a1740102039304a16c0592a176a178"
+    ],
+    [
       { _tag: "ResetPartition", topicId: "t", partition: 1, expectedConfigVersion: 2, node: 3, directoryId: "d" },
       "981101c0a174010203a164"
     ],

@@ -9,6 +9,7 @@ import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -45,10 +46,10 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
       : -1
   })
 
-  const positionOf = (client: KafkaClient, topic: string, { partition, leader, ...image }: PartitionImage) =>
+  const positionOf = (client: KafkaClient, topic: TopicImage, { partition, leader, ...image }: PartitionImage) =>
     Effect.gen(function* () {
       const at = (timestamp: number) =>
-        leader < 0 ? Effect.succeed(null) : Admin.listOffset(client, topic, partition, timestamp)
+        leader < 0 ? Effect.succeed(null) : Admin.listOffset(client, topic.name, partition, timestamp)
       return {
         partition,
         leader,
@@ -56,6 +57,7 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
         replicas: image.replicas,
         inSync: image.isr,
         startOffset: yield* at(Admin.EARLIEST),
+        ...(isTiered(topic) && { localStartOffset: yield* at(Admin.EARLIEST_LOCAL) }),
         endOffset: yield* at(Admin.LATEST)
       }
     })
@@ -78,7 +80,7 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
         const topic = image().topic(name)
         if (topic === undefined) return yield* new NotFound({ message: `Topic "${name}" does not exist.` })
         const positions = yield* kafka((client) =>
-          Effect.forEach(topic.partitions, (one) => positionOf(client, name, one), { concurrency: CONCURRENCY })
+          Effect.forEach(topic.partitions, (one) => positionOf(client, topic, one), { concurrency: CONCURRENCY })
         )
         const { topicId: id, internal } = topic
         const configs = allows(onTopic("DESCRIBE_CONFIGS", name)) ? topic.configs : []
@@ -86,9 +88,9 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
       }),
     CreateTopic: (request: Input<"CreateTopic">) => {
       const { topic: name, configs = {}, ...sizes } = request
-      return kafka.request((client) =>
-        Admin.createTopic(client, { name, ...sizes, configs: new Map(textsOf(configs)) })
-      )
+      return kafka
+        .request((client) => Admin.createTopic(client, { name, ...sizes, configs: new Map(textsOf(configs)) }))
+        .pipe(Effect.map(({ partitions, replicationFactor }) => ({ partitions, replicationFactor })))
     },
     DeleteTopic: ({ topic }: Input<"DeleteTopic">) => kafka((client) => Admin.deleteTopic(client, topic)),
     AddPartitions: ({ topic, partitions: count }: { readonly topic: string; readonly partitions: number }) =>

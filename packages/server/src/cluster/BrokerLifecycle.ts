@@ -10,6 +10,7 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { claimEndpoints, type DirectoryClaim, type Objection } from "@chronik-effect/core/metadata/DirectoryChange.ts"
 import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import { archiveEndpoints } from "@chronik-effect/core/metadata/TieredTopics.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"
 import { WRITE_PROBLEMS } from "@chronik-effect/core/node/Problem.ts"
@@ -140,7 +141,7 @@ const endpointsOf = Effect.fnUntraced(function* (own: PeerAddress | undefined, c
     own === undefined
       ? []
       : [{ listener: PEER_LISTENER, host: own.host, port: own.port, securityProtocol: "PLAINTEXT" }]
-  return [...ports, ...peer, KNOWN_COMMANDS, ...claimEndpoints(claim)]
+  return [...ports, ...peer, ...archiveEndpoints((yield* NodeConfig).archive), KNOWN_COMMANDS, ...claimEndpoints(claim)]
 })
 
 /** Adds a listener to those that the controller calls after each round. */

@@ -1,19 +1,24 @@
 /**
- * Logs a warning when a metadata change makes topics lose data, and gives the operator time to undo it.
+ * Logs a warning when a metadata change makes topics lose data, and gives the operator time to undo it. It also
+ * warns about the traps of tiered storage.
  *
  * It compares effective settings, so it also covers a changed broker default, and an AlterConfigs request that drops the
  * configs that it does not list. It must start after the node has caught up, or it would warn about past changes.
  */
 import { deletionWarning, newlyDeleted, retentionWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { configsOn } from "@chronik-effect/core/metadata/TieredTopics.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect, Layer } from "effect"
 import { Retention } from "../storage/cleaning/Retention.ts"
 import { MetadataStore } from "./MetadataStore.ts"
 
 const NAMED_MAX = 10
 
-const subjectOf = (topics: ReadonlyArray<string>): string => {
+export const subjectOf = (topics: ReadonlyArray<string>): string => {
   const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more` : ""
   return `${topics.length === 1 ? "Topic" : "Each of the topics"} ${topics.slice(0, NAMED_MAX).join(", ")}${more}`
 }
@@ -24,16 +29,27 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
     const retention = yield* Retention
     const run = Effect.runSyncWith(yield* Effect.context<never>())
     let before = { image: metadata.image(), broker: metadata.brokerConfig() }
+    const warnAboutTiers = (topics: ReadonlyArray<TopicImage>, since?: typeof before): void => {
+      const warnings = topics.flatMap((topic) => {
+        const old = since?.image.topicById(topic.topicId)
+        const now = configsOn(metadata.brokerConfig(), topic)
+        return tierWarnings(now, old && configsOn(before.broker, old)).map((text) => ({ text, name: topic.name }))
+      })
+      for (const [text, some] of Map.groupBy(warnings, (one) => one.text))
+        run(Effect.logWarning(`${subjectOf(some.map(({ name }) => name))} ${text}`))
+    }
+    // The node's own defaults may have changed since its last start.
+    warnAboutTiers([...before.image.topics()].filter(isTiered))
     const unsubscribe = metadata.subscribe((delta, image) => {
       const broker = metadata.brokerConfig()
-      const affected = [...(delta.brokerConfigsChanged ? image.topics() : delta.topicConfigsChanged)].flatMap(
-        (topic) => {
-          const old = before.image.topicById(topic.topicId)
-          if (old?.configs.get(IMPORT_SOURCE)) return []
-          const deleted = old && newlyDeleted(topicSettings(old, before.broker), topicSettings(topic, broker))
-          return deleted === undefined ? [] : [{ topic, deleted }]
-        }
-      )
+      const changed = [...(delta.brokerConfigsChanged ? image.topics() : delta.topicConfigsChanged)]
+      warnAboutTiers([...new Set([...delta.topicsCreated, ...changed])], before)
+      const affected = changed.flatMap((topic) => {
+        const old = before.image.topicById(topic.topicId)
+        if (old?.configs.get(IMPORT_SOURCE)) return []
+        const deleted = old && newlyDeleted(topicSettings(old, before.broker), topicSettings(topic, broker))
+        return deleted === undefined ? [] : [{ topic, deleted }]
+      })
       before = { image, broker }
       for (const { topic } of affected) retention.postpone(topic.topicId)
       for (const [deleted, some] of Map.groupBy(affected, (one) => one.deleted)) {

@@ -1,0 +1,19 @@
+/** Fails the startup of a node that could not serve its cluster's tiered topics. Its metadata must be current. */
+import { DELETE_ON_DISABLE, TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
+import { Effect, Layer } from "effect"
+import { InvalidNodeConfig, NodeConfig } from "../config/NodeConfig.ts"
+import { subjectOf } from "./LossWarnings.ts"
+import { MetadataStore } from "./MetadataStore.ts"
+
+export const layerTierCheck: Layer.Layer<never, InvalidNodeConfig, NodeConfig | MetadataStore> = Layer.effectDiscard(
+  Effect.gen(function* () {
+    const names = [...(yield* MetadataStore).image().topics()].filter(isTiered).map(({ name }) => name)
+    if (names.length === 0 || (yield* NodeConfig).archive !== undefined) return
+    const problem =
+      `${subjectOf(names.sort())} is tiered, so its old records may be only in the archive. Start this node with the ` +
+      `cluster's --archive, even if that store is gone. To end the archive and delete those records, then set ` +
+      `${TIERED}=false and ${DELETE_ON_DISABLE}=true on each tiered topic.`
+    return yield* new InvalidNodeConfig({ problems: [problem] })
+  })
+)
