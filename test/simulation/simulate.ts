@@ -21,7 +21,7 @@ import { parseArgs } from "node:util"
 import { fuzz } from "./hunt/Fuzz.ts"
 import { DEFAULT_WORLD, type Job, loadWorld, optionsOf, readScenario, runJob, SERVER_WORLD } from "./hunt/Jobs.ts"
 import { renderFailure, renderLine, renderSummary, Summary } from "./hunt/Summary.ts"
-import { ARCHIVE_STATES, OPERATOR_STATES, SERVER_STATES } from "./kernel/Coverage.ts"
+import { ARCHIVE_STATES, OPERATOR_STATES, SERVER_STATES, TIER_STATES } from "./kernel/Coverage.ts"
 import { renderOptions } from "./kernel/Options.ts"
 import { Trace } from "./kernel/Trace.ts"
 import { shrink } from "./shrink/Shrink.ts"
@@ -127,7 +127,8 @@ const huntSeeds = async (given: Arguments, sets: ReadonlyArray<string>): Promise
   optionsOf({ seed: from, sets })
   say(`seeds from ${from}`)
   const usualStates = sets.includes("operatorFaults=true") ? OPERATOR_STATES : SERVER_STATES
-  const serverStates = sets.includes("archives=true") ? ARCHIVE_STATES : usualStates
+  const untieredStates = sets.includes("archives=true") ? ARCHIVE_STATES : usualStates
+  const serverStates = sets.includes("tiers=true") ? TIER_STATES : untieredStates
   const summary = new Summary(given.server ? serverStates : undefined)
   let failed: number | undefined
   const startedMs = performance.now()

@@ -133,6 +133,14 @@ export const ARCHIVE_STATES: ReadonlyArray<string> = [
   "archive.crash in restore"
 ]
 
+/** The states that the server simulator is expected to reach with `tiers`. */
+export const TIER_STATES: ReadonlyArray<string> = [
+  ...prefixed("tier.", "offloaded deleted expired dropped unclean"),
+  ...prefixed("tier.read of ", "commit abort"),
+  ...["read", "read failed", "read at a follower", "search"].map((what) => `tier.cold ${what}`),
+  "tier.offloaded after enabling"
+]
+
 /** Without a limit, names generated at run time could grow the table indefinitely. */
 const STATES_MAX = 1_000
 

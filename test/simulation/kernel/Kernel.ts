@@ -32,6 +32,8 @@ export class Kernel implements World {
   readonly random: Prng
   readonly network: SimNetwork
   readonly coverage = new Coverage()
+  /** A check that applies whoever calls `run`. */
+  afterEvent: (() => void) | undefined
   readonly #heap = new EventHeap()
   readonly #observers: Array<Observer> = []
   readonly #trace: Trace | undefined
@@ -134,6 +136,7 @@ export class Kernel implements World {
       this.#events++
       this.#mix(this.#hashOf(event.label) ^ (Math.floor(event.dueMs * 1000) | 0))
       event.action()
+      this.afterEvent?.()
       if (afterEach() === "stop") return "stopped"
     }
     this.#nowMs = untilMs

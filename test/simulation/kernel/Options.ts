@@ -206,6 +206,17 @@ export interface Options {
   readonly storeFaultEveryMs: number
   /** The size of the cluster that is restored after the run, or 0 for none. */
   readonly restoredNodes: number
+  /** The topics are tiered, which implies `archives`. No seed draws this. The next six apply only with it. */
+  readonly tiers: boolean
+  readonly localRetentionMs: number
+  readonly localRetentionBytes: number
+  /** The total retention of one topic, or 0 for none. */
+  readonly retentionMs: number
+  readonly retentionBytes: number
+  /** The mean time after which that topic's `remote.storage.enable` is set again, or 0 if it is always on. */
+  readonly toggleEveryMs: number
+  /** That topic loses a majority of its replicas for a while, and an operator requests unclean elections. */
+  readonly losesMajority: boolean
   // duration
   readonly safetyMs: number
   readonly livenessMs: number
@@ -456,7 +467,14 @@ const drawArchive = (from: Sources) => ({
   storeDelayMs: from.pick("storeDelayMs", [0.2, 1, 5]),
   storePageKeys: from.pick("storePageKeys", [4, 1_000]),
   storeFaultEveryMs: from.some("storeFaultEveryMs", 0.8, 200, 1_500),
-  restoredNodes: from.pick("restoredNodes", [0, 0, 0, 1, 3])
+  restoredNodes: from.pick("restoredNodes", [0, 0, 0, 1, 3]),
+  tiers: false,
+  localRetentionMs: from.pick("localRetentionMs", [1, 150, 400]),
+  localRetentionBytes: from.pick("localRetentionBytes", [0, 3_000, 20_000]),
+  retentionMs: from.pick("retentionMs", [0, 0, 0, 600, 2_000]),
+  retentionBytes: from.pick("retentionBytes", [0, 0, 0, 20_000, 60_000]),
+  toggleEveryMs: from.some("toggleEveryMs", 0.3, 50, 800),
+  losesMajority: from.chance("losesMajority", 0.3)
 })
 
 /** Applies `key=value` overrides in order. Returns a problem for an unknown key or a value of the wrong type. */
@@ -491,7 +509,8 @@ const boundOptions = (options: Options): Options => {
   assert(options.voters >= 1, "a cluster needs a voter")
   const nodes = options.voters + options.observers
   const replicationFactor = Math.max(1, Math.min(options.replicationFactor, nodes))
-  return { ...options, replicationFactor, minInSync: Math.max(1, Math.min(options.minInSync, replicationFactor)) }
+  const minInSync = Math.max(1, Math.min(options.minInSync, replicationFactor))
+  return { ...options, replicationFactor, minInSync, archives: options.archives || options.tiers }
 }
 
 /** Returns the options that differ, as `key=value`, in key order. */

@@ -36,6 +36,8 @@ class PartitionHistory {
   deletedTo = 0
 }
 
+export type Deletions = Readonly<Pick<PartitionHistory, "deletingTo" | "deletedTo">>
+
 export class RecordHistory {
   readonly #sent = new Map<string, Sent>()
   readonly #partitions = new Map<string, PartitionHistory>()
@@ -92,6 +94,11 @@ export class RecordHistory {
   /** Returns the end of the acknowledged records, which is as far as a client may delete. */
   acknowledgedEnd(partition: string): number {
     return this.#of(partition).acknowledgedEnd
+  }
+
+  /** Returns a view that stays current. */
+  deletions(partition: string): Deletions {
+    return this.#of(partition)
   }
 
   deleting(partition: string, offset: number): void {

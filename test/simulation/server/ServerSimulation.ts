@@ -9,6 +9,7 @@
  *
  * With `archives`, an `ArchiveRun` adds to each phase. Otherwise, with `operatorFaults`, the run is an `OperatorRun`.
  */
+import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Cause, Context, Effect, Exit, type Scope } from "effect"
 import { Violation } from "../check/Checker.ts"
@@ -20,7 +21,7 @@ import { slowRecoveryMs, startSlowDisks } from "../kernel/SlowDisks.ts"
 import { ArchiveRun, archiveBroker } from "./archive/ArchiveRun.ts"
 import { BankHistory } from "./BankHistory.ts"
 import { audit } from "./clients/Bank.ts"
-import { ClientWorld } from "./clients/ClientWorld.ts"
+import { ClientWorld, nameOf } from "./clients/ClientWorld.ts"
 import { checkCommitted } from "./clients/Members.ts"
 import { readAll } from "./clients/Readers.ts"
 import { Removal } from "./clients/Removal.ts"
@@ -48,6 +49,10 @@ import { ServerRoles } from "./ServerRoles.ts"
 import { ServerWiping } from "./ServerWiping.ts"
 import type { SimProcess } from "./SimProcess.ts"
 import { StatusWatch } from "./StatusWatch.ts"
+import { configure } from "./tier/TierClients.ts"
+import { loseMajority } from "./tier/TierFaults.ts"
+import { readTiered } from "./tier/TierReads.ts"
+import { TierWatch } from "./tier/TierWatch.ts"
 
 const REST_CHECK_MS = 50
 const FORMATION_MS_MAX = 3_000
@@ -141,6 +146,7 @@ class Run {
     this.#status.start(broken)
     this.#removal = new Removal(this.#clients, this.#faults, this.#wiping, broken)
     this.#archive = kernel.options.archives ? new ArchiveRun(this.#clients, this.#faults) : undefined
+    if (kernel.options.tiers) this.#clients.tiers = new TierWatch(cluster, this.#archive!.watch, this.#clients.records)
   }
 
   play(): void {
@@ -148,6 +154,7 @@ class Run {
       this.#safety()
       this.#archive?.saveStore()
       this.#liveness()
+      if (this.#clients.tiers) this.#finishTiers(this.#clients.tiers)
       this.#archive?.watch.finish((missing) => this.#until(this.#kernel.nowMs() + READ_MS, missing))
       this.#stop()
     }
@@ -168,6 +175,7 @@ class Run {
     this.#endSlowDisks = startSlowDisks(this.#kernel, { nodes, disk: (node) => this.#cluster.disk(node) })
     this.#wiping.start()
     this.#damage.start()
+    if (this.#clients.tiers) loseMajority(this.#clients.tiers, this.#faults)
     new RestoredSnapshots(this.#cluster, this.#faults, this.#roles, this.#wiping).start()
     this.#wiping.startLaggingMove(this.#clients)
     if (this.#workload.topicsMade()) this.#serverFaults.startSickness()
@@ -219,7 +227,12 @@ class Run {
         // A late reassignment may remove a replica while the logs are being read.
         if (!partition.store.deleted) logs.set(node, log)
       }
-      compareLogs(place, logs, Math.max(...replicas.map(({ partition }) => this.#roles.cleanedOffsetOf(partition))))
+      // The start of a tiered log moves even without clients.
+      const comparableFrom = (partition: Partition): number =>
+        this.#clients.tiers?.logs.has(nameOf(place))
+          ? partition.localStartOffset
+          : this.#roles.cleanedOffsetOf(partition)
+      compareLogs(place, logs, Math.max(...replicas.map(({ partition }) => comparableFrom(partition))))
       const held = replicas.filter(({ partition }) => !partition.store.deleted)
       const isUnsaved = this.#cluster.unsavedProducers.has(`${place.topic}-${place.partition}`)
       const only = isUnsaved ? producersIn([...logs.values()][0]!) : undefined
@@ -247,6 +260,22 @@ class Run {
       Effect.flatMap(clients.kafka(READ_MS), (kafka) => auditShares(clients.shares, kafka))
     )
     this.#until(this.#kernel.nowMs() + this.#kernel.options.livenessMs, () => whyNotConverged(this.#cluster.nodes))
+  }
+
+  /** Ends the retention, so that the cluster becomes idle. The archive alone must then serve all tiered records. */
+  #finishTiers(tiers: TierWatch): void {
+    const connect = this.#clients.kafka(READ_MS)
+    const configs = { "local.retention.bytes": 0, "retention.ms": -1, "retention.bytes": -1 }
+    for (const topic of new Set([...tiers.logs.values()].map(({ written }) => written.topic)))
+      this.#finish(
+        "the configs",
+        Effect.flatMap(connect, (kafka) => configure(kafka, topic, configs))
+      )
+    this.#until(this.#kernel.nowMs() + READ_MS, tiers.whyNotOffloaded)
+    this.#finish(
+      "the tiers",
+      Effect.flatMap(connect, (kafka) => readTiered(tiers, kafka))
+    )
   }
 
   /** Advances time until `missing` returns undefined. */

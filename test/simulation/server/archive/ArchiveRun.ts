@@ -55,7 +55,7 @@ export class ArchiveRun {
         const trouble = random.pick(TROUBLES)
         const node = random.chance(0.4) ? random.pick(nodes).node : undefined
         const share = random.pick([0.1, 0.4, 1])
-        const call = random.pick([undefined, undefined, "put", "remove"])
+        const call = random.pick([undefined, undefined, "put", "remove", ...(kernel.options.tiers ? ["get"] : [])])
         const fault: StoreFault = ({ process: { machine }, call: called }) =>
           (node ?? machine) === machine && (call ?? called) === called && random.chance(share) ? trouble : undefined
         this.#faults.note("store", `store is ${trouble}: ${share} of ${call ?? "all"} calls, node ${node ?? "any"}`)

@@ -32,6 +32,8 @@ export class ArchiveWatch {
   readonly reader: ArchiveReader
   /** All points that the store has ever had, by sequence number. */
   readonly points: Array<Point> = []
+  /** The entries of all kinds, by the key that their checkpoint would have. */
+  readonly entries = new Map<string, Point>()
   /** When the commit of each transaction was acknowledged. */
   readonly commits = new Map<string, number>()
   /** According to some node's lag, the archive has everything from before this time. */
@@ -39,7 +41,6 @@ export class ArchiveWatch {
   readonly #cluster: ServerCluster
   readonly #kernel: Kernel
   readonly #checks: PointChecks
-  readonly #entries = new Map<string, Point>()
   /** The promise that each point had to keep while it was the newest. */
   readonly #promises = new Map<Point, number>()
   readonly #firstClaims = new WeakMap<SimProcess, number>()
@@ -100,7 +101,7 @@ export class ArchiveWatch {
     until(() => (this.#kernel.nowMs() - this.#lastPutMs > 3 * archiveLagMs ? undefined : "an idle cluster uploads"))
     this.#checkTransactions()
     if (archiveRetentionMs > this.#kernel.options.livenessMs) return
-    const latestMs = Math.max(...[...this.#entries.values()].map(({ timeMs }) => timeMs)) + archiveRetentionMs
+    const latestMs = Math.max(...[...this.entries.values()].map(({ timeMs }) => timeMs)) + archiveRetentionMs
     for (const { process } of nodes) process!.wallOffsetMs += Math.max(0, latestMs - process!.wallMs())
     until(() => {
       const last = this.points.filter(({ sequence }) => sequence === this.newest!.sequence)
@@ -129,7 +130,7 @@ export class ArchiveWatch {
     if (call === "remove") this.#checkRetained(this.points)
     else if (key.includes("/journal/")) this.#added(this.reader.read(key))
     else if (key.includes("/checkpoints/")) {
-      const [saved, entry] = [this.reader.read(key), this.#entries.get(key)]
+      const [saved, entry] = [this.reader.read(key), this.entries.get(key)]
       if (!isDeepStrictEqual([saved.state, saved.logs], [entry?.state, entry?.logs]))
         throw new Violation("archive-checkpoint", `${key} differs from the journal`)
     } else if (key.startsWith("timelines/")) {
@@ -139,7 +140,7 @@ export class ArchiveWatch {
   }
 
   #added(point: Point): void {
-    this.#entries.set(checkpointOf(point), point)
+    this.entries.set(checkpointOf(point), point)
     this.#kernel.cover(`archive.${point.kind}`)
     for (const [key, { committing, behindSinceMs, extents }] of point.logs) {
       if (committing !== undefined) this.#kernel.cover("archive.committing")

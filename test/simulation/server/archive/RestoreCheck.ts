@@ -69,7 +69,8 @@ export const checkRestore = (
 ): void => {
   const random = kernel.stream("restore")
   const scene = new Scene(nodes, kernel.history, ["storeDelayMs=1", "storePageKeys=20"], {
-    "log.cleaner.backoff.ms": "3600000"
+    "log.cleaner.backoff.ms": "3600000",
+    ...(kernel.options.tiers && { "log.retention.check.interval.ms": "3600000" })
   })
   const { cluster } = scene
   const store = new SimObjectStore(scene.kernel)

@@ -27,6 +27,10 @@ export interface Batch {
 
 export interface WrittenBatch extends Batch {
   readonly parent: WrittenBatch | undefined
+  /** The size of the log that ends with this batch. */
+  readonly logBytes: number
+  /** The markers that end the batch's transaction, at most one per branch. */
+  readonly markers: Array<WrittenBatch>
   /** The batch was committed no later than this. */
   committedMs: number | undefined
 }
@@ -110,7 +114,8 @@ export class WrittenLogs {
     const { append, listen } = prototype
     const self = this
     prototype.listen = function (listener) {
-      if (listener.highWatermark) self.#stores.set(this, { process: here(), log: self.#logOf(this), highWatermark: 0 })
+      if (listener.highWatermark)
+        self.#stores.set(this, { process: here(), log: self.logOf(this.identity), highWatermark: 0 })
       return listen.call(this, listener)
     }
     prototype.append = function (bytes, start, end, baseOffset, epoch, writeSequence) {
@@ -142,7 +147,7 @@ export class WrittenLogs {
     }
   }
 
-  #logOf({ identity: { topic, topicId, partition } }: PartitionStore): WrittenLog {
+  logOf({ topic, topicId, partition }: Pick<WrittenLog, "topic" | "topicId" | "partition">): WrittenLog {
     const key = `${topicId}/${partition}`
     if (!this.logs.has(key))
       this.logs.set(key, {
@@ -158,7 +163,7 @@ export class WrittenLogs {
   }
 
   #appends(store: PartitionStore, bytes: Uint8Array, baseOffset: number, epoch: number): void {
-    const log = this.#logOf(store)
+    const log = this.logOf(store.identity)
     const key = `${epoch}/${baseOffset + RecordBatch.lastOffsetDelta(bytes, 0) + 1}`
     const known = log.batches.get(key)
     // A standalone node keeps its epoch after a crash, and so writes the offsets that it has lost again.
@@ -166,6 +171,14 @@ export class WrittenLogs {
     const copy = new Uint8Array(bytes)
     RecordBatch.setBaseOffset(copy, 0, baseOffset)
     log.compacts ||= store.identity.settings().compacts
-    log.batches.set(key, { ...parseBatch(copy), parent: batchBefore(log, store, baseOffset), committedMs: undefined })
+    const parent = batchBefore(log, store, baseOffset)
+    const logBytes = (parent?.logBytes ?? 0) + bytes.length
+    const batch = { ...parseBatch(copy), parent, logBytes, markers: [], committedMs: undefined }
+    log.batches.set(key, batch)
+    for (let earlier = batch.marker && parent; earlier !== undefined; earlier = earlier.parent) {
+      if (earlier.producerId !== batch.producerId) continue
+      if (earlier.marker !== undefined) break
+      earlier.markers.push(batch)
+    }
   }
 }

@@ -11,6 +11,7 @@ import type { BankHistory } from "../BankHistory.ts"
 import type { OffsetHistory } from "../OffsetHistory.ts"
 import type { RecordHistory } from "../RecordHistory.ts"
 import type { ServerCluster } from "../ServerCluster.ts"
+import type { TierWatch } from "../tier/TierWatch.ts"
 import { ShareWorld } from "./ShareWorld.ts"
 
 export const BANK = "bank"
@@ -38,6 +39,7 @@ export class ClientWorld {
   readonly shares: ShareWorld
   /** The partitions of the topics that exist throughout the run. */
   readonly places: ReadonlyArray<Place>
+  tiers: TierWatch | undefined
   #records = 0
   #transfers = 0
   #clients = 0

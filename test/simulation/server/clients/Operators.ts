@@ -20,10 +20,10 @@ import { hasLaggingMove } from "../../kernel/LaggingMove.ts"
 import { fewestReplicas } from "../ServerWiping.ts"
 import { type ClientWorld, idOf, nameOf, type Place } from "./ClientWorld.ts"
 
-type Act = (world: ClientWorld, kafka: KafkaClient, random: Prng) => Effect.Effect<unknown, ClientError>
+export type Act = (world: ClientWorld, kafka: KafkaClient, random: Prng) => Effect.Effect<unknown, ClientError>
 
 /** Repeats an action, whether or not it succeeds. */
-const again = (name: string, everyMs: number, act: Act) => (world: ClientWorld, random: Prng) =>
+export const again = (name: string, everyMs: number, act: Act) => (world: ClientWorld, random: Prng) =>
   Effect.gen(function* () {
     const kafka = yield* world.kafka()
     for (;;) {
@@ -75,7 +75,7 @@ const checkDeleted = (world: ClientWorld, { topic, partition }: Place, offset: n
   if (world.options.reassignEveryMs > 0 || world.cluster.wiped || world.cluster.leaving !== undefined) return
   const holding = world.cluster.nodes.flatMap(({ node, services }) => {
     const found = services === undefined ? undefined : Context.get(services, Partitions).find(topic, partition)
-    return found !== undefined && found.logStartOffset < offset ? [node] : []
+    return found !== undefined && found.localStartOffset < offset ? [node] : []
   })
   if (holding.length <= world.options.replicationFactor / 2) return
   const what =

@@ -2,11 +2,13 @@
  * The clients of a simulated cluster, each in its own process and speaking the Kafka protocol. They start once the
  * topics exist, and are stopped abruptly.
  */
+
 import { createTopic } from "@chronik-effect/client/Admin.ts"
 import type { Acks } from "@chronik-effect/client/Produce.ts"
 import { Effect, type Scope } from "effect"
 import { tableWriter } from "../archive/ArchiveClients.ts"
 import type { Client } from "../ServerCluster.ts"
+import { TIERED, tierClients, tierConfigs } from "../tier/TierClients.ts"
 import { auditor, BANK_PARTITIONS, teller } from "./Bank.ts"
 import { BANK, type ClientWorld } from "./ClientWorld.ts"
 import { members } from "./Members.ts"
@@ -26,6 +28,10 @@ const makeTopics = (world: ClientWorld) =>
     const configs = new Map([["min.insync.replicas", String(minInSync)]])
     const wanted = Array.from({ length: topics }, (_, i) => ({ name: `topic-${i}`, partitions, configs }))
     if (tellers > 0) wanted.push({ name: BANK, partitions: BANK_PARTITIONS, configs })
+    if (world.options.tiers) {
+      wanted.push({ name: TIERED, partitions: 1, configs })
+      for (const one of wanted) one.configs = new Map([...configs, ...tierConfigs(world.options, one.name)])
+    }
     if (shareWorkers > 0) {
       wanted.push({ name: DEAD_LETTERS, partitions: 1, configs: new Map([...configs, ...DEAD_LETTER_CONFIGS]) })
       while (yield* Effect.isFailure(world.shares.configure(kafka, tellers > 0))) yield* Effect.sleep(PAUSE_MS)
@@ -74,6 +80,7 @@ export const startWorkload = (world: ClientWorld, broken: (cause: unknown) => vo
     for (const operator of operatorsOf(world)) begin(operator(world, random.fork()))
     for (let i = 0; i < options.shareWorkers; i++) begin(shareWorker(world, random.fork(), `worker-${i}`))
     if (options.archives) begin(tableWriter(world, random.fork()))
+    if (world.tiers) for (const client of tierClients(options, world.tiers)) begin(client(world, random.fork()))
   })
   return {
     stop: () => {
