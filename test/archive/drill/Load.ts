@@ -1,14 +1,17 @@
 /**
  * The clients of one cluster. With KafkaJS, a producer writes orders, tellers book them in transactions, and a consumer
- * group reads the bookings. A share group also works on the orders, and an operator adds tenants.
+ * group reads the bookings. A share group also works on the orders, and an operator adds tenants. The bookings are
+ * tiered, and one more client reads them from the archive.
  */
 import assert, { AssertionError } from "node:assert/strict"
 import { setTimeout as pause } from "node:timers/promises"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { Effect } from "effect"
 import kafkajs, { type Kafka, type Producer } from "kafkajs"
 import { connectQueue } from "../../../packages/cli/src/queue/index.ts"
 import { kafkaJsSpinGuard } from "../../support/KafkaJsSpin.ts"
 import { eventually } from "../../support/Until.ts"
+import { readCold } from "./ColdReader.ts"
 import {
   ACCOUNTS,
   AUDITORS,
@@ -44,6 +47,7 @@ export class Load {
   /** The clients that have not yet succeeded, with their last errors. */
   readonly #waiting = new Map<string, unknown>(CLIENTS.map((name) => [name, "no error"]))
   readonly #orderEnds: Array<number> = PARTITIONS.map(() => 0)
+  #coldRecords = 0
   #isStopped = false
 
   constructor(site: Site, history: History, random: Prng, restored: Restored | undefined) {
@@ -70,6 +74,7 @@ export class Load {
     for (const partition of PARTITIONS) start(`teller-${partition}`, (own) => this.#book(partition, own))
     start(AUDITORS, () => this.#audit(restored))
     start(WORKERS, () => this.#work())
+    start("cold reader", (own) => this.#readCold(own))
   }
 
   /** Waits until every client has succeeded on this cluster. */
@@ -77,6 +82,11 @@ export class Load {
     await eventually("the clients", () => this.#waiting.size === 0 || this.#violations.length > 0).catch(() =>
       assert.fail(`clients make no progress: ${[...this.#waiting].join("; ")}`)
     )
+  }
+
+  /** Whether this cluster has served offloaded records, or `stop` will report why not. */
+  get hasReadCold(): boolean {
+    return this.#coldRecords > 0 || this.#violations.length > 0
   }
 
   /** Throws the first violation that a client has seen. */
@@ -225,6 +235,15 @@ export class Load {
           this.#waiting.delete(WORKERS)
         }
       }
+    )
+  }
+
+  #readCold(random: Prng): Promise<void> {
+    return this.#site.as(USER, (client) =>
+      Effect.gen({ self: this }, function* () {
+        for (; !this.#isStopped; yield* Effect.sleep(PACE_MS_MAX))
+          this.#coldRecords += yield* readCold(client, this.#history, random.pick(PARTITIONS))
+      })
     )
   }
 

@@ -35,6 +35,8 @@ const COMPACTION = {
   "min.cleanable.dirty.ratio": "0.01",
   "delete.retention.ms": "1000"
 }
+const TIERING = { "remote.storage.enable": "true", "segment.ms": "300", "local.retention.ms": "300" }
+const CONFIGS = { [ORDERS]: {}, [ACCOUNTS]: TIERING, [COMPACTED]: COMPACTION }
 
 const schemaOf = (name: string): string => JSON.stringify({ type: "record", name, fields: [] })
 const allow = (user: string, resourceType: AclAsked["resourceType"], resourceName: string): AclAsked => ({
@@ -68,8 +70,8 @@ export class Site {
     await admin.createAcls({
       acls: (["topic", "group", "transactional-id"] as const).map((type) => allow(USER, type, "*"))
     })
-    for (const topic of [ORDERS, ACCOUNTS, COMPACTED])
-      await admin.createTopic({ topic, partitions: PARTITIONS.length, configs: topic === COMPACTED ? COMPACTION : {} })
+    for (const [topic, configs] of Object.entries(CONFIGS))
+      await admin.createTopic({ topic, partitions: PARTITIONS.length, configs })
   }
 
   async addTenant(name: string): Promise<Tenant> {
@@ -82,14 +84,16 @@ export class Site {
   }
 
   async checkState(tenants: ReadonlyArray<Tenant>): Promise<void> {
-    const configs = await this.admin.configs({ kind: "topic", name: COMPACTED })
-    assert.partialDeepStrictEqual(Object.fromEntries(configs.map(({ name, value }) => [name, value])), COMPACTION)
+    for (const [name, expected] of Object.entries(CONFIGS)) {
+      const configs = await this.admin.configs({ kind: "topic", name })
+      assert.partialDeepStrictEqual(Object.fromEntries(configs.map(({ name, value }) => [name, value])), expected)
+    }
     const quotas = await this.admin.quotas()
     for (const { name, schemaId } of tenants) {
       assert.deepEqual(quotas.find(({ entity }) => entity.user === name)?.values, QUOTA, `the quota of ${name}`)
       const { id, schema } = await this.admin.schemaVersion({ subject: name })
       assert.deepEqual([id, JSON.parse(schema).name], [schemaId, name], `the schema of ${name}`)
-      const denial = await this.#as(name, (client) =>
+      const denial = await this.as(name, (client) =>
         Effect.andThen(client.topic(ORDERS), Effect.flip(client.topic(ACCOUNTS)))
       )
       assert.match(denial.message, /TOPIC_AUTHORIZATION_FAILED/)
@@ -98,10 +102,10 @@ export class Site {
 
   async read(): Promise<Restored> {
     const { subjects } = await this.admin.subjects({ limit: 10_000 })
-    return { ...(await this.#as(USER, readLogs)), subjects: new Set(subjects.map(({ subject }) => subject)) }
+    return { ...(await this.as(USER, readLogs)), subjects: new Set(subjects.map(({ subject }) => subject)) }
   }
 
-  #as<A, E>(user: string, call: (client: KafkaClient) => Effect.Effect<A, E>): Promise<A> {
+  as<A, E>(user: string, call: (client: KafkaClient) => Effect.Effect<A, E>): Promise<A> {
     const login = { user, password: PASSWORD, mechanism: "SCRAM-SHA-256" } as const
     return Effect.runPromise(
       Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap: this.nodes.bootstrap, login }), call))

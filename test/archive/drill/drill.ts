@@ -14,6 +14,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { NODES, Nodes } from "../../durability/cluster/Nodes.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import useBundle from "../../support/bundleSetup.ts"
+import { eventually } from "../../support/Until.ts"
 import { KEYS } from "../stores/Endpoint.ts"
 import { FAULTS, startFailingProxy, TRANSIENT_FAULTS } from "../stores/FailingProxy.ts"
 import { REAL_SERVERS, startRealServer } from "../stores/RealServers.ts"
@@ -93,14 +94,14 @@ interface Disaster {
 }
 
 /** Waits for a random moment, sometimes after another fault, and kills all nodes. */
-async function strike(site: Site, isFirst: boolean): Promise<Disaster> {
+async function strike(site: Site, load: Load, isFirst: boolean): Promise<Disaster> {
   const { nodes } = site
   const [beganMs, events] = [performance.now(), [] as Array<string>]
   let [dueMs, turn] = [-Infinity, 0]
   const watch = async (isOver: () => boolean): Promise<void> => {
     for (; !isOver(); await pause(POLL_MS)) {
       const askedMs = performance.now()
-      assert(askedMs < beganMs + 120_000 + 4 * lagMaxMs, "the archive makes no progress")
+      assert(askedMs < beganMs + 120_000 + 4 * lagMaxMs, "archiving, offloading or cold reads make no progress")
       dueMs = Math.max(dueMs, askedMs - (await site.statedLagMs(turn++ % nodes.processes.length)))
     }
   }
@@ -113,7 +114,7 @@ async function strike(site: Site, isFirst: boolean): Promise<Disaster> {
     await nodes.ready()
   }
   // Otherwise a restored cluster may be lost before it has a point of its own.
-  if (isFirst || random.chance(0.8)) await watch(() => dueMs > beganMs)
+  if (isFirst || random.chance(0.8)) await watch(() => dueMs > beganMs && load.hasReadCold)
   if (!isFirst && rate > 0 && random.chance(0.15)) {
     events.push("every request to the store failed")
     proxy.rate = 1
@@ -164,7 +165,8 @@ try {
       if (disaster === undefined) await site.setUp()
       const load = new Load(site, history, random.fork(), disaster && (await check(site, round, disaster)))
       await load.works()
-      if (round < rounds) disaster = await strike(site, round === 0)
+      if (round < rounds) disaster = await strike(site, load, round === 0)
+      else await eventually("a cold read", () => load.hasReadCold)
       load.stop()
       for (const { output } of nodes.processes) checkOutput(output)
     } catch (error) {

@@ -7,6 +7,7 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { hasTier } from "@chronik-effect/core/archive/TierConfigs.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -85,7 +86,8 @@ export const restoreFromArchive = Effect.fnUntraced(function* (
     client,
     plans.filter(({ name }) => !begun.has(name)).map(({ name, source }) => [name, source])
   )
-  yield* restoreLogs(client, store, point, targets, (bytes) => progress.advance(bytes))
+  const filled = plans.map((plan) => ({ ...plan, isTiered: hasTier(plan.configs) }))
+  yield* restoreLogs(client, store, point, filled, progress)
   return { ...choice, groups }
 })
 
@@ -96,6 +98,7 @@ const shapeOf = (point: Point, { topic, name }: Target): Omit<Plan, "existing" |
   source: sourceOf(point, topic),
   inherited: point.catalog.state.topicDefaults,
   partitions: logsOf(point.catalog, topic).map(({ extents }) => ({
+    bytes: bytesOf(extents),
     oldestTimestamp: extents.reduce(
       (least, { maxTimestamp }) => (maxTimestamp < 0 ? least : Math.min(least, maxTimestamp)),
       Number.POSITIVE_INFINITY

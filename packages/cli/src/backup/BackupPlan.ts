@@ -5,6 +5,7 @@ import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import { retryTopicOf, WAIT_PREFIX, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/archive/TierConfigs.ts"
 import { importSources } from "@chronik-effect/server/client/restore/ImportState.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
@@ -14,7 +15,7 @@ import { saveShareGroup } from "./ShareGroupConfigs.ts"
 
 /** Kafka's `ConfigSource` of a config that is set on the topic. */
 const SET_ON_TOPIC = 1
-const INHERITED = ["cleanup.policy", "retention.ms", "retention.bytes", "message.timestamp.type"]
+const INHERITED = ["cleanup.policy", "retention.ms", "retention.bytes", "message.timestamp.type", ...LOCAL_RETENTION]
 const OFFSETS_TOPIC = "__consumer_offsets"
 const REQUESTS_AT_A_TIME = 16
 
@@ -115,7 +116,8 @@ const planTopic = Effect.fnUntraced(function* (
     // Skip replication throttles, because their broker ids apply only to this cluster.
     if (config.value === null || config.name.endsWith(".throttled.replicas")) continue
     if (config.source === SET_ON_TOPIC) configs[config.name] = config.value
-    else if (INHERITED.includes(config.name)) inherited[config.name] = config.value
+    else if (INHERITED.includes(config.name) && !isUnsetDefault(config.name, config.value))
+      inherited[config.name] = config.value
   }
   const partitions = yield* Effect.forEach(
     topic.partitions.keys(),

@@ -9,7 +9,9 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { describeGroup } from "@chronik-effect/client/GroupAdmin.ts"
 import { type GroupRef, resolveGroup, storedOffsets, storeOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { hasTier } from "@chronik-effect/core/archive/TierConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { makePace, UNPACED } from "@chronik-effect/server/client/restore/Pacing.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
@@ -101,6 +103,7 @@ const writeTopic = Effect.fnUntraced(function* (
   else yield* beginRestore(client, topic, plan.configs)
   const { topicId } = yield* client.atAny(() => client.placement(topic, true))
   const messageBytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
+  const pace = hasTier(plan.configs) ? makePace(client, { topic, topicId }, (text) => progress.warn(text)) : UNPACED
   yield* Effect.forEach(
     plan.partitions,
     (saved, partition) =>
@@ -110,7 +113,8 @@ const writeTopic = Effect.fnUntraced(function* (
         saved,
         plan.restored[partition]!,
         progress,
-        messageBytesMax
+        messageBytesMax,
+        pace
       ),
     { concurrency: CONCURRENCY, discard: true }
   )

@@ -14,6 +14,7 @@ import {
   RESOURCE_TYPES
 } from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { fittedLocalRetention } from "@chronik-effect/core/archive/TierConfigs.ts"
 import { MAX_MESSAGE_BYTES_LIMIT, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"
@@ -37,6 +38,7 @@ export const duringRestore = (configs: Configs): Configs => ({
   "cleanup.policy": "delete",
   "retention.ms": "-1",
   "retention.bytes": "-1",
+  ...fittedLocalRetention({ ...configs, "retention.ms": "-1", "retention.bytes": "-1" }, () => undefined),
   "compression.type": "producer",
   "max.message.bytes": String(MAX_MESSAGE_BYTES_LIMIT),
   // A record's schema may have been deleted, or not be restored yet.

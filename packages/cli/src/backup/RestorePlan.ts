@@ -8,6 +8,13 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { fencedNodes } from "@chronik-effect/client/ClusterAdmin.ts"
 import { defaultFactorOf } from "@chronik-effect/client/ClusterGrowth.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import {
+  fittedLocalRetention,
+  hasTier,
+  spaceWarning,
+  TIERED,
+  withoutTier
+} from "@chronik-effect/core/archive/TierConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -85,7 +92,7 @@ export const planTopic = Effect.fnUntraced(function* (
 
 /** What the rules for a topic's configs need to know, from a backup or an archive. */
 export interface TopicShape extends Pick<SavedTopic, "name" | "replicationFactor" | "configs" | "inherited"> {
-  readonly partitions: ReadonlyArray<{ readonly oldestTimestamp: number }>
+  readonly partitions: ReadonlyArray<{ readonly oldestTimestamp: number; readonly bytes?: number | undefined }>
 }
 
 /** Returns the topic, which must have its new name, with the configs and replication factor that it gets. */
@@ -121,23 +128,42 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
     configs["min.insync.replicas"] = String(replicationFactor)
     progress.warn(`Topic ${name} gets min.insync.replicas=${replicationFactor} to match its replication factor.`)
   }
-  const plan = {
-    ...saved,
-    replicationFactor,
-    configs: { ...configs, ...options.configs },
-    inherited: kept(saved.inherited)
-  }
+  const check = (all: Configs) =>
+    validate(client, { ...saved, replicationFactor, configs: all }, existing !== undefined)
+  const obstacle = hasTier(configs) && !(TIERED in options.configs) ? yield* tierObstacle(check) : undefined
+  const wanted = { ...(obstacle === undefined ? configs : withoutTier(configs)), ...options.configs }
+  const inherited = kept(hasTier(wanted) ? saved.inherited : withoutTier(saved.inherited))
+  const plan = { ...saved, replicationFactor, configs: wanted, inherited }
   if (!options.allowExpired) yield* rejectExpired(plan)
-  const defaults = yield* validate(client, plan, existing !== undefined)
+  // A tier's configs may be valid only together with the inherited ones.
+  const defaults = yield* check(hasTier(wanted) ? withoutTier(wanted) : wanted)
   for (const [key, value] of Object.entries(plan.inherited)) {
     if (key in plan.configs || defaults.get(key) === value) continue
     plan.configs[key] = value
     progress.warn(`Topic ${name} gets ${key}=${value}, which was the default in the source cluster.`)
   }
+  for (const [key, value] of Object.entries(fittedLocalRetention(plan.configs, (key) => defaults.get(key)))) {
+    if (key in options.configs) continue
+    plan.configs[key] = value
+    progress.warn(`Topic ${name} gets ${key}=${value}, to match its total retention.`)
+  }
+  if (hasTier(plan.configs)) yield* check(plan.configs)
+  const bytes = saved.partitions.reduce((sum, { bytes = 0 }) => sum + bytes, 0)
+  const space = spaceWarning(name, saved.configs, plan.configs, bytes)
+  if (space !== undefined) progress.warn(obstacle === undefined ? space : `${space} ${obstacle}`)
   const final = Object.entries(plan.configs).map(([name, value]) => ({ name, value }))
   yield* checkSizes(client, final, (warning) => progress.warn(`Topic ${name}: ${warning}`))
   return plan
 })
+
+/** Returns why the cluster rejects every tiered topic, if it does. */
+const tierObstacle = (
+  check: (configs: Configs) => Effect.Effect<unknown, ClientError>
+): Effect.Effect<string | undefined, ClientError> =>
+  check({ [TIERED]: "true", "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1" }).pipe(
+    Effect.as(undefined),
+    Effect.catch((error) => (error.code === ErrorCode.INVALID_CONFIG ? Effect.succeed(error.message) : error))
+  )
 
 /**
  * Has the cluster validate the topic's configs, and returns the values that the topic would have. The map is empty if

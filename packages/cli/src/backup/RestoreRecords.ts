@@ -16,6 +16,7 @@ import { type ProduceTarget, produceLane } from "@chronik-effect/client/Produce.
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
+import { type Pace, UNPACED } from "@chronik-effect/server/client/restore/Pacing.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { CliFailure } from "../CliFailure.ts"
@@ -61,7 +62,8 @@ export const writePartition = Effect.fnUntraced(function* (
   saved: VerifiedPartition,
   offset: number,
   progress: Progress,
-  messageBytesMax: number = BATCH_BYTES_MAX
+  messageBytesMax: number = BATCH_BYTES_MAX,
+  pace: Pace = UNPACED
 ): Effect.fn.Return<void, ClientError | CliFailure, Scope.Scope> {
   const { topic, partition } = target
   progress.advance(offset)
@@ -81,6 +83,7 @@ export const writePartition = Effect.fnUntraced(function* (
       producerEpoch: 0,
       baseSequence: baseOffset % SEQUENCES
     })
+    yield* pace(bytes.length)
     const appended = yield* client.atLeader(topic, partition, (connection) =>
       Effect.flatMap(produceLane(connection, target, ACKS_ALL, client.timeoutMs), (lane) => lane.produce(bytes))
     )

@@ -8,6 +8,7 @@ import { BROKER_CONFIGS } from "../config/BrokerConfigDefinitions.ts"
 import { topicConfigValue } from "../config/TopicConfig.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "../metadata/WantedReplicas.ts"
+import { isUnsetDefault, LOCAL_RETENTION } from "./TierConfigs.ts"
 
 const { Array: List, Boolean: Flag, Finite, Int, Literals, NullOr, String: Text, Struct, Tuple } = Schema
 const Configs = Schema.Record(Text, Text)
@@ -67,6 +68,7 @@ export type ClusterState = typeof ClusterState.Type
 const INHERITED = [
   "cleanup.policy",
   "delete.retention.ms",
+  ...LOCAL_RETENTION,
   "max.message.bytes",
   "message.timestamp.type",
   "min.compaction.lag.ms",
@@ -113,7 +115,11 @@ export const clusterStateOf = (image: MetadataImage, broker: BrokerConfig): Clus
   topics: sorted(image.fields.topicsByName)
     .filter(([name]) => name !== "__transaction_state")
     .map(([, topic]) => archivedTopic(topic)),
-  topicDefaults: recordOf(INHERITED.map((name) => [name, topicConfigValue(new Map(), broker, name)!])),
+  topicDefaults: recordOf(
+    INHERITED.map((name) => [name, topicConfigValue(new Map(), broker, name)!] as const).filter(
+      ([name, value]) => !isUnsetDefault(name, value)
+    )
+  ),
   brokerConfigs: recordOf(image.brokerConfigs.get("") ?? [], isPortable),
   groupConfigs: namedConfigs(image.groupConfigs),
   clientMetrics: namedConfigs(image.clientMetrics),

@@ -9,6 +9,7 @@ import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import { configuredReplicas } from "../metadata/WantedReplicas.ts"
 import type { Catalog } from "./Catalog.ts"
 import { type ArchivedTopic, type ClusterState, type Configs, isPortable } from "./ClusterState.ts"
+import { fittedLocalRetention, hasTier, withoutTier } from "./TierConfigs.ts"
 
 const ACLS_PER_COMMAND = 100
 const DAY_MS = 86_400_000
@@ -115,7 +116,12 @@ export const restoredConfigs = (
   { nowMs, ageMs, isChosen }: PointAge
 ): { readonly configs: Configs; readonly warning?: string } => {
   const { name, topicId, partitions } = topic
-  const configs = { ...changedDefaults(catalog.state, broker), ...topic.configs }
+  const defaults = changedDefaults(catalog.state, broker)
+  const fitted = (all: Configs): Configs => ({
+    ...all,
+    ...fittedLocalRetention(all, (key) => topicConfigValue(new Map(), broker, key))
+  })
+  const configs = fitted({ ...(hasTier(topic.configs) ? defaults : withoutTier(defaults)), ...topic.configs })
   const { deletes, retentionMs } = topicSettings({ configs: new Map(Object.entries(configs)) }, broker)
   let oldestMs = nowMs
   for (let partition = 0; partition < partitions; partition++)
@@ -126,7 +132,7 @@ export const restoredConfigs = (
   if (!isChosen && ageMs < retentionMs / 10) return { configs, warning: `${problem}. Retention will delete them.` }
   const extended = Math.ceil(retentionMs + ageMs + Math.min(retentionMs, DAY_MS))
   return {
-    configs: { ...configs, "retention.ms": String(extended) },
+    configs: fitted({ ...configs, "retention.ms": String(extended) }),
     warning: `${problem}, so it now has retention.ms=${extended}. To undo that, run "chronik-effect topic alter ${name} --config retention.ms=${retentionMs}".`
   }
 }

@@ -99,3 +99,21 @@ it.each([
   expect(configs).toEqual({ "retention.ms": retention })
   expect(warning).toMatch(message)
 })
+
+it.each([
+  [{ "remote.storage.enable": "false" }, undefined],
+  [{}, "500"],
+  [{ "local.retention.ms": "700" }, "700"],
+  [{ "retention.ms": "400" }, "-2"],
+  [{ "remote.log.copy.disable": "true" }, "-2"]
+])("gives a topic with %o the local retention %s, if the archived default was 500", (own, expected) => {
+  const catalog = new Catalog()
+  const { topicDefaults } = clusterStateOf(
+    emptyImage(""),
+    broker.withDynamic(new Map([["log.local.retention.ms", "500"]]), new Map())
+  )
+  catalog.apply({ name: "", state: { ...state, topicDefaults }, packsFrom: 0, logs: [] })
+  const tiered = { ...topic, configs: { "remote.storage.enable": "true", ...own } }
+  const { configs } = restoredConfigs(catalog, tiered, broker, { nowMs: 0, ageMs: 0, isChosen: false })
+  expect(configs["local.retention.ms"]).toBe(expected)
+})

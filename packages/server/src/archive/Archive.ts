@@ -20,6 +20,8 @@ export interface ArchiveService {
   readonly sync: Effect.Effect<ArchiveStatus, string>
   /** Waits a few seconds at most for a restore point, and warns if none is made. It does not look for lost objects. */
   readonly trySync: (timeoutMs?: number) => Effect.Effect<unknown>
+  /** Returns why the restore of this topic and of the importing ones must wait, if it must. It speeds up their offloading. */
+  readonly backlog: (topic: string | undefined) => Effect.Effect<string | undefined>
   /** Returns the unfinished work of this node's archiver and uploader. */
   readonly inFlight: () => ReadonlyArray<{ readonly heldBy: string; readonly waitsFor: string; readonly ageMs: number }>
   /** This node's totals since its start. */

@@ -2,6 +2,7 @@
 
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Clock, Context, Effect, Exit, Layer, Option, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
@@ -25,6 +26,7 @@ import { Retention } from "../storage/cleaning/Retention.ts"
 import { Archive, type ArchiveService } from "./Archive.ts"
 import { Archiver, type ArchiverMessage } from "./Archiver.ts"
 import { audit } from "./Audit.ts"
+import { makeBacklog } from "./Backlog.ts"
 import type { ArchiveCall, ArchiveTag } from "./Nodes.ts"
 import { ownershipsOf, Unconfirmed } from "./Ownership.ts"
 import { Participant } from "./Participant.ts"
@@ -106,8 +108,10 @@ const auditedSync = Effect.fnUntraced(
 const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participant: Participant) {
   const { nodeId, restore } = yield* NodeConfig
   const has = (variable: string) => parts.metadata.image().variables.has(variable)
-  // This node's restore begins later in its startup.
-  const isRestoring = () => (restore !== undefined || has(RESTORE_PLAN)) && !has(RESTORED_FROM)
+  // This node's restore begins later in its startup. Tiered topics need the archiver, because they may not fit the disks.
+  const awaitsRestore = () =>
+    !has(RESTORED_FROM) &&
+    (has(RESTORE_PLAN) ? ![...parts.metadata.image().topics()].some(isTiered) : restore !== undefined)
   const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
   const uploader = yield* Actor.make(new Uploader(parts.store, yield* Partitions, parts.nowMs))
   const turn = Semaphore.makeUnsafe(1)
@@ -123,7 +127,7 @@ const startActors = Effect.fnUntraced(function* (parts: ArchiverParts, participa
     node === nodeId || peers === undefined ? handlers[tag](payload) : peers.call(node, tag, payload)
   const alarm = new Alarm(yield* Deadlines, parts.nowMs, () => actor.tell({}))
   yield* Effect.addFinalizer(() => Effect.sync(() => alarm.stop()))
-  const archiver = new Archiver({ ...parts, nodeId, call, alarm, isRestoring })
+  const archiver = new Archiver({ ...parts, nodeId, call, alarm, awaitsRestore })
   const actor: Actor<ArchiverMessage> = yield* Actor.make(archiver)
   for (const tag of Object.keys(handlers) as Array<ArchiveTag>)
     yield* peers?.serve(tag, handlers[tag] as CallHandler<ArchiveTag>) ?? Effect.void
@@ -214,7 +218,16 @@ const make = Effect.fnUntraced(function* (location: string, replacement: ObjectS
   // A cluster node does this earlier, while it still leads its partitions.
   if (metadata.shared === undefined)
     yield* Effect.addFinalizer((exit) => (Exit.isSuccess(exit) ? trySync() : Effect.void))
-  const archive: ArchiveService = { status, sync: sync(true), totals, tierReads: tiered.totals, trySync, inFlight }
+  const backlog = yield* makeBacklog(sync(false))
+  const archive: ArchiveService = {
+    status,
+    sync: sync(true),
+    totals,
+    tierReads: tiered.totals,
+    trySync,
+    backlog,
+    inFlight
+  }
   return Context.make(Archive, archive).pipe(Context.add(TieredLogs, tiered))
 })
 

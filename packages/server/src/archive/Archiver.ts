@@ -25,7 +25,7 @@ const SILENT_FAILURES = 4
 
 interface Parts extends ArchiverParts {
   readonly nodeId: number
-  readonly isRestoring: () => boolean
+  readonly awaitsRestore: () => boolean
   readonly call: ArchiveCall
   /** Sends this actor a message. */
   readonly alarm: Alarm
@@ -61,7 +61,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
   afterRound(): Effect.Effect<unknown> | undefined {
     const { metadata, alarm, nowMs, lagMaxMs } = this.#parts
     const dueMs = nowMs() + lagMaxMs / 2
-    const isUnfinished = this.#parts.isRestoring()
+    const isUnfinished = this.#parts.awaitsRestore()
     alarm.stop()
     if (metadata.shared?.log.leads() === false || isUnfinished) {
       this.#rounds = undefined

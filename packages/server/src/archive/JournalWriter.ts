@@ -13,10 +13,11 @@ import {
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { sourceTimeline } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Effect, Equal } from "effect"
 import { ArchiveError, putDocument } from "../client/archive/Documents.ts"
 import { type LoadedCatalog, loadCatalog, readEntry, readTimelines, writeEntry } from "../client/archive/Journal.ts"
+import { abandonedAdvice, mayHavePoint, readHistories } from "../client/archive/Points.ts"
 import { isUrl } from "../client/objects/Location.ts"
 import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -178,7 +179,7 @@ export const openJournal = Effect.fnUntraced(function* (
   const ownerships = new Map(ownershipsOf(image).map((one) => [one.timeline, one]))
   const own = timelines.filter(({ id }) => ownerships.has(id))
   const newest = own.find(({ id }) => !own.some(({ parent }) => parent === id))
-  const source = timelines.find(({ id }) => id === image.variables.get(RESTORED_FROM))
+  const source = timelines.find(({ id }) => id === sourceTimeline(image))
   if (newest !== undefined) {
     return yield* Effect.catchTag(resume(parts, newest, ownerships.get(newest.id)!), "ArchiveError", (error) =>
       error.reason === "damaged"
@@ -196,6 +197,11 @@ export const openJournal = Effect.fnUntraced(function* (
     return yield* new ArchiveError({ reason: "rejected", message })
   }
   if (timelines.length === 0 || source !== undefined) return yield* create(parts, image, source?.id)
+  if (sourceTimeline(image) !== undefined && !(yield* readHistories(store)).some(mayHavePoint)) {
+    for (const { id } of timelines)
+      yield* Effect.logWarning(`Timeline ${id} in ${store.location} has no point. ${abandonedAdvice(id)}`)
+    return yield* create(parts, image, undefined)
+  }
   const message =
     `${store.location} is the archive of another cluster, so this cluster has no backup. To get that cluster's data, ` +
     "start with empty data directories and --restore-from. Otherwise give --archive an empty prefix."

@@ -5,6 +5,7 @@ import { type LogName, logKey, slimExtents } from "@chronik-effect/core/archive/
 import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import type { UploadTask } from "@chronik-effect/core/archive/Draft.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect } from "effect"
 import type { JournalError, JournalParts, JournalWriter, NewEntry } from "./JournalWriter.ts"
@@ -92,12 +93,15 @@ export class Rounds {
     for (const name of cut.names) draft.conclude(name, cut.committing, journal.ownership.completeMs ?? 0)
     const { transactionSteps } = cut
     const isConsistent = problem === null || transactionSteps === (this.#complete?.transactionSteps ?? 0)
-    const kind = isConsistent ? "point" : "partial"
+    // Half of a restored cluster must never become a restore point.
+    const kind = isRestoring(image) ? "progress" : isConsistent ? "point" : "partial"
+    const completeMs = problem === null && kind !== "progress" ? round.startedMs : undefined
     if (draft.hasChanges || journal.seemsReplaced || journal.head?.kind !== kind || !journal.hasState(state))
-      yield* journal.append({ ...progress, kind, completeMs: problem === null ? round.startedMs : undefined })
+      yield* journal.append({ ...progress, kind, completeMs })
     yield* offload(this.#parts, journal, cut)
     if (problem !== null) return { outcome: "point", problem }
     for (const pack of lostPacks) lost.packs.delete(pack)
+    if (kind === "progress") return { outcome: "progress", problem }
     this.#complete = { image, transactionSteps, fingerprint: round.fingerprint }
     return COMPLETE
   }

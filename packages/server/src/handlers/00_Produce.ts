@@ -31,6 +31,7 @@ import { ProduceApi, ProduceRequest, type ProduceResponse } from "@chronik-effec
 import { IMPORT_ACKS } from "@chronik-effect/core/record/Import.ts"
 import { Effect } from "effect"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
+import { Archive, type ArchiveService } from "../archive/Archive.ts"
 import { TransactionVerification, type VerificationResult } from "../coordinator/TransactionVerification.ts"
 import type { AcceptJob, CodecResult } from "../io/CodecJobs.ts"
 import { CodecPool } from "../io/CodecPool.ts"
@@ -81,6 +82,7 @@ import { ProduceWaits, VALIDATION, VERIFICATION } from "./ProduceWaits.ts"
 import { bodyOf } from "./RequestBody.ts"
 
 interface Services {
+  readonly archive: ArchiveService | undefined
   readonly partitions: Partitions["Service"]
   readonly verification: TransactionVerification["Service"]
   readonly runFork: (effect: Effect.Effect<void>) => void
@@ -554,6 +556,7 @@ export const make = Effect.gen(function* () {
     catchUp: yield* makeCatchUp,
     checkExpiry: yield* makeExpiryCheck,
     access: yield* makeRecordAccess,
+    archive: yield* Archive,
     registry: yield* RegistryPort
   }
   const handler: HotHandler = {

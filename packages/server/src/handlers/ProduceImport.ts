@@ -6,14 +6,16 @@
  * does not start at the log's end gets OFFSET_OUT_OF_RANGE, so a retry cannot add a duplicate.
  */
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi, type ProduceRequest } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
-import { importProblem } from "@chronik-effect/core/record/Import.ts"
+import { BACKLOG_SOURCE, importProblem } from "@chronik-effect/core/record/Import.ts"
 import { baseOffset, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Cause, Effect } from "effect"
 import { logAssertion } from "../actor/Assertions.ts"
+import type { ArchiveService } from "../archive/Archive.ts"
 import type { CodecResult } from "../io/CodecJobs.ts"
 import { type CodecRunner, CodecThreadFailed } from "../io/CodecThread.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
@@ -36,6 +38,8 @@ export interface ImportServices {
   readonly recorder: Recorder
   readonly measures: MeasureSet
   readonly quotas: ClientQuotas["Service"]
+  readonly archive: ArchiveService | undefined
+  readonly image: () => MetadataImage
   readonly access: RecordAccess | undefined
 }
 
@@ -70,12 +74,20 @@ export const handleImport = (services: ImportServices, request: Request, body: P
 }
 
 /** Runs in the socket's callback, and returns the rest of the work. */
-const start = ({ access, partitions, codecs }: ImportServices, request: Request, body: ProduceRequest): Outcome => {
+const start = (
+  { access, partitions, codecs, archive, image }: ImportServices,
+  request: Request,
+  body: ProduceRequest
+): Outcome => {
   const { name, topicId, partitionData } = body.topicData[0]!
   const { index, records } = partitionData[0]!
   const { connection } = request
   const denied = access && importAccessError(access, connection, { topic: name, topicId })
   if (denied) return rejected(denied, "Writing at chosen offsets needs Alter on the cluster and Write on the topic.")
+  if (body.transactionalId === BACKLOG_SOURCE && records === null && archive !== undefined)
+    return Effect.flatMap(archive.backlog(name || image().topicById(topicId)?.name), (reason) =>
+      reason === undefined ? Effect.succeed({}) : rejected(ErrorCode.THROTTLING_QUOTA_EXCEEDED, reason)
+    )
   const partition = request.apiVersion >= 13 ? partitions.servingById(topicId, index) : partitions.serving(name, index)
   if (typeof partition === "number") return rejected(partition)
   const source = body.transactionalId

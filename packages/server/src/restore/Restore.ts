@@ -11,17 +11,19 @@ import {
   restoredConfigs,
   restoredFactor
 } from "@chronik-effect/core/archive/StateCommands.ts"
+import { hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/archive/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type Decision, decideCreatePartitions, NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Clock, Effect, Random, Result } from "effect"
 import { unenforceable } from "../access/OpenPeerPort.ts"
 import { loadCatalog } from "../client/archive/Journal.ts"
 import { timeText } from "../client/archive/Points.ts"
 import type { ObjectStore } from "../client/objects/ObjectStore.ts"
-import { type Point, restoreLogs, sourceOf } from "../client/restore/RestoreLogs.ts"
+import { logsOf, type Point, type RestoreProgress, restoreLogs, sourceOf } from "../client/restore/RestoreLogs.ts"
 import { usesSasl } from "../config/Listeners.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -37,6 +39,11 @@ const PROGRESS_MS = 5_000
 const CLIENT_ID = "__admin_client"
 const PRODUCER_ID_GAP_MIN = 2 ** 32
 const PRODUCER_ID_GAP_MAX = 2 ** 50
+const TIER_ADVICE =
+  "To keep it tiered, start with empty data directories and --archive. For a rehearsal, give that an empty prefix."
+
+const bytesOfTopic = ({ catalog }: Point, topic: ArchivedTopic): number =>
+  logsOf(catalog, topic).reduce((sum, { extents }) => sum + bytesOf(extents), 0)
 
 const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 
@@ -92,7 +99,11 @@ const createTopic = Effect.fnUntraced(function* (
 ) {
   const { name, internal, partitions } = topic
   const broker = metadata.brokerConfig()
-  const { configs, warning } = restoredConfigs(point.catalog, topic, broker, age)
+  const losesTier = hasTier(topic.configs) && (yield* NodeConfig).archive === undefined
+  const kept = losesTier ? { ...topic, configs: withoutTier(topic.configs) } : topic
+  const { configs, warning } = restoredConfigs(point.catalog, kept, broker, age)
+  const space = spaceWarning(name, topic.configs, configs, bytesOfTopic(point, topic))
+  if (space !== undefined) yield* Effect.logWarning(losesTier ? `${space} ${TIER_ADVICE}` : space)
   const all = internal ? topic.configs : { ...configs, [IMPORT_SOURCE]: sourceOf(point, topic) }
   const decision = decide(metadata, {
     name,
@@ -140,26 +151,26 @@ const createTopics = Effect.fnUntraced(function* (metadata: Metadata, point: Poi
   })
 })
 
-const makeProgress = Effect.fnUntraced(function* (totalBytes: number) {
+const makeProgress = Effect.fnUntraced(function* (totalBytes: number): Effect.fn.Return<RestoreProgress> {
   const clock = yield* Clock.Clock
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   let [copied, loggedMs] = [0, clock.currentTimeMillisUnsafe()]
-  return (bytes: number): void => {
+  const advance = (bytes: number): void => {
     copied += bytes
     if (clock.currentTimeMillisUnsafe() - loggedMs < PROGRESS_MS) return
     loggedMs = clock.currentTimeMillisUnsafe()
     runFork(Effect.logInfo(`Restored ${megabytes(copied)} of ${megabytes(totalBytes)}.`))
   }
+  return { advance, warn: (message) => void runFork(Effect.logWarning(message)) }
 })
 
 const copyRecords = Effect.fnUntraced(function* (metadata: Metadata, store: ObjectStore, point: Point) {
-  const { state, logs } = point.catalog
+  const { state } = point.catalog
   const client = yield* (yield* inProcessClients({ clientId: CLIENT_ID })).make
   const targets = state.topics
     .filter((topic) => metadata.image().topic(topic.name)!.configs.get(IMPORT_SOURCE) === sourceOf(point, topic))
-    .map((topic) => ({ topic, name: topic.name }))
-  const ids = new Set(targets.map(({ topic }) => topic.topicId))
-  const totalBytes = logs.reduce((sum, { topicId, extents }) => sum + (ids.has(topicId) ? bytesOf(extents) : 0), 0)
+    .map((topic) => ({ topic, name: topic.name, isTiered: isTiered(metadata.image().topic(topic.name)!) }))
+  const totalBytes = targets.reduce((sum, { topic }) => sum + bytesOfTopic(point, topic), 0)
   yield* restoreLogs(client, store, point, targets, yield* makeProgress(totalBytes))
   yield* restoreGroups(client, store, point)
   yield* restoreRedrives(client, store, point)

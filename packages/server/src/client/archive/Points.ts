@@ -82,7 +82,10 @@ const lineageOf = (timeline: TimelineHistory, all: Timelines): Timelines => {
   return parent === undefined ? [timeline] : [timeline, ...lineageOf(parent, others)]
 }
 
-const mayHavePoint = ({ newest, missing }: History): boolean => (newest ?? missing) !== undefined
+export const abandonedAdvice = (id: string): string =>
+  `If it is from an abandoned restore, free its space by deleting ${id}/ and then ${TIMELINES}${id}.`
+
+export const mayHavePoint = ({ newest, missing }: History): boolean => (newest ?? missing) !== undefined
 
 /** Returns the timelines with points, newest first, if each began after the one that it continues had ended. */
 const singleLine = (all: Timelines): Timelines | undefined => {
@@ -155,7 +158,10 @@ const chooseTimeline = Effect.fnUntraced(function* (
   const warnings = named
     .filter(({ chosen, first }) => chosen === undefined && (first?.timeMs ?? sinceMs + 1) <= atMs)
     .filter(({ parent, head }) => parent === found.id || (head?.timeMs ?? 0) > sinceMs)
-    .map(({ id }) => `The later timeline ${id} had no point yet, so nothing that its cluster wrote is included.`)
+    .map((one) => {
+      const advice = mayHavePoint(one) ? "" : ` ${abandonedAdvice(one.id)}`
+      return `The later timeline ${one.id} had no point yet, so nothing that its cluster wrote is included.${advice}`
+    })
   return { found, warnings }
 })
 

@@ -21,6 +21,7 @@ import { batchesOf, committedIn } from "./ArchivedBatches.ts"
 import { type ReadExtent, readExtents } from "./ExtentReader.ts"
 import { type ImportTarget, importBatches, importedEnd, placeholderFor, withoutProducer } from "./Importer.ts"
 import { setImportSources } from "./ImportState.ts"
+import { makePace, UNPACED } from "./Pacing.ts"
 
 export interface Point {
   readonly timeline: string
@@ -32,6 +33,14 @@ export interface Target {
   readonly topic: ArchivedTopic
   /** The topic's name in the cluster. */
   readonly name: string
+  /** Whether it is tiered there. */
+  readonly isTiered?: boolean
+}
+
+export interface RestoreProgress {
+  /** The values add up to the size of the archived logs. */
+  readonly advance: (bytes: number) => void
+  readonly warn: (message: string) => void
 }
 
 /** Concurrent requests share an fsync. */
@@ -97,18 +106,20 @@ const finish = Effect.fnUntraced(function* (
 
 /**
  * Fills topics whose `import.source` is `sourceOf(point, topic)`, and then opens them to clients. It continues where an
- * earlier call stopped. The values passed to `onBytes` add up to the size of the archived logs.
+ * earlier call stopped.
  */
 export const restoreLogs = Effect.fnUntraced(function* (
   client: KafkaClient,
   store: ObjectStore,
   point: Point,
   targets: ReadonlyArray<Target>,
-  onBytes: (bytes: number) => void = () => {}
+  progress?: RestoreProgress
 ): Effect.fn.Return<void, ClientError | ArchiveError | StoreError> {
   const copies: Array<Copy> = []
-  for (const { topic, name } of targets) {
+  let pace = UNPACED
+  for (const { topic, name, isTiered } of targets) {
     const { topicId } = yield* client.atAny(() => client.placement(name, true))
+    if (isTiered) pace = makePace(client, { topic: name, topicId }, (message) => progress?.warn(message))
     for (const log of logsOf(point.catalog, topic)) {
       if (!isContiguous(log)) return yield* damaged(store, `${topic.name}-${log.partition}`, "has a gap")
       const target = { topic: name, topicId, partition: log.partition, source: sourceOf(point, topic) }
@@ -118,15 +129,17 @@ export const restoreLogs = Effect.fnUntraced(function* (
   const resume = Effect.fnUntraced(function* (copy: Copy) {
     copy.offset = yield* importedEnd(client, copy.target)
     const extents = copy.log.extents.filter(({ endOffset }) => endOffset > copy.offset)
-    onBytes(bytesOf(copy.log.extents) - bytesOf(extents))
+    progress?.advance(bytesOf(copy.log.extents) - bytesOf(extents))
     return [{ ...copy.log, extents }, copy] as const
   })
   const remaining = new Map<ArchivedLog, Copy>(yield* Effect.forEach(copies, resume, CONCURRENT))
   yield* Stream.runForEach(readExtents(store, point.timeline, [...remaining.keys()]), (window) => {
     const byCopy = Map.groupBy(window, ({ log }) => remaining.get(log)!)
     const batchesMax = BATCHES_MAX / Math.min(byCopy.size, CONCURRENT.concurrency)
-    return Effect.forEach(byCopy, ([copy, extents]) => write(client, copy, extents, batchesMax), CONCURRENT).pipe(
-      Effect.map(() => onBytes(bytesOf(window.map(({ extent }) => extent))))
+    const bytes = bytesOf(window.map(({ extent }) => extent))
+    return pace(bytes).pipe(
+      Effect.andThen(Effect.forEach(byCopy, ([copy, extents]) => write(client, copy, extents, batchesMax), CONCURRENT)),
+      Effect.map(() => progress?.advance(bytes))
     )
   })
   yield* Effect.forEach(copies, (copy) => finish(client, copy), CONCURRENT)

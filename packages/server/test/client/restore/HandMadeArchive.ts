@@ -61,9 +61,11 @@ export interface Addition extends Partial<Omit<LogChange, "extents">>, Pick<Exte
 export class HandMadeArchive {
   readonly store: ObjectStore
   readonly catalog = new Catalog()
+  readonly #startMs: number
   #sequence = 0
 
-  constructor(store: ObjectStore) {
+  constructor(store: ObjectStore, startMs = START_MS) {
+    this.#startMs = startMs
     this.store = store
   }
 
@@ -72,7 +74,7 @@ export class HandMadeArchive {
     const { store, catalog } = this
     const sequence = ++this.#sequence
     const ids = { writer: "a", id: String(sequence), parent: String(sequence - 1) }
-    const name: EntryName = { sequence, timeMs: START_MS + 1_000 * sequence, kind: "point", ...ids }
+    const name: EntryName = { sequence, timeMs: this.#startMs + 1_000 * sequence, kind: "point", ...ids }
     const pack = packName(sequence, "a")
     const all = concatBytes(additions.flatMap(({ batches }) => batches))
     let end = 0
@@ -83,7 +85,7 @@ export class HandMadeArchive {
       if (end === position) return log
       const offsets = { baseOffset: endOffsetOf(log), endOffset: RecordBatch.endOffset(batches.at(-1)!, 0) }
       const place = { pack, packBytes: all.length, position, bytes: end - position, crc32c: crc32c(all, position, end) }
-      return { ...log, extents: [{ ...offsets, ...place, epoch: 0, maxTimestamp: START_MS, aborted, open }] }
+      return { ...log, extents: [{ ...offsets, ...place, epoch: 0, maxTimestamp: this.#startMs, aborted, open }] }
     })
     const state = { ...clusterStateOf(emptyImage(""), defaultBrokerConfig()), topics }
     const entry = { name: formatEntryName(name), state, logs, packsFrom: sequence }
