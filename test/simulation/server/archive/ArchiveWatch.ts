@@ -106,7 +106,9 @@ export class ArchiveWatch {
     until(() => {
       const last = this.points.filter(({ sequence }) => sequence === this.newest!.sequence)
       const used = new Set(last.flatMap((point) => [point.key, checkpointOf(point), ...packsOf(point)]))
-      const orphan = [...this.store.objects.keys()].find((key) => !used.has(key) && !key.startsWith("timelines/"))
+      const orphan = [...this.store.objects.keys()].find(
+        (key) => !used.has(key.replace("/spare/", "/")) && !key.startsWith("timelines/")
+      )
       return orphan && `${orphan} is not deleted`
     })
   }
@@ -128,6 +130,7 @@ export class ArchiveWatch {
 
   #changed({ call, key }: StoreRequest): void {
     if (call === "remove") this.#checkRetained(this.points)
+    else if (key.includes("/spare/")) return
     else if (key.includes("/journal/")) this.#added(this.reader.read(key))
     else if (key.includes("/checkpoints/")) {
       const [saved, entry] = [this.reader.read(key), this.entries.get(key)]

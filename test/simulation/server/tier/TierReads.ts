@@ -67,7 +67,7 @@ export const fetchAt = Effect.fnUntraced(function* (
   watch.noteCommits()
   watch.starts(log, result.success.logStartOffset, `in a response of node ${node}`)
   const next = checkBatches(watch, log, read, result.success, leads ? tierEnd : 0)
-  if (isCold && next > offset) cluster.kernel.cover("tier.cold read")
+  if (isCold) cluster.kernel.cover(next > offset ? "tier.cold read" : "tier.cold read failed")
   return next
 })
 
