@@ -14,7 +14,7 @@ import {
   RESOURCE_TYPES
 } from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { fittedLocalRetention } from "@chronik-effect/core/archive/TierConfigs.ts"
+import { fittedLocalRetention } from "@chronik-effect/core/config/RestoredTier.ts"
 import { MAX_MESSAGE_BYTES_LIMIT, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"

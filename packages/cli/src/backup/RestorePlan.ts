@@ -8,13 +8,8 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { fencedNodes } from "@chronik-effect/client/ClusterAdmin.ts"
 import { defaultFactorOf } from "@chronik-effect/client/ClusterGrowth.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
-import {
-  fittedLocalRetention,
-  hasTier,
-  spaceWarning,
-  TIERED,
-  withoutTier
-} from "@chronik-effect/core/archive/TierConfigs.ts"
+import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"

@@ -5,10 +5,10 @@
 import * as Schema from "effect/Schema"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { BROKER_CONFIGS } from "../config/BrokerConfigDefinitions.ts"
+import { isUnsetDefault, LOCAL_RETENTION } from "../config/RestoredTier.ts"
 import { topicConfigValue } from "../config/TopicConfig.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "../metadata/WantedReplicas.ts"
-import { isUnsetDefault, LOCAL_RETENTION } from "./TierConfigs.ts"
 
 const { Array: List, Boolean: Flag, Finite, Int, Literals, NullOr, String: Text, Struct, Tuple } = Schema
 const Configs = Schema.Record(Text, Text)

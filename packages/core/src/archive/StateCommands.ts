@@ -2,6 +2,7 @@
 import { Array as Arrays, HashMap } from "effect"
 import * as Schema from "effect/Schema"
 import { type BrokerConfig, DEFAULT_FACTOR } from "../config/BrokerConfig.ts"
+import { fittedLocalRetention, hasTier, withoutTier } from "../config/RestoredTier.ts"
 import { topicConfigValue } from "../config/TopicConfig.ts"
 import { topicSettings } from "../config/TopicSettings.ts"
 import { type Command, ConfigOp, ConfigResource } from "../metadata/Command.ts"
@@ -9,7 +10,6 @@ import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import { configuredReplicas } from "../metadata/WantedReplicas.ts"
 import type { Catalog } from "./Catalog.ts"
 import { type ArchivedTopic, type ClusterState, type Configs, isPortable } from "./ClusterState.ts"
-import { fittedLocalRetention, hasTier, withoutTier } from "./TierConfigs.ts"
 
 const ACLS_PER_COMMAND = 100
 const DAY_MS = 86_400_000

@@ -11,7 +11,7 @@ import {
   restoredConfigs,
   restoredFactor
 } from "@chronik-effect/core/archive/StateCommands.ts"
-import { hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/archive/TierConfigs.ts"
+import { hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type Decision, decideCreatePartitions, NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"

@@ -1,8 +1,9 @@
 /** Adapts the configs of a tiered topic to the cluster that it is restored into. */
-import { booleanOf } from "../config/ConfigDefinition.ts"
-import type { Configs } from "./ClusterState.ts"
+import { booleanOf } from "./ConfigDefinition.ts"
+import { TIERED } from "./TierConfigs.ts"
 
-export const TIERED = "remote.storage.enable"
+type Configs = Readonly<Record<string, string>>
+
 const COPY_DISABLED = "remote.log.copy.disable"
 /** The local retention that equals the total retention. */
 const TOTAL = "-2"
