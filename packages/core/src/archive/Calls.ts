@@ -1,6 +1,7 @@
 /** What the archiver and the nodes exchange in a round. `peer/RequestRpcs.ts` makes calls of it. */
 import * as Schema from "effect/Schema"
 import { Extent, OpenTransaction } from "./Format.ts"
+import { ArchiveWarning } from "./Status.ts"
 
 const { Array: List, Boolean: Flag, Finite, Int, Literals, NullOr, optionalKey, String: Text, Struct } = Schema
 
@@ -19,7 +20,7 @@ export const LogCut = Struct({
   /** Set for a compacted log. `source` changes whenever compaction rewrites a file. */
   compacted: optionalKey(Struct({ source: Text, bytes: Int })),
   /** Set if the log was tiered when the cut began. Its local retention lets the records below `offloadOffset` go. */
-  tiered: optionalKey(Struct({ offloadOffset: Int, stableOffset: Int, retentionMs: Finite })),
+  tiered: optionalKey(Struct({ localOffset: Int, offloadOffset: Int, stableOffset: Int, retentionMs: Finite })),
   /** For a partition of `__transaction_state`, the producers whose commit markers are being written. */
   committing: optionalKey(List(Int))
 })
@@ -79,6 +80,7 @@ export const RoundReport = Struct({
   bytes: Finite,
   problem: NullOr(Text),
   /** Whether the store has lost what it had, so that earlier rounds no longer count. */
-  isLost: Flag
+  isLost: Flag,
+  warnings: optionalKey(List(ArchiveWarning))
 })
 export type RoundReport = typeof RoundReport.Type

@@ -34,6 +34,9 @@ export const sequenceText = (sequence: number): string => String(sequence).padSt
 
 export const keyOf = (timeline: string, folder: Folder, name = ""): string => `${timeline}/${folder}/${name}`
 
+/** Stands in for the timeline in the keys of the second copies of its entries and checkpoints. */
+export const spareOf = (timeline: string): string => `${timeline}/spare`
+
 export const isTimelineId = (text: string): boolean => TIMELINE_ID.test(text)
 
 export const formatEntryName = ({ sequence, timeMs, kind, writer, id, parent }: EntryName): string =>

@@ -1,7 +1,14 @@
 /** How current a cluster's archive is. */
 import * as Schema from "effect/Schema"
 
-const { Finite, NullOr, String: Text, Struct } = Schema
+const { Array: List, Finite, NullOr, optionalKey, String: Text, Struct } = Schema
+
+/**
+ * A lasting fault that does not stop new points. The kinds are `tier` (the only copy of records is missing), `points`
+ * (earlier points may be lost), `sweep` (expired points stay) and `rehearsal` (another cluster continues the archive).
+ */
+export const ArchiveWarning = Struct({ kind: Text, message: Text })
+export type ArchiveWarning = typeof ArchiveWarning.Type
 
 export const ArchiveStatus = Struct({
   location: Text,
@@ -16,6 +23,7 @@ export const ArchiveStatus = Struct({
   /** The size of the records in the newest point. */
   bytes: Finite,
   /** Why the archive is not current, and what to do. */
-  problem: NullOr(Text)
+  problem: NullOr(Text),
+  warnings: optionalKey(List(ArchiveWarning))
 })
 export type ArchiveStatus = typeof ArchiveStatus.Type

@@ -4,7 +4,7 @@ import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { RESTORE_PLAN, RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import type { PayloadOf, SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
-import { Clock, Context, Effect, Exit, Layer, Option, Semaphore } from "effect"
+import { Clock, Context, Effect, Equal, Exit, Layer, Option, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
@@ -40,6 +40,8 @@ import { Uploader } from "./Uploader.ts"
 const SWEEP_INTERVAL_MS_MAX = 3_600_000
 /** How long a shutdown or a topic's deletion waits for the last restore point. */
 const LAST_POINT_MS = 5_000
+/** A warning outlasts its cause by at most this time. */
+const RECHECK_MS = 300_000
 const AUDITS_MAX = 3
 
 type Handlers = { readonly [Tag in ArchiveTag]: (payload: PayloadOf<Tag>) => Effect.Effect<SuccessOf<Tag>> }
@@ -74,15 +76,18 @@ const startSweeper = Effect.fnUntraced(function* (
   const isExpired = (timeMs: number) => wallMs() - timeMs - jumps().excludedMs(timeMs) >= retentionMs
   const sweeping = Effect.gen(function* () {
     // What a sweep has found missing is forgotten with its journal writer.
-    const dueMs = new WeakMap<object, number>()
+    const sweptMs = new WeakMap<object, number>()
     while (true) {
       yield* asIdle(Effect.sleep(lagMaxMs / 2))
       const { journal } = archiver
-      if (journal === undefined || nowMs() < (dueMs.get(journal) ?? 0)) continue
-      dueMs.set(journal, nowMs() + intervalMs)
+      if (journal === undefined) continue
+      const isWatching = journal.warnings.all.some(({ kind }) => kind !== "points")
+      const pauseMs = isWatching ? Math.min(intervalMs, RECHECK_MS) : intervalMs
+      if (nowMs() - (sweptMs.get(journal) ?? Number.NEGATIVE_INFINITY) < pauseMs) continue
+      sweptMs.set(journal, nowMs())
       yield* Effect.catch(turn.withPermit(sweep(store, journal, isExpired)), ({ _tag, message }) => {
-        const log = _tag === "Unconfirmed" ? Effect.logDebug : Effect.logWarning
-        return log(`Expired restore points stay in the archive for now. ${message}`)
+        const warning = `Expired restore points stay in the archive for now. ${message}`
+        return _tag === "Unconfirmed" ? Effect.logDebug(warning) : journal.warnings.set("sweep", warning)
       })
     }
   })
@@ -97,8 +102,11 @@ const auditedSync = Effect.fnUntraced(
       const problem = yield* round
       const { journal } = archiver
       if (problem !== null || journal === undefined) return problem ?? new Unconfirmed().message
+      const reported = journal.warnings.all
       yield* turn.withPermit(audit(store, journal))
-      if (!journal.hasLosses) return journal.seemsReplaced ? yield* round : null
+      if (journal.hasLosses) continue
+      const hasNews = journal.seemsReplaced || !Equal.equals(reported, journal.warnings.all)
+      return (hasNews ? yield* round : null) ?? journal.warnings.get("tier") ?? null
     }
     return `${store.location} keeps losing objects. Check that no lifecycle rule or other program deletes them.`
   },
@@ -155,9 +163,19 @@ const statusOf = (
   return (): ArchiveStatus => {
     const { lastReport, completeMs } = participant
     const { timeline = null, pointTimeMs = null } = (lastReport?.timeline ? lastReport : stored) ?? {}
-    const { bytes = 0, problem = null } = lastReport ?? {}
+    const { bytes = 0, problem = null, warnings = [] } = lastReport ?? {}
     const lagMs = completeMs === undefined ? null : nowMs() - completeMs
-    return { location, timeline, pointTimeMs, lagMs, lagMaxMs, retentionMs, bytes, problem }
+    return {
+      location,
+      timeline,
+      pointTimeMs,
+      lagMs,
+      lagMaxMs,
+      retentionMs,
+      bytes,
+      problem,
+      ...(warnings.length > 0 && { warnings })
+    }
   }
 }
 

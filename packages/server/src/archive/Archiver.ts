@@ -149,6 +149,7 @@ export class Archiver implements Behavior<ArchiverMessage> {
       pointTimeMs: journal?.ownership.pointTimeMs ?? null,
       bytes: journal?.catalog.logs.reduce((sum, { extents }) => sum + bytesOf(extents), 0) ?? 0,
       copying: journal?.draft.copying ?? [],
+      warnings: journal?.warnings.all ?? [],
       isLost: journal !== undefined && (journal.hasLosses || journal.ownership.completeMs === undefined)
     }
   }

@@ -1,6 +1,7 @@
-/** Finds what others have done to the cluster's archive, from listings. The next round repairs it. */
-import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
+/** Finds what others have done to the cluster's archive, from listings. The next round repairs what it can. */
+import { type ArchivedLog, extentsEndingIn } from "@chronik-effect/core/archive/Catalog.ts"
 import { type EntryName, keyOf, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
+import { tierOf, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect } from "effect"
 import { putDocument } from "../client/archive/Documents.ts"
 import { readHistory } from "../client/archive/History.ts"
@@ -8,6 +9,7 @@ import { listEntries, readTimelines } from "../client/archive/Journal.ts"
 import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import type { JournalError, JournalWriter } from "./JournalWriter.ts"
 import { Unconfirmed } from "./Ownership.ts"
+import { lostInTiers } from "./TierCoverage.ts"
 
 /** Adds the size of each pack that the logs use. */
 export const packsOf = (logs: ReadonlyArray<ArchivedLog>, packs = new Map<string, number>()): Map<string, number> => {
@@ -43,15 +45,29 @@ const auditTimelines = Effect.fnUntraced(function* (
   const { timeline } = journal
   const all = yield* readTimelines(store)
   if (!all.some(({ id }) => id === timeline.id)) yield* putDocument(store, TIMELINES + timeline.id, timeline)
+  let warning: string | undefined
   for (const { id } of all.filter(({ parent }) => parent === timeline.id)) {
     const { first } = yield* readHistory(store, id, Number.POSITIVE_INFINITY)
     if (first !== undefined && journal.head!.timeMs <= first.timeMs) journal.seemsReplaced = true
-    yield* Effect.logWarning(
+    warning =
       `Another cluster has continued the archive ${store.location}, so a restore of this one needs --restore-timeline ` +
-        `${timeline.id}. If that was a rehearsal, stop it, and delete ${id}/ and then ${TIMELINES}${id} from the archive.`
-    )
+      `${timeline.id}. If that was a rehearsal, stop it, and delete ${id}/ and then ${TIMELINES}${id} from the archive.`
   }
+  yield* journal.warnings.set("rehearsal", warning)
 })
+
+/** A pack can be replaced only as far as its extents are above the tiers. */
+const noteMissing = (
+  store: ObjectStore,
+  { catalog, image, lost, warnings }: JournalWriter,
+  missing: ReadonlySet<string>
+): Effect.Effect<void> => {
+  if (missing.size === 0) return warnings.set("tier", undefined)
+  for (const log of catalog.logs)
+    for (const { pack } of extentsEndingIn(log, tierOf(image, log.topicId, log.partition)?.endOffset ?? 0))
+      if (missing.has(pack)) lost.packs.add(pack)
+  return warnings.set("tier", lostInTiers(store.location, catalog, tiersOf(image), missing))
+}
 
 /** Records its findings in the journal writer, and returns the checkpoints. No sweep of this node may run meanwhile. */
 export const audit = Effect.fnUntraced(function* (
@@ -68,14 +84,11 @@ export const audit = Effect.fnUntraced(function* (
   // A later archiver's sweeper deletes what this catalog still uses.
   if (!(yield* journal.isCurrent)) return yield* new Unconfirmed()
   // An unmounted directory has no entries, and must stay empty.
-  if (entries.length > 0) yield* auditTimelines(store, journal)
-  if (new Set(entries.map(({ sequence }) => sequence)).size <= head.sequence - first) lost.entries = true
-  for (const pack of missing.keys()) lost.packs.add(pack)
-  if (journal.hasLosses) {
-    yield* Effect.logError(
-      `Objects are missing from the archive ${store.location}. The current data is uploaded again, but earlier restore ` +
-        "points may be lost. Check that no lifecycle rule or other program deletes objects there."
-    )
-  }
+  if (entries.length + checkpoints.length > 0) yield* auditTimelines(store, journal)
+  const isHeadReplaced = journal.hasSpares && checkpoints.at(-1)?.id === head.id
+  if (!isHeadReplaced && new Set(entries.map(({ sequence }) => sequence)).size <= head.sequence - first)
+    lost.entries = true
+  yield* noteMissing(store, journal, new Set(missing.keys()))
+  if (journal.hasLosses) yield* journal.warnOfLostPoints()
   return checkpoints
 })

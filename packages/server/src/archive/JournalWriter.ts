@@ -3,20 +3,30 @@
 import { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { Draft } from "@chronik-effect/core/archive/Draft.ts"
-import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
+import type { Entry, Timeline } from "@chronik-effect/core/archive/Format.ts"
 import {
   type EntryKind,
   type EntryName,
   formatEntryName,
   NO_PARENT,
   parseEntryName,
+  spareOf,
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { sourceTimeline } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { type PartitionTier, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect, Equal } from "effect"
-import { ArchiveError, putDocument } from "../client/archive/Documents.ts"
-import { type LoadedCatalog, loadCatalog, readEntry, readTimelines, writeEntry } from "../client/archive/Journal.ts"
+import { ArchiveError, getExisting, putDocument } from "../client/archive/Documents.ts"
+import {
+  ifIntact,
+  type LoadedCatalog,
+  loadCatalog,
+  loadIntactPart,
+  readEntry,
+  readTimelines,
+  writeEntry
+} from "../client/archive/Journal.ts"
 import { abandonedAdvice, mayHavePoint, readHistories } from "../client/archive/Points.ts"
 import { isUrl } from "../client/objects/Location.ts"
 import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
@@ -28,9 +38,11 @@ import {
   inspectJournal,
   type Ownership,
   ownershipsOf,
-  type Unconfirmed
+  Unconfirmed
 } from "./Ownership.ts"
 import { randomId } from "./RandomId.ts"
+import { coversTier, lacksTiers } from "./TierCoverage.ts"
+import { Warnings } from "./Warnings.ts"
 
 export type JournalError = ArchiveError | StoreError | Unconfirmed
 
@@ -48,6 +60,8 @@ export interface NewEntry {
   readonly state: ClusterState
   /** Set if no log is behind. */
   readonly completeMs?: number | undefined
+  /** Whether the entry repeats the whole catalog, so that it does not depend on its parent's contents. */
+  readonly isWhole?: boolean
 }
 
 export class JournalWriter {
@@ -58,6 +72,11 @@ export class JournalWriter {
   checkpoint: EntryName | undefined
   /** What an audit has found missing, until it is written again. */
   readonly lost = { packs: new Set<string>(), entries: false }
+  readonly warnings: Warnings = new Warnings()
+  /** The points before this entry may have lost objects. */
+  intactFrom = 0
+  /** Whether the journal has a spare copy. No disk can replace what it says about a tier. */
+  hasSpares: boolean
   /** Whether a restore would prefer a restored copy of this cluster, until a later entry shows that both were running. */
   seemsReplaced = false
   readonly #parts: JournalParts
@@ -69,6 +88,7 @@ export class JournalWriter {
     this.timeline = timeline
     this.ownership = ownership
     this.#mayHaveRival = ownership.writers.length > 1
+    this.hasSpares = tiersOf(parts.metadata.image()).length > 0
     this.catalog = catalog
     this.checkpoint = checkpoint
     this.draft = new Draft(catalog)
@@ -82,6 +102,10 @@ export class JournalWriter {
   }
   get hasLosses(): boolean {
     return this.lost.entries || this.lost.packs.size > 0
+  }
+
+  get image(): MetadataImage {
+    return this.#parts.metadata.image()
   }
 
   /** Returns whether no later archiver has registered. */
@@ -98,26 +122,48 @@ export class JournalWriter {
     return !catalog.isEmpty && Equal.equals(catalog.state, state)
   }
 
-  /** Fails if another cluster has written to the journal, or if its newest entry is gone. */
+  /** Fails if another cluster has written to the journal, or if its newest entry is gone and cannot be replaced. */
   *check(): Effect.fn.Return<void, JournalError> {
     const { store, metadata } = this.#parts
     const { head, ownership } = this
     const { hasHead } = yield* inspectJournal(store, metadata, ownership)
+    if (hasHead) return
     // A listing may be late, but a read is not.
-    if (!hasHead) yield* readEntry(store, this.timeline.id, "journal", head!)
+    if (!this.hasSpares) return void (yield* readEntry(store, this.timeline.id, "journal", head!))
+    // An unmounted directory must stay empty.
+    yield* getExisting(store, TIMELINES + this.timeline.id)
+    if (this.checkpoint?.id !== head!.id) yield* this.writeCheckpoint()
   }
 
-  *append({ kind, timeMs, state, completeMs }: NewEntry): Effect.fn.Return<void, JournalError> {
+  /** Call this before a tier grows. */
+  *keepSpares(): Effect.fn.Return<void, StoreError> {
+    if (!this.hasSpares) yield* writeEntry(this.#parts.store, spareOf(this.timeline.id), "checkpoints", this.#whole())
+    this.hasSpares = true
+  }
+
+  warnOfLostPoints(): Effect.Effect<void> {
+    this.intactFrom = this.nextSequence - (this.lost.packs.size > 0 ? 0 : 1)
+    return this.warnings.set(
+      "points",
+      `Objects are missing from the archive ${this.#parts.store.location}. What the nodes have is uploaded again, but earlier ` +
+        "restore points may be lost. Check that no lifecycle rule or other program deletes objects there."
+    )
+  }
+
+  *append({ kind, timeMs, state, completeMs, isWhole }: NewEntry): Effect.fn.Return<void, JournalError> {
     // A reader could tell two points with one number apart only by their times, and clocks differ.
     if (this.#mayHaveRival && kind !== "progress") yield* this.append({ kind: "progress", timeMs, state })
-    const { store, metadata } = this.#parts
+    const { metadata } = this.#parts
     const { ownership, nextSequence: sequence } = this
-    yield* this.check()
+    if (!isWhole) yield* this.check()
     const [writer, parent] = [ownership.writers.at(-1)!, this.head?.id ?? NO_PARENT]
     const name = formatEntryName({ sequence, timeMs, kind, writer, id: randomId(), parent })
-    const entry = { name, ...(!this.hasState(state) && { state }), ...this.draft.entry(sequence) }
+    const changes = { name, ...(!this.hasState(state) && { state }), ...this.draft.entry(sequence) }
+    const entry = isWhole
+      ? { ...changes, state, logs: this.catalog.logs.map((log) => ({ ...log, replaces: true })) }
+      : changes
     this.#mayHaveRival = true
-    yield* writeEntry(store, this.timeline.id, "journal", entry)
+    yield* this.#write("journal", entry)
     this.ownership = yield* commitOwnership(metadata, ownership, {
       ...ownership,
       head: name,
@@ -132,12 +178,32 @@ export class JournalWriter {
 
   *writeCheckpoint(): Effect.fn.Return<void, StoreError> {
     const { head } = this
-    const { state, logs, packsFrom } = this.catalog
-    const name = formatEntryName(head!)
-    yield* writeEntry(this.#parts.store, this.timeline.id, "checkpoints", { name, state, packsFrom, logs })
+    yield* this.#write("checkpoints", this.#whole())
     this.checkpoint = head
     this.lost.entries = false
   }
+
+  #whole(): Entry {
+    const { state, logs, packsFrom } = this.catalog
+    return { name: this.ownership.head!, state, packsFrom, logs }
+  }
+
+  *#write(folder: "journal" | "checkpoints", entry: Entry): Effect.fn.Return<void, StoreError> {
+    const { id } = this.timeline
+    for (const timeline of this.hasSpares ? [spareOf(id), id] : [id])
+      yield* writeEntry(this.#parts.store, timeline, folder, entry)
+  }
+}
+
+/** `listed` are the writers of the entries at the journal's end. */
+const register = ({ store, metadata }: JournalParts, before: Ownership, listed: ReadonlyArray<string>) => {
+  const earlier = new Set([
+    ...listed,
+    parseEntryName(before.head ?? "")?.writer,
+    ...before.writers.slice(-RECENT_WRITERS)
+  ])
+  const writers = [...before.writers.filter((writer) => earlier.has(writer)), randomId()]
+  return commitOwnership(metadata, before, { ...before, location: store.location, writers })
 }
 
 const resume = Effect.fnUntraced(function* (parts: JournalParts, timeline: Timeline, before: Ownership) {
@@ -146,10 +212,48 @@ const resume = Effect.fnUntraced(function* (parts: JournalParts, timeline: Timel
   const head = parseEntryName(before.head ?? "")
   if (!listed.hasHead) yield* readEntry(store, timeline.id, "journal", head!)
   const loaded = head === undefined ? blank() : yield* loadCatalog(store, timeline.id, head)
-  const earlier = new Set([...listed.writers, ...(head ? [head.writer] : []), ...before.writers.slice(-RECENT_WRITERS)])
-  const writers = [...before.writers.filter((writer) => earlier.has(writer)), randomId()]
-  const ownership = yield* commitOwnership(metadata, before, { ...before, location: store.location, writers })
-  return new JournalWriter(parts, timeline, ownership, loaded)
+  const journal = new JournalWriter(parts, timeline, yield* register(parts, before, listed.writers), loaded)
+  journal.lost.entries = loaded.isSpare === true
+  return journal
+})
+
+/** Continues the timeline that has the tiers, even if it is damaged. A new one could not get their records. */
+const resumeTiers = Effect.fnUntraced(function* (
+  parts: JournalParts,
+  image: MetadataImage,
+  timelines: ReadonlyArray<Timeline>,
+  tiers: ReadonlyArray<PartitionTier>
+): Effect.fn.Return<JournalWriter, JournalError> {
+  const { store, metadata } = parts
+  const id = tiers[0]!.timeline
+  const before = ownershipsOf(image).find(({ timeline }) => timeline === id)
+  const head = parseEntryName(before?.head ?? "")
+  if (before === undefined || head === undefined) return yield* lacksTiers(store.location, tiers)
+  const listed = yield* inspectJournal(store, metadata, before)
+  const exact = yield* ifIntact(loadCatalog(store, id, head))
+  const loaded = exact ?? { catalog: yield* loadIntactPart(store, id, head), checkpoint: undefined }
+  const lacking = tiers.filter((tier) => !coversTier(id, loaded.catalog, tier))
+  if (lacking.length > 0)
+    return yield* Effect.andThen(confirmSince(metadata, image), lacksTiers(store.location, lacking))
+  const parent = timelines.find((one) => one.id === sourceTimeline(image))?.id
+  const timeline = timelines.find((one) => one.id === id) ?? {
+    id,
+    clusterId: image.clusterId,
+    ...(parent && { parent })
+  }
+  const journal = new JournalWriter(parts, timeline, yield* register(parts, before, listed.writers), loaded)
+  if (!timelines.includes(timeline)) yield* putDocument(store, TIMELINES + id, timeline)
+  if (exact !== undefined && !exact.isSpare) return journal
+  if (exact === undefined) {
+    // The previous archiver could extend a tier until this one registered.
+    if (!tiersOf(metadata.image()).every((tier) => coversTier(id, loaded.catalog, tier)))
+      return yield* new Unconfirmed()
+    // Older contents must not pass for the point that is lost.
+    yield* journal.append({ kind: "progress", timeMs: head.timeMs, state: loaded.catalog.state, isWhole: true })
+  }
+  yield* journal.writeCheckpoint()
+  yield* journal.warnOfLostPoints()
+  return journal
 })
 
 const blank = (): LoadedCatalog => ({ catalog: new Catalog(), checkpoint: undefined })
@@ -176,6 +280,8 @@ export const openJournal = Effect.fnUntraced(function* (
   const { store, metadata } = parts
   const image = yield* currentImage(metadata)
   const timelines = yield* readTimelines(store)
+  const tiers = tiersOf(image)
+  if (tiers.length > 0) return yield* resumeTiers(parts, image, timelines, tiers)
   const ownerships = new Map(ownershipsOf(image).map((one) => [one.timeline, one]))
   const own = timelines.filter(({ id }) => ownerships.has(id))
   const newest = own.find(({ id }) => !own.some(({ parent }) => parent === id))
@@ -185,7 +291,8 @@ export const openJournal = Effect.fnUntraced(function* (
       error.reason === "damaged"
         ? confirmSince(metadata, image).pipe(
             Effect.andThen(Effect.logError(`${error.message} Everything is uploaded again.`)),
-            Effect.andThen(create(parts, image, newest.id))
+            Effect.andThen(create(parts, image, newest.id)),
+            Effect.tap((journal) => journal.warnOfLostPoints())
           )
         : Effect.fail(error)
     )

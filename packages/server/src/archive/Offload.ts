@@ -1,11 +1,10 @@
 /** The last step of a round: extends the tiers, which lets the leaders delete local files (docs/internals/tiered-storage.md). */
-import { type ArchivedLog, type Catalog, extentEndingAt } from "@chronik-effect/core/archive/Catalog.ts"
+import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { DraftCut } from "@chronik-effect/core/archive/Draft.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TierChange } from "@chronik-effect/core/metadata/Command.ts"
-import type { PartitionTier } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Array as Arrays, Effect } from "effect"
 import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
 import { TIER_CHANGES_MAX } from "../replication/TierStart.ts"
@@ -13,12 +12,6 @@ import { dropStored, packsOf } from "./Audit.ts"
 import type { JournalError, JournalParts, JournalWriter } from "./JournalWriter.ts"
 import type { Cut } from "./Nodes.ts"
 import { METADATA_TIMEOUT_MS, Unconfirmed, variableOf } from "./Ownership.ts"
-
-export const coversTier = (timeline: string, catalog: Catalog, tier: PartitionTier): boolean => {
-  const log = catalog.log(tier)
-  const hasEnd = extentEndingAt(log, tier.endOffset)?.epoch === tier.epoch
-  return tier.timeline === timeline && log.startOffset <= tier.startOffset && hasEnd
-}
 
 /** Below the last stable offset, the catalog knows the outcome of every transaction. */
 const extentsToOffload = (log: ArchivedLog, { tiered, tierEnd = log.startOffset }: DraftCut): ReadonlyArray<Extent> =>
@@ -60,6 +53,7 @@ export const offload = Effect.fnUntraced(function* (
     .filter(({ extents }) => extents.length > 0)
   if (due.length === 0) return
   yield* journal.check()
+  yield* journal.keepSpares()
   for (const pack of yield* missingPacks(store, timeline, packsOf(due))) lost.packs.add(pack)
   const changes: Array<TierChange> = []
   for (const { topicId, partition, startOffset, extents, cut } of due) {

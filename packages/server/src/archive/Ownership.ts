@@ -5,11 +5,13 @@
 import { formatEntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Data, Effect } from "effect"
 import { ArchiveError } from "../client/archive/Documents.ts"
 import { listEntries } from "../client/archive/Journal.ts"
 import type { ObjectStore } from "../client/objects/ObjectStore.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
+import { GIVE_UP, RESTORE } from "./TierCoverage.ts"
 
 const PREFIX = "archive/"
 export const METADATA_TIMEOUT_MS = 10_000
@@ -93,8 +95,11 @@ export const inspectJournal = Effect.fnUntraced(function* (
     return { hasHead, writers: names.map(({ writer }) => writer) }
   }
   if (!isInImage(ownership, yield* currentImage(metadata))) return yield* new Unconfirmed()
+  const advice = [...metadata.image().topics()].some(isTiered)
+    ? `The archive may have the only copy of tiered records. ${RESTORE} ${GIVE_UP} Then give --archive an empty prefix.`
+    : "Give --archive an empty prefix."
   const message =
     `${store.location} has entries that this cluster did not write, so nothing is added to it. Either this cluster ` +
-    "runs on an older copy of its data directory, or another one runs on a copy. Give --archive an empty prefix."
+    `runs on an older copy of its data directory, or another one runs on a copy. ${advice}`
   return yield* new ArchiveError({ reason: "rejected", message })
 })

@@ -125,7 +125,8 @@ export class Participant {
     for (const log of this.#parts.partitions.all()) {
       const { tier } = log
       if (tier === undefined || !isServing(log, log.leaderEpoch)) continue
-      const offloaded = Math.min(this.#offloadOffsets.get(log) ?? 0, tier.endOffset)
+      const isDamaged = log.isOnlyReplica && log.store.failure !== undefined
+      const offloaded = isDamaged ? tier.endOffset : Math.min(this.#offloadOffsets.get(log) ?? 0, tier.endOffset)
       const offset = Math.min(Math.max(tier.startOffset, offloaded), log.highWatermark)
       if (offset > log.localStartOffset) log.store.listener.startAt(offset)
     }
@@ -168,7 +169,7 @@ export class Participant {
       isImporting: log.settings.importSource !== "",
       epoch: store.epochs.epochAt(endOffset - 1),
       ...(offloadOffset !== undefined && {
-        tiered: { offloadOffset, stableOffset: log.lastStableOffset, retentionMs }
+        tiered: { localOffset: log.localStartOffset, offloadOffset, stableOffset: log.lastStableOffset, retentionMs }
       }),
       ...(isCompacted(log) && { compacted: { source: sourceOf(log), bytes: store.sizeBytes } })
     }

@@ -10,8 +10,9 @@ import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect } from "effect"
 import type { JournalError, JournalParts, JournalWriter, NewEntry } from "./JournalWriter.ts"
 import type { Cut, Nodes } from "./Nodes.ts"
-import { coversTier, offload } from "./Offload.ts"
+import { offload } from "./Offload.ts"
 import { currentImage, isInImage, Unconfirmed } from "./Ownership.ts"
+import { coversTier, forgottenByTiers } from "./TierCoverage.ts"
 import type { Tuning } from "./Tuning.ts"
 
 /** A restore reads at most about this many entries. */
@@ -81,6 +82,8 @@ export class Rounds {
     const cut = yield* round.nodes.cut()
     if (!tiersOf(cut.image).every((tier) => coversTier(journal.timeline.id, journal.catalog, tier)))
       return yield* new Unconfirmed()
+    const forgotten = forgottenByTiers(journal.catalog, cut)
+    if (forgotten !== undefined) return { outcome: "failed", problem: forgotten }
     const topicIds = new Set(cut.names.map(({ topicId }) => topicId))
     const state = withTopics(this.#stateOf(cut.image), topicIds)
     const progress: NewEntry = { kind: "progress", timeMs: this.#parts.wallMs(), state }

@@ -5,7 +5,8 @@ import {
   type Folder,
   keyOf,
   parseEntryName,
-  sequenceOfPack
+  sequenceOfPack,
+  spareOf
 } from "@chronik-effect/core/archive/Names.ts"
 import { JUMP_MS_MIN } from "@chronik-effect/core/log/ClockJumps.ts"
 import { Array as Arrays, Clock, Effect } from "effect"
@@ -35,11 +36,17 @@ const removeBelow = Effect.fnUntraced(function* (
 })
 
 /** Packs go last, so that no point that can still be found lacks one. */
-export const expireBefore = Effect.fnUntraced(function* (store: ObjectStore, timeline: string, oldest: EntryName) {
-  const used = new Map<string, number>()
+export const expireBefore = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  oldest: EntryName,
+  used: Map<string, number> = new Map()
+) {
   const { logs, packsFrom } = yield* scanEntry(store, timeline, "checkpoints", oldest, (more) => packsOf(more, used))
-  yield* removeBelow(store, timeline, "checkpoints", oldest.sequence)
-  yield* removeBelow(store, timeline, "journal", oldest.sequence)
+  for (const copy of [spareOf(timeline), timeline]) {
+    yield* removeBelow(store, copy, "checkpoints", oldest.sequence)
+    yield* removeBelow(store, copy, "journal", oldest.sequence)
+  }
   yield* removeBelow(store, timeline, "packs", packsFrom, packsOf(logs, used))
 })
 
@@ -62,5 +69,8 @@ export const sweep = Effect.fnUntraced(function* (
   const checkpoints = yield* audit(store, journal)
   if (journal.hasLosses) return
   const oldest = oldestNeeded(checkpoints, isExpired, yield* Clock.currentTimeMillis)
-  if (oldest !== undefined) yield* expireBefore(store, journal.timeline.id, oldest)
+  // A catalog that was rebuilt from older entries may use packs that the checkpoint does not.
+  if (oldest !== undefined) yield* expireBefore(store, journal.timeline.id, oldest, packsOf(journal.catalog.logs))
+  if (oldest !== undefined && oldest.sequence >= journal.intactFrom) yield* journal.warnings.set("points", undefined)
+  yield* journal.warnings.set("sweep", undefined)
 }, Effect.withSpan("archive sweep"))

@@ -35,6 +35,7 @@ import { SLOW_HOST_SCENES } from "./slowHosts.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { STALE_DIRECTORY_SCENES } from "./staleDirectories.ts"
 import { STATUS_SCENES } from "./status.ts"
+import { TIER_REPAIR_SCENES } from "./tierRepairs.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
 import { UNCLEAN_SCENES } from "./unclean.ts"
 
@@ -53,6 +54,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...DISK_SCENES,
   ...BOOTSTRAP_SCENES,
   ...INCARNATION_SCENES,
+  ...TIER_REPAIR_SCENES,
   ...UNCLEAN_SCENES,
   ...RESTORED_SNAPSHOT_SCENES,
   ...STALE_DIRECTORY_SCENES,

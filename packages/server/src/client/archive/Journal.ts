@@ -7,8 +7,10 @@ import {
   formatEntryName,
   isTimelineId,
   keyOf,
+  NO_PARENT,
   parseEntryName,
   sequenceText,
+  spareOf,
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
 import { Array as Arrays, Effect } from "effect"
@@ -129,6 +131,8 @@ export interface LoadedCatalog {
   readonly catalog: Catalog
   /** The checkpoint that the catalog was built on. */
   readonly checkpoint: EntryName | undefined
+  /** Whether the journal is damaged, so that its spare copy was read. */
+  readonly isSpare?: boolean
 }
 
 const loadFrom = Effect.fnUntraced(function* (
@@ -165,8 +169,8 @@ const loadFrom = Effect.fnUntraced(function* (
   return { catalog, checkpoint }
 })
 
-/** Returns the catalog as of an entry. If the nearest checkpoint is damaged, the one before it gives the same result. */
-export const loadCatalog = Effect.fnUntraced(function* (
+/** If the nearest checkpoint is damaged, the one before it gives the same result. */
+const loadFromNearest = Effect.fnUntraced(function* (
   store: ObjectStore,
   timeline: string,
   last: EntryName
@@ -176,4 +180,47 @@ export const loadCatalog = Effect.fnUntraced(function* (
   return yield* Effect.catchTag(from(-1), "ArchiveError", (error) =>
     checkpoints.length === 0 ? Effect.fail(error) : Effect.catchTag(from(-2), "ArchiveError", () => Effect.fail(error))
   )
+})
+
+/** Returns the catalog as of an entry. */
+export const loadCatalog = (
+  store: ObjectStore,
+  timeline: string,
+  last: EntryName
+): Effect.Effect<LoadedCatalog, ArchiveError | StoreError> =>
+  Effect.catchTag(loadFromNearest(store, timeline, last), "ArchiveError", (error) =>
+    loadFromNearest(store, spareOf(timeline), last).pipe(
+      Effect.map((loaded) => ({ ...loaded, isSpare: true })),
+      Effect.catchTag("ArchiveError", () => Effect.fail(error))
+    )
+  )
+
+/** Returns undefined instead of reporting damage. */
+export const ifIntact = <A>(
+  read: Effect.Effect<A, ArchiveError | StoreError>
+): Effect.Effect<A | undefined, ArchiveError | StoreError> =>
+  Effect.catchTag(read, "ArchiveError", (error) => (error.reason === "damaged" ? Effect.undefined : Effect.fail(error)))
+
+/** Follows a damaged journal from its newest intact checkpoint toward `last`, as far as it can be read. */
+export const loadIntactPart = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  timeline: string,
+  last: EntryName
+): Effect.fn.Return<Catalog, ArchiveError | StoreError> {
+  const catalog = new Catalog()
+  let at: Pick<EntryName, "id" | "sequence"> = { id: NO_PARENT, sequence: 0 }
+  const apply = (folder: EntryFolder, name: EntryName) =>
+    Effect.map(ifIntact(readEntry(store, timeline, folder, name)), (entry) => {
+      if (entry === undefined) return
+      catalog.apply(entry)
+      at = name
+    })
+  for (const name of (yield* listEntries(store, timeline, "checkpoints", 0, last.sequence)).toReversed())
+    if (catalog.isEmpty) yield* apply("checkpoints", name)
+  const names = yield* listEntries(store, timeline, "journal", at.sequence + 1, last.sequence)
+  // An uncommitted entry is correct too, but leads nowhere.
+  const continued = new Map([...names, last].map(({ sequence, parent }) => [sequence - 1, parent]))
+  for (const name of names)
+    if (name.parent === at.id && name.id === (continued.get(name.sequence) ?? name.id)) yield* apply("journal", name)
+  return catalog
 })

@@ -1,0 +1,17 @@
+import { expect, it } from "vitest"
+import { EPOCHS_MAX, LeaderEpochs } from "../../src/log/LeaderEpochs.ts"
+import { lacksTierEnd } from "../../src/replication/TierEnd.ts"
+
+const EVICTED = Array.from({ length: EPOCHS_MAX + 1 }, (_, i) => [1 + i, i === 0 ? 0 : 5]).flat()
+
+it.each([
+  ["ends below the tier", 0, 4, [1, 0], 1, true],
+  ["has another epoch there", 0, 9, [0, 0], 1, true],
+  ["starts the next epoch there", 0, 5, [1, 0, 2, 5], 1, false],
+  ["starts there", 5, 9, [2, 5], 1, false],
+  ["has an empty tier", 0, 9, [0, 0], -1, false],
+  ["has evicted the tier's epoch", 0, 9, EVICTED, 1, false]
+])("rule 42 decides on a log that %s", (_, logStartOffset, logEndOffset, pairs, epoch, expected) => {
+  const epochs = LeaderEpochs.fromPairs(pairs)
+  expect(lacksTierEnd({ logStartOffset, logEndOffset }, epochs, { epoch, offset: 5 })).toBe(expected)
+})
