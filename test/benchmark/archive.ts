@@ -1,27 +1,33 @@
 /**
  * Measures the cost of `--archive` on a local SeaweedFS, with two clusters that take turns.
  *
- *   npm run bench -- archive [cpu requests transactions restore] [--nodes 1] [--megabytes 300] [--rounds 4]
- *     [--record-bytes 100] [--batch-records 100]
+ *   npm run bench -- archive [cpu requests transactions restore tiered] [--nodes 1] [--megabytes 300] [--rounds 4]
+ *     [--record-bytes 100] [--batch-records 100] [--disk-megabytes 500] [--store seaweedfs]
+ *
+ * `tiered` mounts a tmpfs as each node's disk, and so needs root.
  */
 import assert from "node:assert/strict"
+import { execFileSync } from "node:child_process"
 import { randomBytes } from "node:crypto"
-import { readFileSync } from "node:fs"
+import { readFileSync, statfsSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
+import { fetchOnce, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import { produceLane } from "@chronik-effect/client/Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { forEachObject } from "@chronik-effect/server/client/archive/Journal.ts"
 import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
 import { Effect } from "effect"
 import { type AdminApi, connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { startFailingProxy } from "../archive/stores/FailingProxy.ts"
-import { startRealServer } from "../archive/stores/RealServers.ts"
+import { REAL_SERVERS, startRealServer } from "../archive/stores/RealServers.ts"
 import { ask } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import { quantile } from "../durability/cluster/Outages.ts"
 import { TransactionalProcessor } from "../durability/cluster/TransactionalProcessor.ts"
 import useBundle from "../support/bundleSetup.ts"
+import { eventually } from "../support/Until.ts"
 import { cpuMs, untilIdle } from "./Host.ts"
 import { median } from "./Rows.ts"
 
@@ -36,11 +42,16 @@ const REQUEST_SECONDS = 5
 const TRANSACTION_SECONDS = 15
 
 const option = (value: string) => ({ type: "string", default: value }) as const
-const { values, positionals } = parseArgs({
+const {
+  values: { store: server, ...values },
+  positionals
+} = parseArgs({
   allowPositionals: true,
   options: {
     nodes: option("1"),
     megabytes: option("300"),
+    store: option("seaweedfs"),
+    "disk-megabytes": option("500"),
     rounds: option("4"),
     "record-bytes": option("100"),
     "batch-records": option("100")
@@ -53,7 +64,11 @@ assert(count === 1 || count === 3, "--nodes must be 1 or 3.")
 const megabytes = Number(values.megabytes)
 
 const running: Array<Nodes> = []
-const stopAll = (): Promise<unknown> => Promise.all(running.splice(0).map((nodes) => nodes.dispose()))
+const mounted: Array<string> = []
+const stopAll = (): Promise<unknown> => {
+  for (const path of mounted.splice(0)) execFileSync("umount", ["--lazy", path])
+  return Promise.all(running.splice(0).map((nodes) => nodes.dispose()))
+}
 const adminOf = ({ adminAddresses }: Nodes): AdminApi =>
   connectAdmin({ address: adminAddresses[0], timeoutMs: 600_000 })
 const pidsOf = ({ processes }: Nodes): ReadonlyArray<number> => processes.map(({ pid }) => pid)
@@ -65,7 +80,7 @@ const peakMb = (nodes: Nodes): number => {
   return Math.round((Math.max(...peaks) * 1_024) / 1e6)
 }
 
-const start = async (args: ReadonlyArray<string>, partitions: number = PARTITIONS): Promise<Nodes> => {
+const start = async (args: ReadonlyArray<string>, partitions: number = PARTITIONS, diskMb?: number): Promise<Nodes> => {
   const nodes = await Nodes.make({
     count,
     args,
@@ -75,6 +90,10 @@ const start = async (args: ReadonlyArray<string>, partitions: number = PARTITION
     entry: process.env.TEST_LAUNCHER
   })
   running.push(nodes)
+  for (const { dataDir } of diskMb === undefined ? [] : nodes.processes) {
+    execFileSync("mount", ["-t", "tmpfs", "-o", `size=${diskMb! * 1e6}`, "tmpfs", dataDir])
+    mounted.push(dataDir)
+  }
   await nodes.start()
   await nodes.ready()
   if (partitions > 0) await adminOf(nodes).createTopic({ topic: TOPIC, partitions })
@@ -180,12 +199,14 @@ async function transactions(): Promise<void> {
   await Effect.runPromise(Effect.scoped(Effect.forEach(both, measure, { concurrency: 2 })))
 }
 
-/** Reads every object, one at a time, and discards it. */
+/** Reads every object, one at a time, and returns their total size. */
 const download = Effect.fnUntraced(function* (location: string) {
   const objects = yield* openStore(location, store.environment)
   const keys: Array<string> = []
   yield* forEachObject(objects, "", undefined, (key) => void keys.push(key))
-  for (const key of keys) yield* objects.get(key)
+  let bytes = 0
+  for (const key of keys) bytes += (yield* objects.get(key)).length
+  return bytes
 }, Effect.scoped)
 
 async function restore(): Promise<void> {
@@ -208,12 +229,76 @@ async function restore(): Promise<void> {
   }
 }
 
-const PARTS: Readonly<Record<string, () => Promise<void>>> = { cpu, requests, transactions, restore }
+/** Reads a partition to its end, checks its offsets and checksums, and returns its size. */
+const readWhole = ({ bootstrap }: Nodes, partition: number): Promise<number> =>
+  ask(
+    bootstrap,
+    Effect.fnUntraced(function* (client) {
+      const { topicId } = yield* client.topic(TOPIC)
+      const from = { topic: TOPIC, topicId, partition, maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 500 }
+      let [offset, bytes] = [0, 0]
+      while (true) {
+        const fetched = yield* client.atLeader(TOPIC, partition, (leader) => fetchOnce(leader, { ...from, offset }))
+        const next = visitBatches(fetched, offset, (batches, pos) => {
+          assert.equal(RecordBatch.baseOffset(batches, pos), offset)
+          offset = RecordBatch.endOffset(batches, pos)
+          return undefined
+        })
+        assert.equal(next, offset)
+        bytes += fetched.records.length
+        if (offset === fetched.highWatermark) return bytes
+      }
+    }),
+    600_000
+  )
+
+async function tiered(): Promise<void> {
+  const [location, diskMb] = [store.location("tiered"), Number(values["disk-megabytes"])]
+  const nodes = await start(["--archive", location, ...SHORT_LAG], 0, diskMb)
+  const configs = { "remote.storage.enable": "true", "local.retention.bytes": "0", "segment.bytes": String(8 << 20) }
+  await adminOf(nodes).createTopic({ topic: TOPIC, partitions: PARTITIONS, configs })
+  const freeMb = () =>
+    Math.min(...mounted.map((path) => statfsSync(path)).map(({ bavail, bsize }) => (bavail * bsize) / 1e6))
+  const measure = async (what: string, work: () => Promise<number>): Promise<number> => {
+    const [beganMs, beforeMs] = [performance.now(), usedMs(nodes)]
+    const sizeMb = Math.round((await work()) / 1e6)
+    const rate = Math.round((sizeMb * 1_000) / (performance.now() - beganMs))
+    console.log(
+      `${what}: ${sizeMb} MB at ${rate} MB/s, node CPU time ${usedMs(nodes) - beforeMs} ms, peak memory ${peakMb(nodes)} MB`
+    )
+    return rate
+  }
+  await measure(`write through a disk of ${diskMb} MB`, async () => {
+    for (let step = 0; step < 100; step++) {
+      // The archive never slows a producer down, so this one must not outrun it.
+      await eventually("free disk space", () => freeMb() > diskMb / 3)
+      await fill(nodes, diskMb / 10)
+    }
+    await adminOf(nodes).syncArchive()
+    return diskMb * 1e7
+  })
+  await untilIdle([store.pid!])
+  const partitions = Array.from({ length: PARTITIONS }, (_, partition) =>
+    Effect.promise(() => readWhole(nodes, partition))
+  )
+  for (let round = 0; round < Number(values.rounds); round++) {
+    const plain = await measure("plain download", () => Effect.runPromise(download(location)))
+    for (const concurrency of [1, PARTITIONS]) {
+      const read = async () =>
+        (await Effect.runPromise(Effect.all(partitions, { concurrency }))).reduce((a, b) => a + b)
+      console.log(`  ratio ${((await measure(`cold read, ${concurrency} at a time`, read)) / plain).toFixed(2)}`)
+    }
+  }
+}
+
+const PARTS: Readonly<Record<string, () => Promise<void>>> = { cpu, requests, transactions, restore, tiered }
 const parts = (positionals.length > 0 ? positionals : Object.keys(PARTS)).map(
   (name) => PARTS[name] ?? assert.fail(`Unknown part "${name}". Choose from ${Object.keys(PARTS).join(", ")}.`)
 )
 process.on("exit", useBundle())
-const store = await startRealServer("seaweedfs")
+const store = await startRealServer(
+  REAL_SERVERS.find((one) => one === server) ?? assert.fail(`--store must be one of ${REAL_SERVERS.join(", ")}.`)
+)
 Object.assign(process.env, store.environment)
 try {
   for (const part of parts) await part().finally(stopAll)
