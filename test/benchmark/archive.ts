@@ -255,7 +255,12 @@ const readWhole = ({ bootstrap }: Nodes, partition: number): Promise<number> =>
 async function tiered(): Promise<void> {
   const [location, diskMb] = [store.location("tiered"), Number(values["disk-megabytes"])]
   const nodes = await start(["--archive", location, ...SHORT_LAG], 0, diskMb)
-  const configs = { "remote.storage.enable": "true", "local.retention.bytes": "0", "segment.bytes": String(8 << 20) }
+  const configs = {
+    "remote.storage.enable": "true",
+    "local.retention.bytes": "0",
+    "file.delete.delay.ms": "0",
+    "segment.bytes": String(8 << 20)
+  }
   await adminOf(nodes).createTopic({ topic: TOPIC, partitions: PARTITIONS, configs })
   const freeMb = () =>
     Math.min(...mounted.map((path) => statfsSync(path)).map(({ bavail, bsize }) => (bavail * bsize) / 1e6))

@@ -16,6 +16,9 @@
  * need the disk) run in the thread pool. The response bytes per event-loop iteration are limited too (`ResponseBudget`).
  * Responses are therefore sent, or dropped if clients do not read them, before more are built.
  *
+ * **Tiered topics:** archived records are served from memory. If they are not there yet, or the store fails, the partition
+ * counts as empty, and its download wakes the fetch. An error would make some clients stop reading their other partitions.
+ *
  * **Quotas:** if a client has exhausted its quota, or this response would exhaust it, the client immediately gets an
  * empty response that states how long its connection will be muted (KIP-219). This applies to every version. A
  * throttled full fetch gets no session, as Kafka's clients expect. There is one exception: if the first batch alone is
@@ -24,44 +27,28 @@
  * @see KIP-74 (sizes), KIP-227 (sessions), KIP-320 (epochs), KIP-392 (followers), KIP-516 (topic ids)
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { ByteWait, type ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
-import { NODE } from "@chronik-effect/core/security/Principal.ts"
-import { Cause, Context, Effect, type Scope, Semaphore } from "effect"
-import { logAssertion } from "../actor/Assertions.ts"
-import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
+import { Context, Effect, type Scope, Semaphore } from "effect"
+import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { type EndOfTickTask, EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
+import { EventLoopTick } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import type { Connection, Request } from "../network/RequestHandler.ts"
-import { METRICS_CLIENT_ID, type MeasureSet, Measures } from "../observe/Measures.ts"
-import { FlightRecorder, type Recorder } from "../observe/Recorder.ts"
-import { type Handling, METADATA_CATCH_UP, type PartitionName, type PastWait, type Wait } from "../observe/Waits.ts"
+import type { Request } from "../network/RequestHandler.ts"
+import { Measures } from "../observe/Measures.ts"
+import { FlightRecorder } from "../observe/Recorder.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
-import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { TieredLogs } from "../replication/TieredLogs.ts"
 import { BUFFERS_KEPT } from "../storage/segment/SegmentFileBuffers.ts"
-import { makeRecordAccess, type RecordAccess, readAccessCheck } from "./access/RecordAccess.ts"
+import { makeRecordAccess } from "./access/RecordAccess.ts"
 import { closestReplicas } from "./ClosestReplica.ts"
-import { CurrentLeaders } from "./CurrentLeaders.ts"
-import {
-  type PartitionRead,
-  type ReadOptions,
-  readPartitions,
-  releaseReads,
-  requestMisses,
-  withoutRevoked
-} from "./FetchRead.ts"
-import { buildFetchResult, isLedElsewhere } from "./FetchResult.ts"
-import { type FetchContext, FetchSessions, type FetchTarget } from "./FetchSessions.ts"
+import { FetchSessions } from "./FetchSessions.ts"
 import type { HotHandler } from "./Handler.ts"
-import { type CatchUp, isUnknownTopic, makeCatchUp } from "./MetadataCatchUp.ts"
-import { logReadError, readErrorCode } from "./ReadErrors.ts"
+import { makeCatchUp } from "./MetadataCatchUp.ts"
+import { DelayedFetches, PendingFetch, READ_COMMITTED, type Services } from "./PendingFetch.ts"
 import { bodyOf } from "./RequestBody.ts"
 import { ResponseBudget } from "./ResponseBudget.ts"
 
@@ -70,393 +57,12 @@ import { ResponseBudget } from "./ResponseBudget.ts"
  * client has read it.
  */
 const RESPONSE_BYTES_MAX = 16 * 1024 * 1024
-const READ_COMMITTED = 1
-/** The first version that can fetch from the closest replica (KIP-392). */
-const CLOSEST_FROM = 11
-/** The first version whose errors include the current leader (KIP-951). */
-const LEADERS_FROM = 16
 /**
  * The maximum number of concurrent cold reads. It equals the number of pooled buffers, because any further read would
  * need its own buffer while it waits for the disk.
  */
 const COLD_READS_MAX = BUFFERS_KEPT
-/** A fetch with nothing to return waits at least this long for the archive, so that its client does not spin. */
-const DOWNLOAD_WAIT_MS = 500
 const SESSION_EVICTION_MS = 120_000
-
-interface Services {
-  readonly partitions: Partitions["Service"]
-  readonly tiered: TieredLogs
-  readonly deadlines: Deadlines["Service"]
-  readonly delayed: DelayedFetches
-  readonly turn: EventLoopTick
-  readonly budget: ResponseBudget
-  readonly coldReads: Semaphore.Semaphore
-  runningColdReads: number
-  readonly quotas: ClientQuotas["Service"]
-  readonly sessions: FetchSessions
-  readonly responseBytesMax: number
-  readonly image: () => MetadataImage
-  readonly closestIn: ReturnType<typeof closestReplicas>
-  readonly measures: MeasureSet
-  readonly recorder: Recorder
-  readonly runFork: (effect: Effect.Effect<void>) => void
-  readonly catchUp: CatchUp
-  readonly access: RecordAccess | undefined
-}
-
-const rejectionsOf = ({ access }: Services, { connection }: Request, isReplica: boolean) =>
-  access === undefined ? undefined : () => readAccessCheck(access, connection, isReplica)
-
-const LONG_POLL: Wait = { stage: "wait", by: "delayed fetches", text: "the client asked to wait for new records" }
-const COLD_READ: Wait = { stage: "read", by: "log", text: "the records are being read from disk" }
-const DOWNLOAD: Wait = { stage: "read", by: "archive", text: "the records are being downloaded from the archive" }
-const BUDGET: Wait = { stage: "look", by: "response budget", text: "other fetch responses are being sent first" }
-
-class PendingFetch implements EndOfTickTask, Handling {
-  pastWaits: ReadonlyArray<PastWait> | undefined = undefined
-  readonly #services: Services
-  readonly #request: Request
-  readonly #context: FetchContext
-  readonly #readOptions: ReadOptions
-  #minBytes: number
-  readonly #maxBytes: number
-  #wait: ByteWait | undefined
-  #deadline: Deadline | undefined
-  /** Set if the last read lacked archived records. */
-  #downloads: ReadonlyArray<ReadableBytes> | undefined
-  #woken = false
-  #delayedMicros = 0
-  /** When the delayed fetch stopped waiting. */
-  #foundMicros = 0
-  #responded = false
-  #isCatchingUp = false
-  #coldBytesMax = Number.POSITIVE_INFINITY
-
-  constructor(services: Services, request: Request, body: FetchRequest, context: FetchContext) {
-    let maxBytes = Math.min(body.maxBytes, services.responseBytesMax)
-    if (services.quotas.active.fetch) maxBytes = Math.min(maxBytes, services.quotas.fetchBytesMax(request))
-    this.#services = services
-    this.#request = request
-    request.handling = this
-    this.#context = context
-    this.#minBytes = body.minBytes
-    this.#maxBytes = maxBytes
-    this.#readOptions = {
-      partitions: services.partitions,
-      tiered: services.tiered,
-      runFork: services.runFork,
-      byId: request.apiVersion >= 13,
-      closest: request.apiVersion >= CLOSEST_FROM ? services.closestIn(body.rackId) : undefined,
-      committedOnly: body.isolationLevel === READ_COMMITTED,
-      accessCheck: rejectionsOf(services, request, Math.max(body.replicaId, body.replicaState.replicaId) >= 0)
-    }
-  }
-
-  get isLongPoll(): boolean {
-    return this.#deadline !== undefined
-  }
-
-  awaitedPartition(): PartitionName | undefined {
-    const [target] = this.#context.targets
-    if (target === undefined) return undefined
-    const topic = this.#readOptions.byId ? this.#services.image().topicById(target.topicId)?.name : target.topic
-    return topic === undefined ? undefined : { topic, partition: target.partition }
-  }
-
-  currentWait(): Wait {
-    if (this.#isCatchingUp) return METADATA_CATCH_UP
-    if (this.isLongPoll && this.#downloads !== undefined) return DOWNLOAD
-    return this.isLongPoll ? LONG_POLL : this.#responded ? COLD_READ : BUDGET
-  }
-
-  start(maxWaitMs: number): void {
-    if (this.#services.budget.hasCapacity) this.#run(maxWaitMs)
-    else this.#withinBudget(() => this.#run(maxWaitMs))
-  }
-
-  /**
-   * Runs `task` once the response budget allows it. The task may run outside the connection's callback, so an exception
-   * is caught here and closes the connection instead of crashing the process.
-   */
-  #withinBudget(task: () => void): void {
-    this.#services.budget.run(() => {
-      try {
-        task()
-      } catch (cause) {
-        this.#fail(cause instanceof Error ? (cause.stack ?? cause.message) : String(cause))
-      }
-    })
-  }
-
-  #fail(reason: string): void {
-    this.#responded = true
-    this.#cancelDelay()
-    this.#request.close(`a fetch request failed because of a bug in the broker; please report it: ${reason}`)
-  }
-
-  #run(maxWaitMs: number): void {
-    if (!this.#request.connection.isOpen) return this.#request.respondNothing()
-    const { quotas } = this.#services
-    const pauseMs = quotas.active.fetch ? quotas.fetchThrottleMs(this.#request) : 0
-    if (pauseMs > 0) return this.#respondThrottled(pauseMs)
-    const { catchUp } = this.#services
-    const reads = this.#read()
-    if (catchUp === undefined || !reads.some(({ errorCode }) => isUnknownTopic(errorCode)))
-      return this.#respondOrDelay(reads, maxWaitMs)
-    releaseReads(reads)
-    this.#isCatchingUp = true
-    catchUp(() => {
-      this.#isCatchingUp = false
-      this.pastWaits = [{ ...METADATA_CATCH_UP, toMicros: monotonicMicros() }]
-      this.#withinBudget(() => this.#respondOrDelay(this.#read(), maxWaitMs))
-    })
-  }
-
-  /** Responds with the data that was found, or delays the fetch. */
-  #respondOrDelay(reads: ReadonlyArray<PartitionRead>, maxWaitMs: number): void {
-    if (!this.#request.connection.isOpen) {
-      releaseReads(reads)
-      return this.#request.respondNothing()
-    }
-    const waitMs = this.#downloads === undefined ? maxWaitMs : Math.max(maxWaitMs, DOWNLOAD_WAIT_MS)
-    // Local records must not wait longer than the client asked.
-    if (waitMs > maxWaitMs) this.#minBytes = 1
-    const missing = this.#missingBytes(reads)
-    if (waitMs <= 0 || missing <= 0) return this.#complete(reads)
-    this.#deadline = this.#services.deadlines.add(waitMs, () => this.#withinBudget(() => this.#complete(this.#read())))
-    this.#services.delayed.add(this.#request.connection, this)
-    this.#delayedMicros = monotonicMicros()
-    this.#delay(reads, missing)
-  }
-
-  /** Waits for `missing` more bytes in the partitions of `reads`. */
-  #delay(reads: ReadonlyArray<PartitionRead>, missing: number): void {
-    releaseReads(reads)
-    const wait = this.#wait ?? new ByteWait(() => this.#wake())
-    this.#wait = wait
-    for (const { partition, target, countedBytes, miss } of reads) {
-      // The first batch is returned whole however small the limit is, so a single new byte always justifies another
-      // read.
-      if (partition !== undefined)
-        wait.addPartition(
-          partition.readable(this.#readOptions.committedOnly),
-          miss ? 0 : remainingBytes(target, countedBytes)
-        )
-    }
-    if (this.#downloads !== undefined) for (const download of this.#downloads) wait.addPartition(download, 0)
-    wait.waitFor(missing)
-  }
-
-  /**
-   * Schedules another read for the end of the tick. A partition calls this when it has changed, while it is still
-   * processing its queued work.
-   */
-  #wake(): void {
-    if (this.#woken || this.#responded) return
-    this.#woken = true
-    this.#services.turn.add(this)
-  }
-
-  /** Cancels the fetch because its connection has closed. */
-  abandon(): void {
-    if (this.#responded) return
-    this.#responded = true
-    this.#cancelDelay()
-    this.#request.respondNothing()
-  }
-
-  onTickEnd(): void {
-    this.#withinBudget(() => this.#readAgain())
-  }
-
-  #readAgain(): void {
-    this.#woken = false
-    if (this.#responded) return
-    const reads = this.#read()
-    const missing = this.#missingBytes(reads)
-    if (missing <= 0) return this.#complete(reads)
-    this.#wait?.cancel()
-    this.#delay(reads, missing)
-  }
-
-  get #bytesMax(): number {
-    return Math.min(this.#maxBytes, this.#request.responseBytesMax, this.#coldBytesMax)
-  }
-
-  #read(spans = this.#request.maySendAhead): ReadonlyArray<PartitionRead> {
-    const reads = readPartitions(this.#readOptions, this.#context.targets, this.#bytesMax, spans)
-    this.#downloads = requestMisses(this.#readOptions, reads)
-    // If there are both file spans (ranges to send directly from a file) and cold reads, read again without spans. A
-    // span is valid only during this callback, but a cold read finishes later.
-    if (!reads.some(({ read }) => read?.span) || !reads.some(({ read }) => read?.cold)) return reads
-    releaseReads(reads)
-    return this.#read(false)
-  }
-
-  /** Returns how many more bytes the fetch needs. The result is 0 or less if it should respond now. */
-  #missingBytes(reads: ReadonlyArray<PartitionRead>): number {
-    if (reads.length === 0) return 0
-    let missing = Math.min(this.#minBytes, this.#bytesMax)
-    if (this.#downloads !== undefined) missing = Math.max(missing, 1)
-    for (const partitionRead of reads) missing -= partitionRead.countedBytes
-    return missing
-  }
-
-  #cancelDelay(): void {
-    this.#wait?.cancel()
-    if (this.#deadline === undefined) return
-    this.#services.deadlines.remove(this.#deadline)
-    this.#services.delayed.remove(this.#request.connection, this)
-    this.#deadline = undefined
-  }
-
-  #complete(reads: ReadonlyArray<PartitionRead>): void {
-    if (this.#responded) return releaseReads(reads)
-    this.#responded = true
-    if (this.#delayedMicros !== 0) this.#foundMicros = monotonicMicros()
-    this.#cancelDelay()
-    if (reads.every((partitionRead) => partitionRead.read?.cold === undefined)) return this.#respond(reads)
-    const { coldReads, runFork } = this.#services
-    // A fetch holds no buffers while it waits for its turn.
-    releaseReads(reads)
-    runFork(coldReads.withPermits(1)(Effect.suspend(() => this.#respondCold())))
-  }
-
-  /** Responds after reading, in the thread pool, the bytes that are probably not in the page cache. */
-  #respondCold(): Effect.Effect<void> {
-    if (!this.#request.connection.isOpen) return Effect.sync(() => this.#request.respondNothing())
-    const warm = (partitionRead: PartitionRead): Effect.Effect<PartitionRead> => {
-      const cold = partitionRead.read?.cold
-      if (partitionRead.partition === undefined || partitionRead.read === undefined || cold === undefined)
-        return Effect.succeed(partitionRead)
-      return partitionRead.partition.store.readCold(cold).pipe(
-        Effect.map((read): PartitionRead => ({ ...partitionRead, read })),
-        Effect.catchCause((cause) => {
-          const failed = {
-            ...partitionRead,
-            read: undefined,
-            errorCode: readErrorCode(partitionRead.partition!, cause)
-          }
-          return Effect.as(logReadError(partitionRead.partition!, "A cold fetch", cause), failed)
-        })
-      )
-    }
-    // Cold reads count as unsent only when they finish, so each further one gets a smaller part of the same memory.
-    this.#coldBytesMax = Math.ceil(this.#request.responseBytesMax / ++this.#services.runningColdReads)
-    return Effect.suspend(() => Effect.forEach(this.#read(false), warm)).pipe(
-      Effect.ensuring(Effect.sync(() => this.#services.runningColdReads--)),
-      Effect.map((all) => this.#respond(withoutRevoked(this.#readOptions, all))),
-      Effect.catchCause((cause) =>
-        Effect.map(logAssertion(cause), () => {
-          if (this.#request.connection.isOpen) this.#fail(Cause.pretty(cause))
-        })
-      )
-    )
-  }
-
-  #record(now: number, errorCode: ErrorCode, partition: Partition | undefined): void {
-    const [delayed, found] = [this.#delayedMicros, this.#foundMicros]
-    const logId = partition === undefined ? -1 : partition.logId
-    this.#services.recorder.responded(
-      this.#request,
-      now,
-      errorCode,
-      delayed,
-      found,
-      0,
-      0,
-      found - delayed,
-      logId,
-      -1,
-      -1
-    )
-  }
-
-  #measure(bytes: number, errorCode: ErrorCode, partition: Partition | undefined): void {
-    const { measures } = this.#services
-    const now = monotonicMicros()
-    this.#record(now, errorCode, partition)
-    measures.responded(FetchApi.key, now - this.#request.receivedAtMicros)
-    measures.rejected(FetchApi.key, errorCode)
-    measures.fetched(bytes, this.#delayedMicros === 0 ? 0 : now - this.#delayedMicros)
-  }
-
-  /** Sends an empty response that tells the client to retry after `pauseMs`. */
-  #respondThrottled(pauseMs: number): void {
-    const { apiVersion, correlationId } = this.#request
-    const { sessionId, incremental } = this.#context
-    this.#responded = true
-    this.#services.sessions.drop(this.#context)
-    this.#record(monotonicMicros(), ErrorCode.NONE, undefined)
-    const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
-    this.#request.respond(encodeResponseFrame(FetchApi, apiVersion, correlationId, response))
-  }
-
-  /** Returns how long the client must be throttled before it may receive the data in `reads`. */
-  #pauseMs(reads: ReadonlyArray<PartitionRead>): number {
-    let bytes = 0
-    for (const { read } of reads) bytes += read?.bytes ?? 0
-    return this.#services.quotas.fetched(this.#request, bytes)
-  }
-
-  #respond(reads: ReadonlyArray<PartitionRead>): void {
-    const { quotas } = this.#services
-    const pauseMs = quotas.active.fetch ? this.#pauseMs(reads) : 0
-    if (pauseMs > 0) {
-      releaseReads(reads)
-      return this.#respondThrottled(pauseMs)
-    }
-    const request = this.#request
-    const leaders =
-      request.apiVersion >= LEADERS_FROM && reads.some(isLedElsewhere)
-        ? new CurrentLeaders(this.#services.image(), request.connection.listener)
-        : undefined
-    const isConsumer = request.clientId !== METRICS_CLIENT_ID || request.connection.principal.type !== NODE
-    const { responses, leases, spans, bytes, errorCode } = buildFetchResult(
-      reads,
-      this.#context,
-      this.#readOptions.committedOnly,
-      leaders,
-      isConsumer
-    )
-    this.#services.budget.charge(bytes)
-    this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition)
-    const { sessionId } = this.#context
-    const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {
-      sessionId,
-      responses,
-      nodeEndpoints: leaders?.endpoints,
-      throttleTimeMs: quotas.active.time ? quotas.timeThrottleMs(request) : 0
-    })
-    if (spans === undefined) request.respond(parts, leases)
-    else spans.respond(request, parts, leases)
-  }
-}
-
-/** Returns how many more bytes a partition can contribute: its own limit minus the bytes that are already available. */
-const remainingBytes = (target: FetchTarget, availableBytes: number): number =>
-  Math.max(target.maxBytes, 1) - availableBytes
-
-/** The delayed fetches by connection, so that they can be canceled when the connection closes. */
-class DelayedFetches {
-  readonly #byConnection = new Map<number, Set<PendingFetch>>()
-
-  add(connection: Connection, fetch: PendingFetch): void {
-    const known = this.#byConnection.get(connection.id)
-    if (known === undefined) this.#byConnection.set(connection.id, new Set([fetch]))
-    else known.add(fetch)
-  }
-
-  remove(connection: Connection, fetch: PendingFetch): void {
-    const known = this.#byConnection.get(connection.id)
-    if (known?.delete(fetch) === true && known.size === 0) this.#byConnection.delete(connection.id)
-  }
-
-  abandon(connection: Connection): void {
-    for (const fetch of this.#byConnection.get(connection.id) ?? []) fetch.abandon()
-  }
-}
 
 /** Returns Kafka's response to an invalid isolation level. Kafka has no specific error code for it. */
 const invalidIsolationResponse = (body: FetchRequest) => ({
@@ -483,7 +89,7 @@ const SESSION_SLOTS = "max.incremental.fetch.session.cache.slots"
 
 export const make = Effect.gen(function* () {
   const clock = yield* Effect.clockWith(Effect.succeed)
-  const { broker } = yield* NodeConfig
+  const { broker, archive } = yield* NodeConfig
   const context = yield* Effect.context<Scope.Scope>()
   const random = new Prng(clock.currentTimeMillisUnsafe())
   const sessions = new FetchSessions(broker.integer(SESSION_SLOTS), SESSION_EVICTION_MS, () => random.uint32() >>> 1)
@@ -493,6 +99,7 @@ export const make = Effect.gen(function* () {
   const services: Services = {
     partitions: yield* Partitions,
     tiered: yield* TieredLogs,
+    hasArchive: archive !== undefined,
     deadlines: yield* Deadlines,
     delayed: new DelayedFetches(),
     turn,

@@ -42,6 +42,7 @@ export interface PartitionRead {
 export interface ReadOptions {
   readonly partitions: Partitions["Service"]
   readonly tiered: TieredLogs
+  readonly hasArchive?: boolean
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly byId: boolean
   /**
@@ -121,7 +122,7 @@ const readPartition = (
   // A consumer of a half-restored topic keeps its position and retries. The error waits like an empty response.
   if (partition.settings.importSource !== "")
     return { ...failed(target, undefined, ErrorCode.OFFSET_NOT_AVAILABLE), countedBytes: 0 }
-  const errorCode = rejection(target, partition, closest !== undefined)
+  const errorCode = rejection(options, target, partition)
   if (errorCode !== ErrorCode.NONE) return failed(target, partition, errorCode)
   const preferredReplica = closest !== undefined && partition.leads ? closest(partition, target.fetchOffset) : -1
   if (preferredReplica !== -1) {
@@ -183,13 +184,14 @@ const beyondEnd = (partition: Partition): ErrorCode =>
   partition.leads ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.OFFSET_NOT_AVAILABLE
 
 /** Returns the error that prevents the read, or NONE. */
-const rejection = (target: FetchTarget, partition: Partition, followersServe: boolean): ErrorCode => {
+const rejection = ({ closest, hasArchive }: ReadOptions, target: FetchTarget, partition: Partition): ErrorCode => {
   if (partition.closedWith !== ErrorCode.NONE) return partition.closedWith
   // In Fetch, any negative epoch means "not set". In ListOffsets and OffsetForLeaderEpoch, only -1 does.
   const stale = leaderEpochError(Math.max(-1, target.currentLeaderEpoch), partition.epoch)
   if (stale !== ErrorCode.NONE) return stale
-  if (!followersServe && !partition.leads) return ErrorCode.NOT_LEADER_OR_FOLLOWER
-  if (!partition.leads && partition.settings.isTiered && target.fetchOffset < partition.localStartOffset)
+  if (closest === undefined && !partition.leads) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+  // A follower can adopt its leader's local start before it learns that the topic is tiered.
+  if (!partition.leads && hasArchive && target.fetchOffset < partition.localStartOffset)
     return ErrorCode.NOT_LEADER_OR_FOLLOWER
   if (target.fetchOffset < partition.logStartOffset) return ErrorCode.OFFSET_OUT_OF_RANGE
   // Treat a last fetched epoch in the future as out of range. Such a record cannot have come from this log, and this

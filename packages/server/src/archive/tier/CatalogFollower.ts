@@ -32,6 +32,8 @@ interface Copy {
 export class CatalogFollower {
   readonly #parts: FollowerParts
   readonly #copies = new Map<string, Copy>()
+  /** The newest variables in which a log's tier was found unchanged. */
+  readonly #checked = new WeakMap<LogName, Copy["variables"]>()
 
   constructor(parts: FollowerParts) {
     this.#parts = parts
@@ -43,10 +45,11 @@ export class CatalogFollower {
     if (this.#copies.get(timeline)?.variables !== image.variables) this.#share(timeline, image)
     const copy = this.#copies.get(timeline)
     if (copy === undefined) return undefined
-    if (copy.variables !== image.variables) {
+    if (copy.variables !== image.variables && this.#checked.get(log) !== image.variables) {
       const [known, tier] = [copy, image].map((one) => tierOf(one, log.topicId, log.partition))
       const isSame = known?.timeline === timeline && known.endOffset === tier?.endOffset && known.epoch === tier.epoch
       if (!isSame || !hasRecords(known)) return undefined
+      this.#checked.set(log, image.variables)
     }
     return copy.catalog.log(log).extents
   }

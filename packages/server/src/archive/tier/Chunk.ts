@@ -34,6 +34,7 @@ export const verifyChunk = (extent: Extent, start: Boundary, bytes: Uint8Array):
   const boundaries = [start]
   let { offset } = start
   let pos = 0
+  let epoch = -1
   let batchBytes: number | undefined
   while (pos + RecordBatch.HEADER_BYTES <= bytes.length) {
     const position = start.position + pos
@@ -45,10 +46,14 @@ export const verifyChunk = (extent: Extent, start: Boundary, bytes: Uint8Array):
     if (pos + batchBytes > bytes.length) break
     if (RecordBatch.magic(bytes, pos) !== RecordBatch.MAGIC || !RecordBatch.verifyCrc(bytes, pos)) return undefined
     if (RecordBatch.endOffset(bytes, pos) <= offset) return undefined
+    // A batch's checksum covers neither its base offset nor its epoch.
+    if (RecordBatch.partitionLeaderEpoch(bytes, pos) < epoch) return undefined
+    epoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
     if (position - boundaries.at(-1)!.position >= BOUNDARY_INTERVAL_BYTES) boundaries.push({ offset, position })
     offset = RecordBatch.endOffset(bytes, pos)
     pos += batchBytes
   }
+  if (extent.epoch >= 0 && epoch > extent.epoch) return undefined
   if (bytes.length === restBytes && (pos !== restBytes || offset < extent.endOffset)) return undefined
   return { bytes: bytes.subarray(0, pos), boundaries, end: { offset, position: start.position + pos, batchBytes } }
 }

@@ -2,6 +2,7 @@
  * Decides what to download, and how much of it. With memory to spare, it reads whole extents, and reads ahead. Without,
  * each reader gets one download of the size that it asked for, so readers do not evict each other's chunks.
  */
+import { indexAfter } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
 import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
@@ -14,9 +15,8 @@ import type { CatalogFollower } from "./CatalogFollower.ts"
 import { downloadBytes, verifyChunk } from "./Chunk.ts"
 import { type ChunkCache, extentKey } from "./ChunkCache.ts"
 import type { Download, Downloads } from "./Downloads.ts"
-import { extentIndexAt } from "./Extents.ts"
 
-export const REQUESTS_MAX = 16
+const REQUESTS_MAX = 16
 const QUEUED_MAX = 1_024
 const CHUNK_BYTES_MIN = 64 * 1024
 const CHUNK_BYTES = 1024 * 1024
@@ -80,7 +80,7 @@ export class TierLoader {
   /** Downloads what follows `from`, while a third of the memory and half of the requests stay free. */
   readAhead(log: Partition, extents: ReadonlyArray<Extent>, from: number): void {
     const { cache, cacheBytes, downloads } = this.#parts
-    const first = extentIndexAt(extents, from)
+    const first = indexAfter(extents, from)
     let offset = from
     for (const extent of extents.slice(first, first + REQUESTS_MAX)) {
       for (let chunk = cache.find(extent, offset); chunk; chunk = cache.find(extent, offset)) offset = chunk.end.offset
@@ -98,7 +98,7 @@ export class TierLoader {
     if (log.tier === undefined || offset >= log.tier.endOffset) return undefined
     const extents = this.#parts.follower.extents(log.tier.timeline, log)
     if (extents === undefined) return "outdated"
-    const extent = extents[extentIndexAt(extents, offset)]
+    const extent = extents[indexAfter(extents, offset)]
     return extent !== undefined && extent.baseOffset <= offset ? extent : undefined
   }
 

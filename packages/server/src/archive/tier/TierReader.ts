@@ -1,4 +1,5 @@
 /** Serves the records of tiers from downloaded chunks (docs/internals/tiered-storage.md). */
+import { indexAfter } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { hasRecords } from "@chronik-effect/core/metadata/Tiers.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -6,11 +7,11 @@ import { Deferred, Effect, FiberSet, type Scope } from "effect"
 import { type ObjectStore, StoreError } from "../../client/objects/ObjectStore.ts"
 import { type CachedRead, type TieredLogs, TierUnavailable } from "../../replication/TieredLogs.ts"
 import type { TierReads } from "../Archive.ts"
+import { abortedBetween } from "./Aborted.ts"
 import { CatalogFollower, type FollowerParts } from "./CatalogFollower.ts"
 import { bytesFrom, type Chunk } from "./Chunk.ts"
 import { ChunkCache } from "./ChunkCache.ts"
 import { Downloads } from "./Downloads.ts"
-import { abortedBetween, extentIndexAt } from "./Extents.ts"
 import { TierLoader } from "./TierLoader.ts"
 
 /** A store notices a stalled request sooner, but not a response that trickles. */
@@ -43,7 +44,7 @@ const gather = (
   const read = { slices: [] as Array<Uint8Array>, bytes: 0, hasRecords: false, nextOffset: from }
   const used: Array<Chunk> = []
   for (let isFull = false; !isFull && read.nextOffset < end; ) {
-    const extent = extents[extentIndexAt(extents, read.nextOffset)]
+    const extent = extents[indexAfter(extents, read.nextOffset)]
     const chunk = extent && cache.find(extent, read.nextOffset)
     if (chunk === undefined) {
       if (read.hasRecords) break

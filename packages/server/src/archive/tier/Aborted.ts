@@ -1,16 +1,6 @@
-/** What a log's extents tell a reader without a request to the store. */
+/** Finds aborted transactions in the catalog, without a request to the store. */
+import { indexAfter } from "@chronik-effect/core/archive/Catalog.ts"
 import type { AbortedTransaction, Extent } from "@chronik-effect/core/archive/Format.ts"
-
-/** Returns the index of the first extent that ends after `offset`. */
-export const extentIndexAt = (extents: ReadonlyArray<Extent>, offset: number): number => {
-  let [low, high] = [0, extents.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (extents[middle]!.endOffset <= offset) low = middle + 1
-    else high = middle
-  }
-  return low
-}
 
 /** Returns the aborted transactions that overlap a range. One whose marker is in no extent counts as aborted. */
 export const abortedBetween = (
@@ -19,7 +9,7 @@ export const abortedBetween = (
   to: number
 ): ReadonlyArray<AbortedTransaction> => {
   const found: Array<AbortedTransaction> = []
-  for (let index = extentIndexAt(extents, from); index < extents.length; index++) {
+  for (let index = indexAfter(extents, from); index < extents.length; index++) {
     const { aborted = [], open = [], endOffset } = extents[index]!
     for (const one of aborted) if (one.firstOffset < to && one.lastOffset >= from) found.push(one)
     const undecided = open.filter(({ firstOffset }) => firstOffset < to)

@@ -1,0 +1,194 @@
+/** The reader of tiers with little memory, on archives whose layout each test chooses. */
+import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
+import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { formatEntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
+import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
+import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { Effect, Fiber, Logger, type Scope } from "effect"
+import { TestClock } from "effect/testing"
+import { expect, test } from "vitest"
+import { MemoryStore } from "../../../../test/archive/stores/MemoryStore.ts"
+import { abortedBetween } from "../../src/archive/tier/Aborted.ts"
+import { makeTierReader } from "../../src/archive/tier/TierReader.ts"
+import { writeEntry } from "../../src/client/archive/Journal.ts"
+import type { Partition } from "../../src/replication/Partition.ts"
+import type { TieredLogs, TierMiss } from "../../src/replication/TieredLogs.ts"
+
+const timeline = "a".repeat(16)
+const CACHE_BYTES = 1_000_000
+const state = {
+  ...clusterStateOf(emptyImage(""), defaultBrokerConfig()),
+  topics: [{ name: "orders", topicId: "t", internal: false, partitions: 200, replicationFactor: 1, configs: {} }]
+}
+
+/** For each extent, the sizes of its records. 0 stands for an empty batch. */
+type Layout = ReadonlyArray<ReadonlyArray<number>>
+
+const batchAt = (offset: number, bytes: number): Uint8Array => {
+  const batch = bytes === 0 ? fillerBatch(0, 1, 0) : buildBatch([{ value: new Uint8Array(bytes) }])
+  RecordBatch.setBaseOffset(batch, 0, offset)
+  RecordBatch.setPartitionLeaderEpoch(batch, 0, 0)
+  return batch
+}
+
+const setUp = Effect.fnUntraced(function* (layout: Layout, partitions = 1) {
+  const store = new MemoryStore()
+  const logs = Array.from(
+    { length: partitions },
+    (_, partition) => ({ topic: "orders", topicId: "t", partition }) as Partition
+  )
+  let variables = new Map<string, string>()
+  let sequence = 0
+  /** Replaces the extents of every log. */
+  const commit = (layout: Layout, endOffset = layout.flat().length) => {
+    const [parent, id] = [`${sequence}`, `${++sequence}`]
+    const name = formatEntryName({ sequence, timeMs: 1, kind: "point", writer: "1", id, parent })
+    const tier = { startOffset: 0, endOffset, timeline, epoch: 0 }
+    variables = new Map([[`archive/${timeline}`, JSON.stringify({ timeline, head: name })]])
+    const changes = logs.map((log) => {
+      Object.assign(log, { tier, localStartOffset: endOffset })
+      variables.set(`tier/t/${log.partition}`, JSON.stringify(tier))
+      return { topicId: "t", partition: log.partition, startOffset: 0, replaces: true, extents: [] as Array<Extent> }
+    })
+    let offset = 0
+    for (const sizes of layout) {
+      const offsets = { baseOffset: offset, endOffset: offset + sizes.length, epoch: 0, maxTimestamp: 0 }
+      const data = Buffer.concat(sizes.map((bytes) => batchAt(offset++, bytes)))
+      const place = { position: 0, bytes: data.length, packBytes: data.length, crc32c: crc32c(data, 0, data.length) }
+      for (const { partition, extents } of changes) {
+        extents.push({ ...offsets, ...place, pack: `${id}-${partition}-${offset}` })
+        store.objects.set(keyOf(timeline, "packs", extents.at(-1)!.pack), data)
+      }
+    }
+    return writeEntry(store, timeline, "journal", { name, state, packsFrom: 0, logs: changes })
+  }
+  yield* commit(layout)
+  const image = () => ({ variables }) as unknown as MetadataImage
+  const clocks = { nowMs: () => 0, wallMs: () => 0 }
+  const reader = yield* makeTierReader({ store, image, journal: () => undefined, cacheBytes: CACHE_BYTES, ...clocks })
+  return { store, reader, logs, log: logs[0]!, commit, firstPack: [...store.objects.keys()][0]! }
+})
+
+const run = (body: () => Effect.fn.Return<void, unknown, Scope.Scope>) =>
+  Effect.runPromise(Effect.gen(body).pipe(Effect.scoped, Effect.provide([TestClock.layer(), Logger.layer([])])))
+
+/** Reads the logs to their ends as Fetch does, and returns their size. */
+const consume = Effect.fnUntraced(function* (reader: TieredLogs, logs: ReadonlyArray<Partition>, maxBytes: number) {
+  const offsets = new Map(logs.map((log) => [log, 0]))
+  let bytes = 0
+  while (offsets.size > 0) {
+    const misses: Array<TierMiss> = []
+    const before = bytes
+    for (const [log, offset] of offsets) {
+      const read = reader.readCached(log, offset, log.localStartOffset, maxBytes, bytes === before)
+      if (typeof read === "number") misses.push({ log, offset: read, maxBytes })
+      if (typeof read === "number" || read.bytes === 0) continue
+      expect(RecordBatch.baseOffset(read.slices[0]!, 0)).toBe(offset)
+      bytes += read.bytes
+      offsets.set(log, read.nextOffset)
+      if (read.nextOffset === log.localStartOffset) offsets.delete(log)
+    }
+    const downloads = reader.request(misses, bytes > before)
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const wait = new ByteWait(resolve)
+    for (const one of downloads) wait.addPartition(one, 0)
+    wait.waitFor(1)
+    if (bytes === before) yield* Effect.promise(() => promise)
+    wait.cancel()
+    yield* Effect.yieldNow
+  }
+  return bytes
+})
+
+const times = <A>(count: number, value: A): Array<A> => Array(count).fill(value)
+
+test.each([
+  ["one consumer of 200 partitions", 1, 200, [times(20, 10_000)], 25_000],
+  ["50 consumers", 50, 1, [times(40, 10_000)], 65_536],
+  ["consumers of batches that exceed the cache", 5, 1, [[10, 3_000_000, 10], [1_200_000]], 65_536],
+  ["a consumer of tiny extents", 1, 2, times(200, [10]), 65_536]
+])("%s: each byte is downloaded about once, in at most 16 requests at a time", (_, consumers, each, layout, maxBytes) =>
+  run(function* () {
+    const { store, reader, logs } = yield* setUp(layout, consumers * each)
+    let [running, most] = [0, 0]
+    store.fault = Effect.fnUntraced(function* (_, perform) {
+      most = Math.max(most, ++running)
+      for (let turn = 0; turn < 5; turn++) yield* Effect.yieldNow
+      running--
+      return yield* perform
+    })
+    const all = Array.from({ length: consumers }, (_, i) =>
+      consume(reader, logs.slice(i * each, (i + 1) * each), maxBytes)
+    )
+    const bytes = (yield* Effect.all(all, { concurrency: "unbounded" })).reduce((a, b) => a + b)
+    expect(reader.totals.bytes / bytes).toBeLessThan(1.3)
+    expect(most).toBeGreaterThan(4)
+    expect(most).toBeLessThanOrEqual(16)
+  })
+)
+
+test("a read finds an offset deep in an extent, and continues past empty batches", () =>
+  run(function* () {
+    const { reader, log } = yield* setUp([[...times(30, 100_000), 0], [0], [0, 10, 10]])
+    expect((yield* reader.read(log, 25, 1)).nextOffset).toBe(26)
+    expect((yield* reader.read(log, 30, 1)).nextOffset).toBe(34)
+  }))
+
+test("a read uses no extent that was replaced before it joined the tier, or whose pack was swept", () =>
+  run(function* () {
+    const { store, reader, log, commit } = yield* setUp([[1]])
+    yield* commit([[1, 2]], 1)
+    expect((yield* reader.read(log, 0, 1e6)).nextOffset).toBe(1)
+    yield* commit([[1, 3], [4]])
+    expect([...(yield* reader.read(log, 1, 1)).batches]).toEqual([...batchAt(1, 3)])
+    for (const key of store.objects.keys()) if (key.includes("packs")) store.objects.delete(key)
+    yield* commit([[1, 3, 4]])
+    expect((yield* reader.read(log, 2, 1)).nextOffset).toBe(3)
+  }))
+
+test("a changed bit anywhere in a batch fails a read of part of its extent", () =>
+  run(function* () {
+    const { store, reader, log, firstPack } = yield* setUp([[1, 1, 300_000]])
+    const pack = store.objects.get(firstPack)!
+    for (let position = 0; position < 2 * batchAt(0, 1).length; position++) {
+      pack[position]! ^= 0x80
+      const outcome = yield* Effect.match(reader.read(log, 1, 1), { onFailure: String, onSuccess: () => "served" })
+      expect(outcome, `byte ${position}`).toContain("is damaged")
+      pack[position]! ^= 0x80
+    }
+  }))
+
+test.each(["journal", "packs"])("a request for %s that hangs fails, and the next read succeeds", (folder) =>
+  run(function* () {
+    const { store, reader, log } = yield* setUp([[1]])
+    const { promise: hangs, resolve } = Promise.withResolvers<void>()
+    store.fault = ({ key }, perform) => (key.includes(folder) ? Effect.callback(() => resolve()) : perform)
+    const failure = yield* Effect.forkChild(Effect.flip(reader.read(log, 0, 1)))
+    yield* Effect.promise(() => hangs)
+    store.fault = undefined
+    yield* TestClock.adjust(180_000)
+    expect((yield* Fiber.join(failure)).message).toContain("did not respond")
+    expect((yield* reader.read(log, 0, 1)).nextOffset).toBe(1)
+  })
+)
+
+test("an open transaction is followed only to its marker, and counts as aborted without one (KAFKA-16780)", () => {
+  const [first, second] = [1, 12].map((firstOffset) => ({ producerId: 7, firstOffset }))
+  const extents = [
+    { endOffset: 10, open: [first] },
+    { endOffset: 20, open: [second] }
+  ] as unknown as Array<Extent>
+  const unneeded = {
+    endOffset: 30,
+    get aborted(): never {
+      throw new Error("followed too far")
+    }
+  } as unknown as Extent
+  expect(abortedBetween([...extents, unneeded], 0, 10)).toEqual([])
+  expect(abortedBetween(extents, 0, 13)).toMatchObject([second])
+})
