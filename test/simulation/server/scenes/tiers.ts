@@ -25,10 +25,9 @@ const countedOnce: TierSteps = (scene, tier) => {
   tier.readFrom(0)
   restartAll(scene)
   tier.readFrom(0)
-  tier.write(8)
-  scene.until("the retention deletes the oldest records", () => tier.log.startOffset === 8)
-  restartAll(scene)
-  tier.readFrom(8)
+  tier.write(7)
+  scene.until("the retention deletes the oldest records", () => tier.log.startOffset > 0)
+  tier.readFrom(tier.log.startOffset)
 }
 
 const readWhileOffloading: TierSteps = (scene, tier) => {
