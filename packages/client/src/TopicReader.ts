@@ -124,6 +124,7 @@ export class TopicReader {
       if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Fetch")
       this.wasThrottled ||= response.throttleTimeMs > 0
       const found: Array<FoundRecord> = []
+      let failure: ClientError | undefined
       for (const partition of response.responses[0]?.partitions ?? []) {
         const { partitionIndex, errorCode, records } = partition
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
@@ -132,13 +133,14 @@ export class TopicReader {
           this.positions.set(partitionIndex, first)
         } else if (STALE_LEADER_ERRORS.has(errorCode)) this.#stale = true
         else if (errorCode !== ErrorCode.NONE) {
-          return yield* brokerError(errorCode, `Fetching ${this.#topic}-${partitionIndex}`)
+          failure ??= brokerError(errorCode, `Fetching ${this.#topic}-${partitionIndex}`)
         } else if (records !== null && records.length > 0) {
           const problem = this.#collect(partitionIndex, partition, found)
           if (problem !== undefined) return yield* problem
         }
       }
-      return found
+      // The positions have passed the records that were found, so a retry would skip them.
+      return failure === undefined || found.length > 0 ? found : yield* failure
     })
   }
 

@@ -22,6 +22,8 @@ export interface ShareLog {
   /** Whether the leader knows everything that its predecessors committed. */
   readonly isReady: boolean
   readonly startOffset: number
+  /** Whether only the archive has the record. */
+  isOffloaded(offset: number): boolean
   endOffset(committedOnly: boolean): number
   /** Reads at least the batch that contains `offset`. After "pending", the leader is woken when it can read again. */
   read(offset: number, maxBytes: number, committedOnly: boolean): LogBatches | "pending" | "failed"

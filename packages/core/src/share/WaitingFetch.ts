@@ -16,7 +16,7 @@ const LOADING_WAIT_MS = 2_000
 const HELD_BYTES_MAX = 32 * 1024 * 1024
 /** How soon a fetch tries again if the node has no memory for its response. */
 const NO_ROOM_RETRY_MS = 20
-/** The disk reads that one fetch waits for. Each keeps its data in memory. */
+/** The reads that one fetch waits for. Each keeps its data in memory. A slow archive has its own count. */
 const PENDING_READS_MAX = 4
 
 export const NOT_AUTHORIZED: ShareError = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
@@ -51,7 +51,7 @@ export class WaitingFetch {
   #records = 0
   #isAlone = false
   #isLoading = false
-  #pendingReads = 0
+  #pendingReads = { disk: 0, archive: 0 }
 
   constructor(
     context: FetchContext,
@@ -85,15 +85,14 @@ export class WaitingFetch {
     this.dueAt = this.#deadline + (isOverdue ? LOADING_WAIT_MS : 0)
     if (!hasRoom) this.dueAt = Math.min(this.dueAt, now + NO_ROOM_RETRY_MS)
     this.#isLoading = false
-    this.#pendingReads = 0
+    this.#pendingReads = { disk: 0, archive: 0 }
     for (const target of this.#targets) {
       const led = target.source
       if (this.#isAlone || this.#records >= maxRecords || this.#bytes >= maxBytes) break
       if (led instanceof LedPartition) {
         if (!led.log.isCurrent) target.source = NOT_LEADER
         else if (led.records === undefined) this.#isLoading ||= led.claimError === undefined
-        else if (mayAcquire && this.#pendingReads < PENDING_READS_MAX && led.hasAvailable(readsCommitted))
-          this.#acquire(target, led, now)
+        else if (mayAcquire && led.hasAvailable(readsCommitted)) this.#acquire(target, led, now)
       }
       if (target.source instanceof LedPartition) hasSource = true
       else hasNewError ||= target.source.errorCode !== target.entry.reported
@@ -111,6 +110,8 @@ export class WaitingFetch {
   }
 
   #acquire(target: FetchTarget, led: LedPartition, now: number): void {
+    const place = led.log.isOffloaded(led.records!.fetchOffset) ? "archive" : "disk"
+    if (this.#pendingReads[place] >= PENDING_READS_MAX) return
     // The permission may have been revoked during the wait.
     if (!this.#request.mayRead(led.topicId)) {
       target.source = NOT_AUTHORIZED
@@ -122,7 +123,7 @@ export class WaitingFetch {
     const limits = { maxRecords: maxRecords - this.#records, batchSize, isRecordLimit }
     const acquisition = new Acquisition(this.#request.memberId, limits, settings, this.#records === 0)
     const delivery = deliver(led, acquisition, maxBytes - this.#bytes, this.#bytes === 0, settings.readsCommitted)
-    if (delivery.interruption === "pending") this.#pendingReads++
+    if (delivery.interruption === "pending") this.#pendingReads[place]++
     if (acquisition.count === 0) {
       if (delivery.interruption === "failed") target.source = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
       else if (delivery.interruption !== undefined) this.#isLoading = true

@@ -134,6 +134,9 @@ const matchesSearch = ({ record, parts }: Found, search: string): boolean => {
   )
 }
 
+/** The timestamp that means the first offset on the leader's disk. */
+const EARLIEST_LOCAL = -4
+
 /** The records found, and the partitions that have more to read. */
 type Page = readonly [ReadonlyArray<FoundRecord>, Option.Option<ReadonlyArray<number>>]
 
@@ -158,6 +161,11 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
     const search = request.search?.toLowerCase() ?? ""
     const endOf = (partition: number) => ends?.get(partition) ?? Number.POSITIVE_INFINITY
     const isOpen = (partition: number) => reader.positions.get(partition)! < endOf(partition)
+    const isOffloaded = (partition: number) =>
+      Effect.map(
+        Admin.listOffset(client, topic, partition, EARLIEST_LOCAL),
+        (localStart) => reader.positions.get(partition)! < localStart
+      )
     const end: Page = [[], Option.none()]
     const unfiltered = Stream.paginate(partitions.filter(isOpen) as ReadonlyArray<number>, (open) =>
       Effect.gen(function* () {
@@ -166,8 +174,9 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
         const found = yield* reader.round(open)
         const wanted = found.filter((record) => record.offset < endOf(record.partition))
         // Without `follow`, stop when a read makes no progress, instead of waiting for records that an open transaction
-        // holds back.
-        const isOver = !follow && !reader.wasThrottled && [...reader.positions.values()].join() === before
+        // holds back. A slow archive also returns nothing, but its records will come.
+        const isStuck = !follow && !reader.wasThrottled && [...reader.positions.values()].join() === before
+        const isOver = isStuck && !(yield* Effect.forEach(open, isOffloaded)).includes(true)
         return [wanted, isOver ? Option.none() : Option.some(open.filter(isOpen))] satisfies Page as Page
       })
     )

@@ -19,7 +19,7 @@ import type { DeadLetterWork } from "@chronik-effect/core/share/ShareWork.ts"
 import { Clock, Effect, Result } from "effect"
 import { createTopic } from "../metadata/TopicCreation.ts"
 import type { Partition } from "../replication/Partition.ts"
-import type { Read } from "../storage/log/LogReader.ts"
+import type { TieredLogs } from "../replication/TieredLogs.ts"
 import { attempt } from "../storage/segment/StorageError.ts"
 import { encodeDeadLetters } from "./DeadLetterEncoding.ts"
 import { type PartitionLog, releaseRead } from "./PartitionLog.ts"
@@ -45,7 +45,7 @@ export const writeDeadLetters: (
   const now = yield* Clock.currentTimeMillis
   const source = { group, topic: led.log.topic, partition: led.partition }
   const letters = new DeadLetterBatch(source, target.maxMessageBytes, now)
-  const originals = new Originals(led.log.source)
+  const originals = new Originals(led.log, services.tiers)
   let hasRoom = true
   for (const range of ranges) {
     for (let offset = range.firstOffset; hasRoom && offset <= range.lastOffset; offset++) {
@@ -126,13 +126,15 @@ const GONE = "it is no longer in the log"
 class Originals {
   readBytes = 0
   firstBatch: Uint8Array | undefined
-  readonly #partition: Partition
+  readonly #log: PartitionLog
+  readonly #tiers: TieredLogs
   #records: RecordReader | string = GONE
   #offset = 0
   #endOffset = 0
 
-  constructor(partition: Partition) {
-    this.#partition = partition
+  constructor(log: PartitionLog, tiers: TieredLogs) {
+    this.#log = log
+    this.#tiers = tiers
   }
 
   has(offset: number): boolean {
@@ -140,17 +142,22 @@ class Originals {
   }
 
   load(offset: number): Effect.Effect<void, string> {
-    const partition = this.#partition
+    const partition = this.#log.source
     return attempt(() => partition.read(offset, partition.highWatermark, 1, true)).pipe(
       Effect.flatMap((read) => (read.cold === undefined ? Effect.succeed(read) : partition.store.readCold(read.cold))),
-      Effect.map((read) => this.#open(read, offset)),
+      Effect.flatMap((read) => {
+        const batch = read.slices[0] && new Uint8Array(read.slices[0])
+        releaseRead(read)
+        // The record may also have left the disk during the read.
+        if (!this.#log.isOffloaded(offset)) return Effect.succeed(batch)
+        return Effect.map(this.#tiers.read(partition, offset, 1), ({ batches }) => new Uint8Array(batches))
+      }),
+      Effect.map((batch) => this.#open(batch, offset)),
       Effect.mapError(({ message }) => `The original record cannot be read: ${message}`)
     )
   }
 
-  #open(read: Read, offset: number): void {
-    const batch = read.slices[0] && new Uint8Array(read.slices[0])
-    releaseRead(read)
+  #open(batch: Uint8Array | undefined, offset: number): void {
     this.firstBatch ??= batch
     const records = batch === undefined ? GONE : openRecords(batch, 0, decompress, DECOMPRESSED_BYTES_MAX)
     this.#records = records instanceof CompressionFault ? "its batch cannot be decompressed" : records

@@ -1,7 +1,8 @@
 /**
  * Gives a share group's state machine access to a partition's log. The state machine cannot wait, so data that needs the
- * disk is read in the background and kept for a few seconds.
+ * disk or the archive is read in the background and kept for a few seconds.
  */
+import type { AbortedTransaction } from "@chronik-effect/core/archive/Format.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
@@ -22,7 +23,9 @@ interface ColdData {
   readonly offset: number
   readonly nextOffset: number
   /** If this count has changed, it is no longer known which of the batches were aborted. */
-  readonly cleanings: number
+  readonly cleanings?: number
+  /** Set if the batches are from the tier, whose transactions the local log has forgotten. */
+  readonly aborted?: ReadonlyArray<AbortedTransaction>
 }
 
 export const releaseRead = ({ leases }: Read): void => {
@@ -40,6 +43,7 @@ export class PartitionLog implements ShareLog {
   #watchesCommitted: boolean | undefined
   #cold: ColdData | "pending" | undefined
   #failedAt: number | undefined
+  #hasTierFailed = false
 
   constructor(source: Partition, services: ShareServices, wake: () => void) {
     this.source = source
@@ -64,6 +68,10 @@ export class PartitionLog implements ShareLog {
     return this.source.logStartOffset
   }
 
+  isOffloaded(offset: number): boolean {
+    return offset < this.source.localStartOffset && offset >= this.startOffset
+  }
+
   endOffset(committedOnly: boolean): number {
     return committedOnly ? this.source.lastStableOffset : this.source.highWatermark
   }
@@ -79,14 +87,17 @@ export class PartitionLog implements ShareLog {
     if (cold === "pending") return cold
     if (this.#failedAt !== undefined && this.#services.now() < this.#failedAt + FAILURE_MS) return "failed"
     const { cleanings } = this.source.store.producers.transactions
-    if (cold?.cleanings === cleanings && cold.offset <= offset && offset < cold.nextOffset)
-      return { batches: this.#batchesOf(cold.slices, offset, maxBytes, committedOnly), release: () => {} }
+    const isOffloaded = this.isOffloaded(offset)
+    const isUsable = cold !== undefined && (isOffloaded ? cold.aborted !== undefined : cold.cleanings === cleanings)
+    if (isUsable && cold.offset <= offset && offset < cold.nextOffset)
+      return { batches: this.#batchesOf(cold, offset, maxBytes, committedOnly), release: () => {} }
     this.dropCache()
+    if (isOffloaded) return this.#readTier(offset, maxBytes)
     try {
       const read = this.source.read(offset, this.endOffset(committedOnly), maxBytes, true)
       if (read.cold !== undefined) return this.#readCold(read.cold, cleanings)
       return {
-        batches: this.#batchesOf(read.slices, offset, read.bytes, committedOnly),
+        batches: this.#batchesOf(read, offset, read.bytes, committedOnly),
         release: () => releaseRead(read)
       }
     } catch (error) {
@@ -115,6 +126,33 @@ export class PartitionLog implements ShareLog {
     return "pending"
   }
 
+  /** A failure is reported once and late, because clients fetch again at once, and an outage can last for hours. */
+  #readTier(offset: number, maxBytes: number): "pending" | "failed" {
+    if (this.#hasTierFailed) {
+      this.#hasTierFailed = false
+      return "failed"
+    }
+    this.#cold = "pending"
+    this.#services.tiers.read(this.source, offset, Math.max(maxBytes, COLD_READ_BYTES)).pipe(
+      Effect.map(({ batches, nextOffset, aborted }) => {
+        // A view would keep the whole download in memory.
+        this.#cold = { slices: [new Uint8Array(batches)], offset, nextOffset, aborted }
+        this.#services.memory.setCached(this, batches.length)
+        return countGarbage(batches.length)
+      }),
+      Effect.catch(() =>
+        Effect.map(Effect.sleep(FAILURE_MS), () => {
+          this.#cold = undefined
+          this.#hasTierFailed = true
+        })
+      ),
+      Effect.catchCause((cause) => this.#failed(offset, cause)),
+      Effect.map(this.#wake),
+      this.#services.fork
+    )
+    return "pending"
+  }
+
   #failed(offset: number, cause: Cause.Cause<unknown>): Effect.Effect<void> {
     this.#cold = undefined
     this.#failedAt = this.#services.now()
@@ -122,12 +160,15 @@ export class PartitionLog implements ShareLog {
   }
 
   #batchesOf(
-    slices: ReadonlyArray<Uint8Array>,
+    { slices, aborted }: Pick<ColdData, "slices" | "aborted">,
     offset: number,
     maxBytes: number,
     committedOnly: boolean
   ): Array<LogBatch> {
     const { transactions } = this.source.store.producers
+    const wasAborted = (producerId: number, at: number): boolean =>
+      aborted?.some((one) => one.producerId === producerId && one.firstOffset <= at && at <= one.lastOffset) ??
+      transactions.isAborted(producerId, at)
     const endOffset = this.endOffset(committedOnly)
     const batches: Array<LogBatch> = []
     let left = maxBytes
@@ -140,7 +181,7 @@ export class PartitionLog implements ShareLog {
         const isAborted =
           committedOnly &&
           RecordBatch.isTransactional(slice, pos) &&
-          transactions.isAborted(RecordBatch.producerId(slice, pos), firstOffset)
+          wasAborted(RecordBatch.producerId(slice, pos), firstOffset)
         const isDeliverable =
           !isAborted && !RecordBatch.isControl(slice, pos) && RecordBatch.recordsCount(slice, pos) > 0
         batches.push({ firstOffset, lastOffset, isDeliverable, bytes: slice.subarray(pos, pos + size) })

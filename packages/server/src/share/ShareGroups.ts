@@ -17,6 +17,7 @@ import { MEMORY } from "../io/MemoryBudgets.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { PeerRpc, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { TieredLogs } from "../replication/TieredLogs.ts"
 import { appendDeadLetters } from "./DeadLetters.ts"
 import { deletionWarner } from "./DeletionWarnings.ts"
 import { ShareActor } from "./ShareActor.ts"
@@ -156,6 +157,7 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
   const services: ShareServices = {
     metadata: yield* MetadataStore,
     partitions,
+    tiers: yield* TieredLogs,
     deadlines: yield* Deadlines,
     statistics: new ShareStatistics(),
     hasPeers: peers !== undefined,

@@ -7,12 +7,14 @@ import type { Spawn } from "../actor/Actor.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Partitions } from "../replication/Partitions.ts"
+import type { TieredLogs } from "../replication/TieredLogs.ts"
 import type { WarnOfDeletion } from "./DeletionWarnings.ts"
 import type { ShareMemory } from "./ShareMemory.ts"
 
 export interface ShareServices {
   readonly metadata: MetadataStore["Service"]
   readonly partitions: Partitions["Service"]
+  readonly tiers: TieredLogs
   readonly deadlines: Deadlines["Service"]
   readonly statistics: ShareStatistics
   readonly hasPeers: boolean

@@ -13,6 +13,7 @@ import type { LedPartition } from "@chronik-effect/core/share/LedPartition.ts"
 import type { Claim } from "@chronik-effect/core/share/ShareWork.ts"
 import type { WriteShareState } from "@chronik-effect/core/share/StateCommands.ts"
 import { Clock, Effect } from "effect"
+import { searchLog } from "../replication/LogSearch.ts"
 import type { PartitionLog } from "./PartitionLog.ts"
 import type { ShareServices } from "./ShareServices.ts"
 
@@ -20,6 +21,8 @@ import type { ShareServices } from "./ShareServices.ts"
 const WRITE_TIMEOUT_MS = 12_000
 const RETRY_MS = 50
 const METADATA_WAIT_MS = 1_000
+/** The group's other claims wait for a search in the archive. */
+const TIER_WAIT_MS = 10_000
 /** State shares a connection with Raft's messages, so a large write is sent in parts. */
 const CALL_BYTES_MAX = 512 * 1024
 const STATE_OVERHEAD_BYTES = 64
@@ -85,7 +88,7 @@ export const claimStates: (
 
 /** Returns where a group starts in a partition that it has never fetched, or `NO_OFFSET` if that cannot be decided now. */
 const startOf = Effect.fnUntraced(function* (
-  { metadata }: ShareServices,
+  { metadata, tiers, now }: ShareServices,
   groupId: string,
   log: PartitionLog,
   latest: number
@@ -95,10 +98,13 @@ const startOf = Effect.fnUntraced(function* (
   const { offsetReset } = shareGroupSettings(metadata.image().groupConfig(groupId), metadata.brokerConfig())
   if (typeof offsetReset === "string") return offsetReset === "latest" ? latest : log.startOffset
   const timestamp = Math.max(0, (yield* Clock.currentTimeMillis) - offsetReset)
-  return yield* log.source.store.offsetForTimestamp(timestamp, latest).pipe(
+  const deadline = now() + TIER_WAIT_MS
+  return yield* searchLog(tiers, log.source, { timestamp, endOffset: latest, leftMs: () => deadline - now() }).pipe(
     Effect.map((hit) => hit?.offset ?? latest),
-    Effect.catch(({ message }) =>
-      Effect.as(Effect.logError(`A timestamp lookup in ${log.source.name} failed: ${message}`), NO_OFFSET)
-    )
+    Effect.catch(({ _tag, message }) => {
+      // The tier's reader logs the store's failures.
+      const report = _tag === "TierUnavailable" ? Effect.logDebug : Effect.logError
+      return Effect.as(report(`A timestamp lookup in ${log.source.name} failed: ${message}`), NO_OFFSET)
+    })
   )
 })

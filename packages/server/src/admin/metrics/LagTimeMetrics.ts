@@ -9,6 +9,7 @@ import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { type LagPlace, LagTimes } from "@chronik-effect/client/LagTimes.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
+import { tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Clock, Effect, type Scope, Semaphore } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { METRICS_CLIENT_ID } from "../../observe/Measures.ts"
@@ -20,6 +21,9 @@ const PAIRS_MAX = 200
 const TIMEOUT_MS = 2_000
 const READS_PER_SECOND = 50
 const READS_MAX = 1_000
+/** Records in a tier have their own limits. A download that takes longer continues, for the next scrape. */
+const TIER_TIMEOUT_MS = 250
+const TIER_READ_COST = 50
 
 interface Measurement {
   readonly samples: ReadonlyArray<readonly [{ readonly group: string; readonly topic: string }, seconds: number]>
@@ -94,10 +98,19 @@ const measure = Effect.fnUntraced(function* (meter: Meter, groups: ReadonlyArray
   meter.measuredAtMs = nowMs
   const pairs = yield* pairsOf(groups)
   const led = pairs.flatMap(({ places }) => places.filter((place) => place !== undefined))
-  const lags = yield* meter.times.measure(yield* meter.makeClient, led, { readsPerLeader, timeoutMs: TIMEOUT_MS })
+  const image = (yield* MetadataStore).image()
+  const { local = [], tiered = [] } = Object.groupBy(led, ({ topicId, partition, offset }) =>
+    offset < (tierOf(image, topicId, partition)?.endOffset ?? 0) ? "tiered" : "local"
+  )
+  const client = yield* meter.makeClient
+  const lags = yield* meter.times.measure(client, local, { readsPerLeader, timeoutMs: TIMEOUT_MS })
+  const tierLimits = { readsPerLeader: readsPerLeader / TIER_READ_COST, timeoutMs: TIER_TIMEOUT_MS }
+  const tierLags = yield* meter.times.measure(client, tiered, tierLimits)
   let unmeasured = 0
   const samples = pairs.flatMap(({ group, topic, places }) => {
-    const known = places.map((place) => place && lags.get(place)).filter((ms) => ms !== undefined)
+    const known = places
+      .map((place) => place && (lags.get(place) ?? tierLags.get(place)))
+      .filter((ms) => ms !== undefined)
     const largestMs = known.reduce((a, b) => Math.max(a, b), 0)
     unmeasured += places.length - known.length
     return largestMs === 0 && known.length < places.length ? [] : [[{ group, topic }, largestMs / 1_000] as const]

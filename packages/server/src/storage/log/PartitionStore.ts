@@ -173,13 +173,17 @@ export class PartitionStore implements LogView {
   }
 
   /** Finds the first record below `endOffset` whose timestamp is at least `timestamp`. */
-  offsetForTimestamp(timestamp: number, endOffset: number): Effect.Effect<TimestampedOffset | undefined, StorageError> {
-    return offsetForTimestamp(this, timestamp, endOffset)
+  offsetForTimestamp(
+    timestamp: number,
+    endOffset: number,
+    fromOffset = 0
+  ): Effect.Effect<TimestampedOffset | undefined, StorageError> {
+    return offsetForTimestamp(this, timestamp, endOffset, fromOffset)
   }
 
   /** Finds the first record with the largest timestamp below `endOffset`. */
-  maxTimestamp(endOffset: number): Effect.Effect<TimestampedOffset | undefined, StorageError> {
-    return maxTimestampOf(this, endOffset)
+  maxTimestamp(endOffset: number, fromOffset = 0): Effect.Effect<TimestampedOffset | undefined, StorageError> {
+    return maxTimestampOf(this, endOffset, fromOffset)
   }
 
   // --- changes that the partition makes

@@ -48,22 +48,26 @@ interface Paused {
 }
 
 /** A callback for each record of `batch`. Return false to end the scan. */
-type Visit = (record: RecordReader, batch: Uint8Array) => boolean
+export type Visit = (record: RecordReader, batch: Uint8Array) => boolean
+
+export const hitOf = ({ offset, timestamp }: RecordReader, batch: Uint8Array): TimestampedOffset => ({
+  offset,
+  timestamp,
+  leaderEpoch: RecordBatch.partitionLeaderEpoch(batch, 0)
+})
 
 export const offsetForTimestamp = Effect.fnUntraced(function* (
   log: LogView,
   timestamp: number,
-  endOffset: number
+  endOffset: number,
+  fromOffset: number
 ): Effect.fn.Return<TimestampedOffset | undefined, StorageError> {
-  let from = log.manifest.state.startOffset
+  const startOffset = (): number => Math.max(fromOffset, log.manifest.state.startOffset)
+  let from = startOffset()
   let hit: TimestampedOffset | undefined
   const visit: Visit = (record, batch) => {
-    if (record.timestamp < timestamp || record.offset < log.manifest.state.startOffset) return true
-    hit = {
-      offset: record.offset,
-      timestamp: record.timestamp,
-      leaderEpoch: RecordBatch.partitionLeaderEpoch(batch, 0)
-    }
+    if (record.timestamp < timestamp || record.offset < startOffset()) return true
+    hit = hitOf(record, batch)
     return false
   }
   while (hit === undefined) {
@@ -113,10 +117,11 @@ const search = (log: LogView, timestamp: number, from: number, endOffset: number
 
 export const maxTimestampOf = Effect.fnUntraced(function* (
   log: LogView,
-  endOffset: number
+  endOffset: number,
+  fromOffset: number
 ): Effect.fn.Return<TimestampedOffset | undefined, StorageError> {
   const { segments, manifest } = log
-  const { startOffset } = manifest.state
+  const startOffset = Math.max(fromOffset, manifest.state.startOffset)
   let largest = -1
   let straddles = false
   let from = startOffset
@@ -153,7 +158,23 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
       return true
     })
   }
-  return largest < 0 ? undefined : yield* offsetForTimestamp(log, largest, endOffset)
+  return largest < 0 ? undefined : yield* offsetForTimestamp(log, largest, endOffset, fromOffset)
+})
+
+/** Scans those of the batches that have a timestamp of at least `wanted()`. Their bytes must not change meanwhile. */
+export const walkBatches = Effect.fnUntraced(function* (
+  log: LogView,
+  batches: Uint8Array,
+  wanted: () => number,
+  visit: Visit
+): Effect.fn.Return<void, StorageError> {
+  for (let pos = 0, scanned = 0; pos < batches.length; pos += RecordBatch.sizeInBytes(batches, pos)) {
+    if (RecordBatch.maxTimestamp(batches, pos) < wanted()) continue
+    const batch = batches.subarray(pos, pos + RecordBatch.sizeInBytes(batches, pos))
+    const walked = yield* attempt(() => walkInline(log, batch, visit))
+    if (walked === "large") yield* largeBatches.withPermit(walkInSteps(log, batch, visit))
+    if (++scanned % BATCHES_PER_TICK === 0) yield* Effect.yieldNow
+  }
 })
 
 /** Visits headers until `visit` returns false. Throws at a damaged one, because the result may lie behind it. */
@@ -217,18 +238,25 @@ const walkLarge = (log: LogView, offset: number, visit: Visit): Effect.Effect<nu
     Effect.gen(function* () {
       const batch = yield* reading(log, () => batchAt(log, Math.max(offset, log.manifest.state.startOffset)))
       if (batch === undefined) return log.manifest.state.endOffset
-      const work = new CleanWork(log.context, compress)
-      let problem: string | undefined
-      const walked = work.run(walk(batch, visit), (found) => {
-        problem = found
-        return undefined
-      })
-      if (walked !== undefined && walked !== "stop")
-        yield* Effect.mapError(walked, (error) => storageError(log.segments.directory, error))
-      if (problem !== undefined) return yield* unreadableRecordsError(log, batch, problem)
+      yield* walkInSteps(log, batch, visit)
       return RecordBatch.endOffset(batch, 0)
     })
   )
+
+const walkInSteps = Effect.fnUntraced(function* (
+  log: LogView,
+  batch: Uint8Array,
+  visit: Visit
+): Effect.fn.Return<void, StorageError> {
+  let problem: string | undefined
+  const walked = new CleanWork(log.context, compress).run(walk(batch, visit), (found) => {
+    problem = found
+    return undefined
+  })
+  if (walked !== undefined && walked !== "stop")
+    yield* Effect.mapError(walked, (error) => storageError(log.segments.directory, error))
+  if (problem !== undefined) return yield* unreadableRecordsError(log, batch, problem)
+})
 
 /**
  * Returns a copy of the batch, because the log may change while it is scanned. Returns undefined if the batch no longer
