@@ -27,7 +27,7 @@ const OTHER_HANDLERS: ReadonlyMap<string, readonly [count: number, reason: strin
   ["server/network/Connection.ts", [2, "closes the connection with the stack trace"]],
   ["server/network/Stores.ts", [2, "libraries parse key stores"]],
   ["server/security/OAuthBearer.ts", [1, "a library verifies the token"]],
-  ["server/share/PartitionLog.ts", [2, "logs the stack trace"]]
+  ["server/share/PartitionLog.ts", [3, "logs the stack trace"]]
 ])
 
 const hides = ({ parameter, text, calls }: Handler): boolean =>

@@ -30,6 +30,9 @@ export class MemoryLog implements ShareLog {
       })
     }
   }
+  isOffloaded() {
+    return false
+  }
   endOffset() {
     return (this.batches.at(-1)?.lastOffset ?? -1) + 1
   }

@@ -146,11 +146,11 @@ class Originals {
     return attempt(() => partition.read(offset, partition.highWatermark, 1, true)).pipe(
       Effect.flatMap((read) => (read.cold === undefined ? Effect.succeed(read) : partition.store.readCold(read.cold))),
       Effect.flatMap((read) => {
-        const batch = read.slices[0] && new Uint8Array(read.slices[0])
+        const batch: Uint8Array | undefined = read.slices[0] && new Uint8Array(read.slices[0])
         releaseRead(read)
         // The record may also have left the disk during the read.
         if (!this.#log.isOffloaded(offset)) return Effect.succeed(batch)
-        return Effect.map(this.#tiers.read(partition, offset, 1), ({ batches }) => new Uint8Array(batches))
+        return Effect.map(this.#tiers.read(partition, offset, 1), ({ batches }) => batches)
       }),
       Effect.map((batch) => this.#open(batch, offset)),
       Effect.mapError(({ message }) => `The original record cannot be read: ${message}`)

@@ -135,8 +135,7 @@ export class PartitionLog implements ShareLog {
     this.#cold = "pending"
     this.#services.tiers.read(this.source, offset, Math.max(maxBytes, COLD_READ_BYTES)).pipe(
       Effect.map(({ batches, nextOffset, aborted }) => {
-        // A view would keep the whole download in memory.
-        this.#cold = { slices: [new Uint8Array(batches)], offset, nextOffset, aborted }
+        this.#cold = { slices: [batches], offset, nextOffset, aborted }
         this.#services.memory.setCached(this, batches.length)
         return countGarbage(batches.length)
       }),
