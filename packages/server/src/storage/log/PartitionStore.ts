@@ -516,7 +516,9 @@ export class PartitionStore implements LogView {
       garbage.remove(snapshotPath(this, snapshot.stored.id))
     if (state.files === files) return
     for (const file of this.segments.follow(state.files, added)) {
-      for (const path of file.paths) garbage.remove(path, this.identity.settings().fileDeleteDelayMs)
+      // A tiered log can write more than its disk holds during the delay.
+      const { isTiered, fileDeleteDelayMs } = this.identity.settings()
+      for (const path of file.paths) garbage.remove(path, isTiered ? 0 : fileDeleteDelayMs)
     }
   }
 }
