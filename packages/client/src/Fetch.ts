@@ -54,6 +54,14 @@ const READ_COMMITTED = 1
 /** The decompression limit. No batch that a broker accepts decompresses to more than this. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
+/** Returns the retriable error for empty responses below the end of a log, which is how a slow archive looks. */
+export const noRecordsError = (topic: string, partition: number, offset: number): ClientError =>
+  clientError(
+    "timeout",
+    `${topic}-${partition} returns no committed records at offset ${offset}. If the topic is tiered, its archive may ` +
+      'be slow or unavailable. Run "chronik-effect doctor".'
+  )
+
 /** Sends one Fetch request for one partition. */
 export const fetchOnce = (connection: Connection, from: FetchFrom): Effect.Effect<Fetched, ClientError> =>
   Effect.gen(function* () {

@@ -4,7 +4,7 @@
  */
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import { ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
-import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import { fetchOnce, noRecordsError, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import * as Effect from "effect/Effect"
 import { type RecordHeader, readHeader } from "./Content.ts"
 import type { Ledger } from "./Ledger.ts"
@@ -77,7 +77,20 @@ const readPartition = (
     }
     while (offset < end) {
       const fetched = yield* client.atLeader(topic, partition, (connection) =>
-        fetchOnce(connection, { topic, topicId, partition, offset, maxBytes: FETCH_BYTES, minBytes: 1, maxWaitMs: 500 })
+        fetchOnce(connection, {
+          topic,
+          topicId,
+          partition,
+          offset,
+          maxBytes: FETCH_BYTES,
+          minBytes: 1,
+          maxWaitMs: 500
+        }).pipe(
+          Effect.filterOrFail(
+            ({ records, highWatermark }) => records.length > 0 || highWatermark < end,
+            () => noRecordsError(topic, partition, offset)
+          )
+        )
       )
       const next = visitBatches(fetched, offset, take)
       if (typeof next !== "number") return yield* next

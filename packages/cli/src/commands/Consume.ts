@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto"
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
-import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import { fetchOnce, noRecordsError, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import { groupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
 import { GroupMember } from "@chronik-effect/client/GroupMember.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -16,7 +16,7 @@ import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
-import { stderr } from "../render/Output.ts"
+import { stderr, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import type { DecodeSome } from "./ConsumeDecoding.ts"
@@ -29,6 +29,7 @@ import { timeoutOf, withClient } from "./WithClient.ts"
 
 /** The maximum long-poll time of a fetch. It is short, because partitions are fetched one after another. */
 const WAIT_MS = 100
+const STALL_WARNING_MS = 10_000
 const FETCH_BYTES = 4 * 1024 * 1024
 /** The index of each name is its value in Kafka's protocol. */
 const ISOLATION_LEVELS = ["read_uncommitted", "read_committed"] as const
@@ -47,6 +48,8 @@ interface ConsumeState {
   readonly positions: Map<number, number>
   /** The end offset of each partition. Undefined with `--follow`. */
   readonly ends: ReadonlyMap<number, number> | undefined
+  /** When to warn about each partition that returns none of its records. Infinity after the warning. */
+  readonly stalls: Map<number, number>
   remaining: number
 }
 
@@ -78,6 +81,13 @@ const registryFlagsOf = async (parsed: Parsed): Promise<RegistrySettings | undef
     ? (await import("./RegistrySettings.ts")).registrySettingsOf(parsed)
     : undefined
 
+const warnIfStalled = ({ topic, stalls }: ConsumeState, partition: number, offset: number): void => {
+  const dueMs = stalls.get(partition) ?? performance.now() + STALL_WARNING_MS
+  const isDue = performance.now() >= dueMs
+  if (isDue) warn(`Still waiting: ${noRecordsError(topic, partition, offset).message}`)
+  stalls.set(partition, isDue ? Number.POSITIVE_INFINITY : dueMs)
+}
+
 /** Fetches from one partition and prints the records. Returns whether there were any. */
 const fetchPartition = (
   state: ConsumeState,
@@ -104,6 +114,8 @@ const fetchPartition = (
       return reader.malformed ? clientError("protocol", `Cannot parse a record batch: ${reader.problem}.`) : undefined
     })
     if (typeof next !== "number") return yield* next
+    if (next === offset && offset < fetched.lastStableOffset) warnIfStalled(state, partition, offset)
+    else state.stalls.delete(partition)
     const wanted = records.slice(0, state.remaining)
     yield* printRecords(state, partition, wanted)
     state.remaining -= wanted.length
@@ -295,6 +307,7 @@ export async function consume(parsed: Parsed): Promise<number> {
           form,
           decoding: yield* Effect.cached(decodingOf(parsed, client, registry)),
           positions: new Map(),
+          stalls: new Map(),
           ends: follow ? undefined : ends,
           remaining
         }

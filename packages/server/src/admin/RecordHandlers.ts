@@ -1,6 +1,7 @@
 /** Admin handlers that search, tail and delete the records of a topic. */
 
 import * as Admin from "@chronik-effect/client/Admin.ts"
+import { noRecordsError } from "@chronik-effect/client/Fetch.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "@chronik-effect/client/TopicReader.ts"
 import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
@@ -136,6 +137,8 @@ const matchesSearch = ({ record, parts }: Found, search: string): boolean => {
 
 /** The timestamp that means the first offset on the leader's disk. */
 const EARLIEST_LOCAL = -4
+/** A round waits half a second for the archive. */
+const TIER_ROUNDS_MAX = 60
 
 /** The records found, and the partitions that have more to read. */
 type Page = readonly [ReadonlyArray<FoundRecord>, Option.Option<ReadonlyArray<number>>]
@@ -161,11 +164,7 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
     const search = request.search?.toLowerCase() ?? ""
     const endOf = (partition: number) => ends?.get(partition) ?? Number.POSITIVE_INFINITY
     const isOpen = (partition: number) => reader.positions.get(partition)! < endOf(partition)
-    const isOffloaded = (partition: number) =>
-      Effect.map(
-        Admin.listOffset(client, topic, partition, EARLIEST_LOCAL),
-        (localStart) => reader.positions.get(partition)! < localStart
-      )
+    let idleRounds = 0
     const end: Page = [[], Option.none()]
     const unfiltered = Stream.paginate(partitions.filter(isOpen) as ReadonlyArray<number>, (open) =>
       Effect.gen(function* () {
@@ -175,8 +174,15 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
         const wanted = found.filter((record) => record.offset < endOf(record.partition))
         // Without `follow`, stop when a read makes no progress, instead of waiting for records that an open transaction
         // holds back. A slow archive also returns nothing, but its records will come.
-        const isStuck = !follow && !reader.wasThrottled && [...reader.positions.values()].join() === before
-        const isOver = isStuck && !(yield* Effect.forEach(open, isOffloaded)).includes(true)
+        const isIdle = !follow && !reader.wasThrottled && [...reader.positions.values()].join() === before
+        idleRounds = isIdle ? idleRounds + 1 : 0
+        let isOver = isIdle
+        for (const partition of isIdle ? open : []) {
+          const offset = reader.positions.get(partition)!
+          if (offset >= (yield* Admin.listOffset(client, topic, partition, EARLIEST_LOCAL))) continue
+          if (idleRounds >= TIER_ROUNDS_MAX) return yield* noRecordsError(topic, partition, offset)
+          isOver = false
+        }
         return [wanted, isOver ? Option.none() : Option.some(open.filter(isOpen))] satisfies Page as Page
       })
     )
