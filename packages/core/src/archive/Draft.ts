@@ -63,10 +63,13 @@ const extended = (log: ArchivedLog, extents: ReadonlyArray<Extent>): ArchivedLog
 const startingAt = (log: ArchivedLog, startOffset: number): ArchivedLog =>
   startOffset <= log.startOffset ? log : applyChange(log, { ...log, startOffset, extents: [] })
 
-/** An uploader detects the other case, in which the log has grown again. */
+/** An uploader detects the other case, in which the log has grown again. A log that is empty on disk has no epoch. */
 const hasDiverged = (log: ArchivedLog, { endOffset, epoch, tierEnd }: DraftCut): boolean =>
   endOffset < endOffsetOf(log) ||
-  (endOffset === endOffsetOf(log) && endOffset !== tierEnd && (log.extents.at(-1)?.epoch ?? epoch) !== epoch)
+  (endOffset === endOffsetOf(log) &&
+    endOffset !== tierEnd &&
+    epoch >= 0 &&
+    (log.extents.at(-1)?.epoch ?? epoch) !== epoch)
 
 const aboveTier = (log: ArchivedLog, { tierEnd = 0 }: DraftCut): ReadonlyArray<Extent> => extentsEndingIn(log, tierEnd)
 

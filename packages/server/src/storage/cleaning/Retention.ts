@@ -153,18 +153,20 @@ const plannedStart = (
 
 /** Returns the offset below which a tiered log need not be on disk. A wrong clock loses nothing here. */
 export const offloadOffsetOf = (store: PartitionStore): number => {
-  const { localRetentionMs: retentionMs, localRetentionBytes: retentionBytes } = store.identity.settings()
+  const { localRetentionMs: retentionMs, localRetentionBytes: retentionBytes, importSource } = store.identity.settings()
   const endOffset = Math.min(store.listener.lastStableOffset(), store.logEndOffset)
   const limits = { retentionMs, retentionBytes }
-  return planRetention(retentionSegments(store), store.logStartOffset, endOffset, limits, ageClockMillis(store.context))
+  // An import's fillers have no timestamps, and must not keep the old records behind them on disk.
+  const segments = retentionSegments(store, importSource === "" ? undefined : 0)
+  return planRetention(segments, store.logStartOffset, endOffset, limits, ageClockMillis(store.context))
 }
 
 /** A file that compaction has reduced to a filler has no age of its own, and expires with the segment after it. */
-const retentionSegments = (store: PartitionStore): ReadonlyArray<RetentionSegment> => {
+const retentionSegments = (store: PartitionStore, changedMillis?: number): ReadonlyArray<RetentionSegment> => {
   const segments: Array<RetentionSegment> = []
   for (const segment of store.rolls.segments().toReversed()) {
     const next = segments.at(-1)
-    const own = toRetentionSegment(store, segment)
+    const own = toRetentionSegment(store, changedMillis === undefined ? segment : { ...segment, changedMillis })
     const isEmptied = segment.maxTimestamp < 0 && segment.bytes === HEADER_BYTES
     segments.push(isEmptied && next !== undefined ? { ...own, maxTimestamp: next.maxTimestamp } : own)
   }
