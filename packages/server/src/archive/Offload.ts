@@ -57,14 +57,16 @@ export const offload = Effect.fnUntraced(function* (
   for (const pack of yield* missingPacks(store, timeline, packsOf(due))) lost.packs.add(pack)
   const changes: Array<TierChange> = []
   for (const { topicId, partition, startOffset, extents, cut } of due) {
-    // Tiered storage may have been off in between, and records deleted without a trace in the metadata.
-    const isReconfigured = metadata.image().topicById(topicId)?.configs !== image.topicById(topicId)!.configs
-    if (isReconfigured || extents.some(({ pack }) => lost.packs.has(pack))) continue
+    if (extents.some(({ pack }) => lost.packs.has(pack))) continue
     const { endOffset, epoch } = extents.at(-1)!
     draft.cancelRewritesBelow(cut, endOffset)
     changes.push({ topicId, partition, leaderEpoch: cut.leaderEpoch, startOffset, end: { endOffset, timeline, epoch } })
   }
-  for (const tiers of Arrays.chunksOf(changes, TIER_CHANGES_MAX)) {
+  for (const some of Arrays.chunksOf(changes, TIER_CHANGES_MAX)) {
+    // Tiered storage may have been off since the cut, and records deleted without a trace in the metadata.
+    const tiers = some.filter(
+      ({ topicId }) => metadata.image().topicById(topicId)?.configs === image.topicById(topicId)!.configs
+    )
     const command = { _tag: "AdvanceTiers", tiers, archiver: variableOf(journal.ownership) } as const
     const result = yield* Effect.mapError(metadata.propose(command, METADATA_TIMEOUT_MS), () => new Unconfirmed())
     if (result._tag !== "Applied") return yield* new Unconfirmed()
