@@ -40,7 +40,12 @@ export async function buildAdmin(out: string): Promise<ReadonlyArray<string>> {
     treeshake: { propertyReadSideEffects: false },
     logLevel: "warn"
   } satisfies InputOptions
-  const minify = { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } }
+  // Only local variables are renamed, so stack traces stay readable.
+  const minify = {
+    compress: true,
+    mangle: { toplevel: false, keepNames: true },
+    codegen: { removeWhitespace: true, asciiOnly: true }
+  }
   const input = { promises: join(SOURCE, "promises.ts"), command: join(SOURCE, "NodeClient.ts") }
   const promises = await rolldown({ ...options, input: input.promises })
   await promises.write({ file: join(out, "promises.js"), format: "esm", minify, comments: false })

@@ -66,7 +66,11 @@ export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
   const options = { platform: "node", treeshake: { propertyReadSideEffects: false }, logLevel: "warn" } as const
   const promises = await rolldown({ ...options, input: join(SOURCE, "queue/index.ts"), plugins: [realTime] })
   // Line breaks are kept, because Node prints the source line of an uncaught error.
-  const minify = { compress: true, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } }
+  const minify = {
+    compress: true,
+    mangle: { toplevel: false, keepNames: true },
+    codegen: { removeWhitespace: false, asciiOnly: true }
+  }
   const { output } = await promises.write({
     file: join(out, "queue/index.cjs"),
     format: "cjs",

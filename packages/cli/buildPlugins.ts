@@ -62,8 +62,9 @@ export const threadPrograms: Plugin = {
     const { output } = await build.generate({ format: "esm", minify: true, comments: false, codeSplitting: false })
     await build.close()
     if (output.length !== 1) throw new Error(`${input} must be bundled into one chunk.`)
-    const url = `data:text/javascript,${encodeURIComponent(output[0].code)}`
-    return `export const ${kind.toLowerCase()}ThreadSource = new URL(${JSON.stringify(url)})`
+    // The plain text compresses better than the URL.
+    const url = `"data:text/javascript," + encodeURIComponent(${JSON.stringify(output[0].code)})`
+    return `export const ${kind.toLowerCase()}ThreadSource = new URL(${url})`
   }
 }
 
