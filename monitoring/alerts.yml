@@ -191,6 +191,34 @@ groups:
         annotations:
           summary: "The archiver of {{ $labels.job }} reports a problem"
           description: Run "chronik-effect doctor" to see it.
+      - alert: ChronikArchiveWarning
+        expr: max by (job, kind) (chronik_archive_warnings{kind!="tier"}) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The archive of {{ $labels.job }} has a warning of the kind {{ $labels.kind }}"
+          description: Run "chronik-effect doctor" to see it.
+      - alert: ChronikTieredRecordsLost
+        expr: max by (job) (chronik_archive_warnings{kind="tier"}) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The archive of {{ $labels.job }} has lost records that are on no disk"
+          description: Stop whatever deletes objects there. "chronik-effect doctor" names the objects to put back.
+      - alert: ChronikTieredReadsFailing
+        expr: increase(chronik_archive_failed_reads_total[3m]) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The node at {{ $labels.instance }} cannot read tiered records"
+          description: Consumers of old records are waiting. "chronik-effect doctor" shows the reason.
+      - alert: ChronikOffloadBehind
+        expr: chronik_archive_offload_backlog_bytes > 0.1 * chronik_disk_free_bytes
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Tiered topics exceed their local retention by {{ $value | humanize }}B at {{ $labels.instance }}"
+          description: The disk fills until the archive catches up. "chronik-effect doctor" shows the reason.
       - alert: ChronikArchiveNotConfigured
         expr: chronik_archive_enabled == 0
         for: 15m

@@ -93,6 +93,12 @@ tests:
       - { series: 'chronik_archive_lag_seconds{job="down",instance="restarting"}', values: 1x45 }
       - { series: 'chronik_archive_complete{job="down",instance="restarting"}', values: 0x45 }
       - { series: 'chronik_archive_complete{job="never",instance="1"}', values: 0x40 1x5 }
+      - { series: 'chronik_archive_warnings{job="lost",instance="1",kind="tier"}', values: 1x40 stale }
+      - { series: 'chronik_archive_warnings{job="down",instance="1",kind="sweep"}', values: 1x40 stale }
+      - { series: 'chronik_archive_failed_reads_total{job="down",instance="1"}', values: 0+9x38 342x6 }
+      - { series: 'chronik_archive_failed_reads_total{job="well",instance="1"}', values: 0x33 1x11 }
+      - { series: 'chronik_archive_offload_backlog_bytes{job="down",instance="1"}', values: 200x40 9x5 }
+      - { series: 'chronik_disk_free_bytes{job="down",instance="1"}', values: 1000x45 }
       - { series: 'chronik_archive_enabled{job="forgotten",instance="1"}', values: 0x40 stale }
       - { series: 'chronik_archive_lag_seconds{job="well",instance="1"}', values: 200x45 }
       - { series: 'chronik_archive_complete{job="well",instance="1"}', values: 1x45 }
@@ -106,6 +112,10 @@ tests:
         exp_samples:
           - { labels: '{alertname="ChronikArchiveBehind",job="down"}', value: 1 }
           - { labels: '{alertname="ChronikArchiveFailing",job="down"}', value: 1 }
+          - { labels: '{alertname="ChronikArchiveWarning",job="down"}', value: 1 }
+          - { labels: '{alertname="ChronikTieredRecordsLost",job="lost"}', value: 1 }
+          - { labels: '{alertname="ChronikTieredReadsFailing",job="down"}', value: 1 }
+          - { labels: '{alertname="ChronikOffloadBehind",job="down"}', value: 1 }
           - { labels: '{alertname="ChronikArchiveIncomplete",job="never"}', value: 1 }
           - { labels: '{alertname="ChronikArchiveNotConfigured",job="forgotten"}', value: 1 }
       - { expr: 'ALERTS{job!=""}', eval_time: 44m, exp_samples: [] }

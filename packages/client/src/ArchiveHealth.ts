@@ -1,6 +1,6 @@
 /** Combines what the nodes report about their archive. The cluster keeps serving, so this is no part of `healthy`. */
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
-import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import type { HealthItem, TierHealth } from "@chronik-effect/core/node/HealthReport.ts"
 
 export interface ArchiveHealth {
   /** Null if no node runs with `--archive`. */
@@ -20,6 +20,22 @@ const lagProblem = ({ lagMs, lagMaxMs, problem }: ArchiveStatus): string | null 
 const configsOf = ({ lagMaxMs, retentionMs }: ArchiveStatus): string =>
   `archive.lag.max.ms=${lagMaxMs} and archive.retention.ms=${retentionMs}`
 
+/** A backlog is normal between two rounds. */
+const tierProblems = (node: number, { backlogBytes, readFailure }: TierHealth, isBehind: boolean): Array<string> => [
+  ...(readFailure === null
+    ? []
+    : [`Node ${node} has failed to read tiered records within the last minute. ${readFailure}`]),
+  ...(isBehind && backlogBytes > 0
+    ? [
+        `Node ${node} keeps ${Math.ceil(backlogBytes / 1e6)} MB beyond the local retention until the archive catches up. Watch its free disk space.`
+      ]
+    : [])
+]
+
+/** Returns the warnings that are not among the problems. */
+export const warningsOf = (status: ArchiveStatus | null): ReadonlyArray<string> =>
+  status?.warnings?.filter(({ kind }) => kind !== "tier").map(({ message }) => message) ?? []
+
 /** `reports` has the nodes that have responded. Returns undefined for a cluster without an archive. */
 export const archiveHealth = (
   reports: ReadonlyMap<number, ReadonlyArray<HealthItem>>,
@@ -27,7 +43,7 @@ export const archiveHealth = (
 ): ArchiveHealth | undefined => {
   const nodes = Array.from(reports, ([node, items]) => ({
     node,
-    status: items.find((one) => one.item === "archive")?.status
+    ...items.find((one) => one.item === "archive")
   }))
   if (nodes.every(({ status }) => status === undefined)) return undefined
   // The other nodes learn the status from the controller.
@@ -42,5 +58,7 @@ export const archiveHealth = (
     return `Node ${node} ${setting}, but the cluster's archive is ${status.location}. Give all nodes the same --archive.`
   })
   const lag = lagProblem(status)
-  return { status, problems: lag === null ? differences : [...differences, lag] }
+  const lost = status.warnings?.filter(({ kind }) => kind === "tier").map(({ message }) => message) ?? []
+  const ofTiers = nodes.flatMap(({ node, tiers }) => (tiers ? tierProblems(node, tiers, lag !== null) : []))
+  return { status, problems: [...differences, ...(lag === null ? [] : [lag]), ...lost, ...ofTiers] }
 }

@@ -18,7 +18,7 @@ const NOT_TESTED = `The test does not send these requests, because it could not 
 response is not deterministic.`
 
 const ONLY_IN_KAFKA = `These configs are for Kerberos, a broker's own SASL login, Java's TLS implementation, the share coordinator, streams groups, KRaft,
-tiered storage, telemetry and Java plugins. Each entry is a name prefix. chronik-effect may have some configs with the prefix, but
+the remote log manager, telemetry and Java plugins. Each entry is a name prefix. chronik-effect may have some configs with the prefix, but
 not all of Kafka's.`
 
 const row = (cells: ReadonlyArray<string>): string =>

@@ -23,7 +23,8 @@ import { readLocation, readPointTime, readTimeline } from "../settings/ArchiveSe
 import { isSet } from "./Flags.ts"
 
 const OLD_TIMELINES =
-  "A timeline never expires once its cluster is gone. To delete one, remove the folder ID/, and then timelines/ID."
+  "A timeline never expires once its cluster is gone. To delete one, remove the folder ID/, and then timelines/ID. " +
+  "Never delete the timeline of a cluster that you still use: it has the only copy of tiered records."
 
 function withArchive<A>(
   parsed: Parsed,
@@ -95,7 +96,7 @@ export async function verify(parsed: Parsed): Promise<number> {
     for (const message of point.warnings) warn(message)
     const verdict = pointIntact
       ? `is intact: ${sizeText(bytes)} in ${plural(point.topics.length, "topic")}. ${intact ? "The journal is whole." : "Other points may be unusable."}`
-      : "is damaged. Try an earlier time with --at. If the cluster still runs, start a new archive under another prefix."
+      : "is damaged. Try an earlier time with --at. If the cluster still runs and has no tiered topics, start a new archive under another prefix. With tiered topics, keep this prefix, and put intact copies of the objects back."
     print([...problems, `The point of ${point.time} ${verdict}`])
   }
   return intact ? 0 : EXIT_FAILED

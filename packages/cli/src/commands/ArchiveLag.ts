@@ -1,4 +1,6 @@
 /** The `archive` commands that ask a running node. */
+
+import { warningsOf } from "@chronik-effect/client/ArchiveHealth.ts"
 import { isAdminError } from "../admin/NodeClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
@@ -24,7 +26,7 @@ export async function status(parsed: Parsed): Promise<number> {
     const { status, problems } = archive
     current = problems.length === 0 && typeof status?.lagMs === "number"
     if (isSet(parsed, "json")) print(JSON.stringify({ current, ...status, problems }))
-    else print(status === null ? problems : [lagText(status), ...problems])
+    else print(status === null ? problems : [lagText(status), ...problems, ...warningsOf(status)])
   })
   return current ? 0 : EXIT_FAILED
 }

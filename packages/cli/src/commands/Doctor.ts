@@ -5,6 +5,7 @@
  */
 
 import * as Admin from "@chronik-effect/client/Admin.ts"
+import { warningsOf } from "@chronik-effect/client/ArchiveHealth.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
 import { readPartition } from "@chronik-effect/client/Fetch.ts"
@@ -130,7 +131,11 @@ export const replicaFindings = (cluster: ClusterHealth): ReadonlyArray<Finding> 
 const archiveFindings = ({ archive }: ClusterHealth): ReadonlyArray<Finding> => {
   const { status = null, problems = [] } = archive ?? {}
   const level = problems.length > 0 || status?.lagMs === null ? warning : ok
-  return [...(status === null ? [] : [level(lagText(status))]), ...problems.map(problem)]
+  return [
+    ...(status === null ? [] : [level(lagText(status))]),
+    ...problems.map(problem),
+    ...warningsOf(status).map(warning)
+  ]
 }
 
 const unfinishedRestore = (topic: string): Finding =>

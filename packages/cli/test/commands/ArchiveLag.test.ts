@@ -73,6 +73,54 @@ it("shows an archive that works, fails, is forgotten, is turned off and is damag
   expect(await commandLine("archive", "verify", archive)).toMatchObject(failsWith("stdout", "0 to 0 of orders-0"))
 })
 
+it("shows a tiered topic that offloads, cannot offload, loses its objects and is turned off", async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-tier-"))
+  const [dataDir, archive] = [join(folder.path, "data"), join(folder.path, "archive")]
+  const ON = "--config remote.storage.enable=true"
+  {
+    await using node = await start({ dataDir, archive })
+    const body = JSON.stringify({ topic: "t", records: [{ value: "a" }] })
+    const produce = () =>
+      node.http("api/Produce", { method: "POST", headers: { "content-type": "application/json" }, body })
+    expect((await node.kafka(`topic create t ${ON}`)).stderr).toMatch(/keeps all its records on disk.*after 7 days/s)
+    await node.kafka("topic alter t --config local.retention.bytes=0")
+    await produce()
+    const { timeline } = JSON.parse((await node.archive("sync", "--json")).stdout)
+    await expect.poll(async () => (await node.kafka("topic describe t")).stdout).toMatch(/LOCAL START\n.* 0 +1 +1 +1\n/)
+    expect(await (await node.http("api/Topic?topic=t")).json()).toMatchObject({ partitions: [{ localStartOffset: 1 }] })
+    expect(await node.metric("offload_backlog_bytes")).toBe(0)
+
+    const packs = join(archive, timeline, "packs")
+    rmSync(packs, { recursive: true })
+    await node.archive("sync")
+    await expect.poll(() => node.kafka("doctor")).toMatchObject(failsWith("stdout", "has lost the only copy"))
+    expect(await node.metric('warnings.kind="tier".')).toBe(1)
+    const reading = new AbortController()
+    const read = Promise.allSettled([node.http("api/Records?topic=t", reading).then((response) => response.text())])
+    await expect.poll(() => node.metric("failed_reads_total")).toBeGreaterThan(0)
+    reading.abort()
+    await read
+    expect(await node.kafka("doctor")).toMatchObject(failsWith("stdout", "has failed to read tiered records"))
+
+    rmSync(packs, { recursive: true, force: true })
+    writeFileSync(packs, "")
+    await produce()
+    await node.archive("sync")
+    await expect.poll(() => node.kafka("doctor")).toMatchObject(failsWith("stdout", "1 MB beyond the local retention"))
+  }
+  await expect(start({ dataDir, isArchiveOff: true })).rejects.toThrow("Topic t is tiered")
+  rmSync(archive, { recursive: true })
+  {
+    await using node = await start({ dataDir, archive })
+    const OFF = "topic alter t --unset remote.storage.enable"
+    expect(await node.kafka(OFF)).toMatchObject(failsWith("stderr", "invalid to disable remote storage"))
+    expect((await node.kafka(`${OFF} --config remote.log.delete.on.disable=true`)).stderr).toContain("are deleted")
+  }
+  await using node = await start({ dataDir, isArchiveOff: true })
+  expect((await node.kafka("topic describe t")).stdout).toMatch(/RECORDS\n.* 1 +2 +1\n/)
+  expect(await node.kafka(`topic alter t ${ON}`)).toMatchObject(failsWith("stderr", "Start all nodes with --archive"))
+})
+
 it("does not start without credentials", async () => {
   vi.stubEnv("AWS_ACCESS_KEY_ID", "")
   vi.stubEnv("UV_THREADPOOL_SIZE", "4")

@@ -23,5 +23,12 @@ export const Archive = ({ status, problems }: NonNullable<Success<"Cluster">["ar
         {problem}
       </p>
     ))}
+    {status?.warnings
+      ?.filter(({ kind }) => kind !== "tier")
+      .map(({ message }) => (
+        <p key={message} class="warn">
+          {message}
+        </p>
+      ))}
   </section>
 )

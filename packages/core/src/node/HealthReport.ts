@@ -13,6 +13,14 @@ import type { Problem } from "./Problem.ts"
 
 export const HEALTH_KEY = "chronik.health"
 
+/** The state of the tiered partitions that a node leads. */
+export interface TierHealth {
+  /** The size of the segments that are beyond the local retention, but cannot leave the disk yet. */
+  readonly backlogBytes: number
+  /** Why a recent read from the archive has failed. */
+  readonly readFailure: string | null
+}
+
 /**
  * The maximum lag of a healthy follower. A follower that lags more would delay writes noticeably if the quorum came to
  * depend on it.
@@ -37,7 +45,7 @@ export interface DiskUse {
 export type HealthItem =
   | ({ readonly item: "disk" } & DiskUse)
   /** The status is null if the cluster has had an archive, and the node lacks the setting. */
-  | { readonly item: "archive"; readonly status: ArchiveStatus | null }
+  | { readonly item: "archive"; readonly status: ArchiveStatus | null; readonly tiers?: TierHealth }
   | ({ readonly item: "problem" } & Problem)
   | ({ readonly item: "partition"; readonly topic: string; readonly partition: number } & PartitionHealth)
 

@@ -1,5 +1,5 @@
 /** The metrics of the archive. A node without one exports no series, unless its cluster has had one. */
-import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import type { HealthItem, TierHealth } from "@chronik-effect/core/node/HealthReport.ts"
 import type { ArchiveService } from "../../archive/Archive.ts"
 import { uptimeMs } from "../../io/Host.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
@@ -7,12 +7,41 @@ import type { MetricPage } from "../../observe/MetricPage.ts"
 const series = (value: number | undefined): ReadonlyArray<readonly [Record<string, string>, number]> =>
   value === undefined ? [] : [[{}, value]]
 
+function tierMetrics(page: MetricPage, tiers: TierHealth | undefined, archive: ArchiveService | undefined): void {
+  page.labelled(
+    "chronik_archive_offload_backlog_bytes",
+    "gauge",
+    "Size of the segments beyond the local retention that are still on disk, in the partitions that this node leads.",
+    series(tiers?.backlogBytes)
+  )
+  page.labelled(
+    "chronik_archive_read_bytes_total",
+    "counter",
+    "Bytes that this node has downloaded for readers of tiered topics.",
+    series(archive?.tierReads.bytes)
+  )
+  page.labelled(
+    "chronik_archive_failed_reads_total",
+    "counter",
+    "Reads of tiered records that have failed.",
+    series(archive?.tierReads.failures)
+  )
+  page.labelled(
+    "chronik_archive_warnings",
+    "gauge",
+    "1 for each kind of warning that doctor shows, such as tier for lost tiered records, or sweep if expired objects cannot be deleted.",
+    Array.from(new Set(archive?.status().warnings?.map(({ kind }) => kind)), (kind) => [{ kind }, 1] as const)
+  )
+}
+
 export function archiveMetrics(
   page: MetricPage,
   report: ReadonlyArray<HealthItem>,
-  totals: ArchiveService["totals"] | undefined
+  archive: ArchiveService | undefined
 ): void {
   const item = report.find((one) => one.item === "archive")
+  const totals = archive?.totals
+  tierMetrics(page, item?.tiers, archive)
   const status = item?.status ?? undefined
   page.labelled(
     "chronik_archive_enabled",

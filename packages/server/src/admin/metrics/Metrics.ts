@@ -66,7 +66,7 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
     partitions.replicasCreated()
   )
   healthMetrics(page, nodeId, (yield* makeHealthReport)())
-  archiveMetrics(page, (yield* makeArchiveReport)(), (yield* Archive)?.totals)
+  archiveMetrics(page, (yield* makeArchiveReport)(), yield* Archive)
   replicaMetrics(page, partitions.replication)
   const groups = yield* (yield* GroupCoordinator).summarize(endOffsets(partitions))
   const withShares = yield* shareMetrics(page, yield* ShareGroups, groups)
