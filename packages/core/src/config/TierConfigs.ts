@@ -51,7 +51,7 @@ const diskTrap = ({ text }: EffectiveConfigs): string | undefined => {
     return "is tiered, but keeps all its records on disk. Set local.retention.ms or local.retention.bytes below its retention."
   const isCoarse = (unit: string): boolean => number(`segment.${unit}`) > 2 * number(`local.retention.${unit}`)
   return number("segment.bytes") > SMALL_SEGMENT_BYTES && limits.every(isCoarse)
-    ? `can exceed its local retention by ${Math.round(number("segment.bytes") / 2 ** 20)} MiB per partition, because only whole segments leave the disk. Lower segment.bytes.`
+    ? `can exceed its local retention by two segments of ${Math.round(number("segment.bytes") / 2 ** 20)} MiB per replica, because only whole segments leave the disk. Lower segment.bytes.`
     : undefined
 }
 

@@ -116,7 +116,7 @@ const RETENTION: ReadonlyArray<ConfigDefinition> = [
     "long",
     60_000,
     ["log.segment.delete.delay.ms"],
-    "How long the file of a deleted segment stays on disk.",
+    "How long the file of a deleted segment stays on disk. A tiered topic deletes it at once.",
     { min: 0 }
   )
 ]

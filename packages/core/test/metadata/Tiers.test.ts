@@ -161,8 +161,8 @@ it.each<[Record<string, string>, Array<string>]>([
   [{ "local.retention.ms": "5" }, ["no effect without remote.storage.enable"]],
   [ON, ["keeps all its records on disk", "after 7 days"]],
   [{ ...KEPT, "remote.log.copy.disable": "true" }, []],
-  [{ ...KEPT, "local.retention.bytes": "1000000" }, ["by 1024 MiB"]],
-  [{ ...KEPT, "local.retention.ms": "1000" }, ["by 1024 MiB"]],
+  [{ ...KEPT, "local.retention.bytes": "1000000" }, ["of 1024 MiB"]],
+  [{ ...KEPT, "local.retention.ms": "1000" }, ["of 1024 MiB"]],
   [{ ...KEPT, "local.retention.ms": "1000", "segment.ms": "1000" }, []],
   [{ ...KEPT, "local.retention.ms": "1000", "segment.bytes": "10000000" }, []]
 ])("%j warns once about %j", (values, texts) => {
