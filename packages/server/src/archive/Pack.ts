@@ -94,14 +94,22 @@ export class Pack {
         one !== undefined && (i === 0 || RecordBatch.baseOffset(one, 0) === taken[i]!.baseOffset)
     )
     if (slices.length < taken.length) return "unreadable"
+    // The log may start inside the first extent.
+    while (RecordBatch.endOffset(slices[0]!, 0) <= range.baseOffset) {
+      const size = RecordBatch.sizeInBytes(slices[0]!, 0)
+      slices[0] = slices[0]!.subarray(size)
+      bytes -= size
+    }
     this.#append(slices, bytes)
+    const scan = new ExtentScan()
+    scan.add(this.bytes.subarray(position))
     this.crc32c = crc32c(this.#buffer, position, this.#length, this.crc32c)
     const aborted = taken.flatMap((one) => one.aborted ?? [])
     const last = taken.at(-1)!
     this.#extents.set(index, {
       ...last,
       baseOffset: range.baseOffset,
-      maxTimestamp: Math.max(...taken.map((one) => one.maxTimestamp)),
+      maxTimestamp: scan.result.maxTimestamp,
       position,
       bytes,
       crc32c: crc32c(this.#buffer, position, this.#length),
