@@ -17,6 +17,7 @@ import { SHARE_MUTATIONS } from "./shares.ts"
 import { SLOW_HOST_MUTATIONS } from "./slowHosts.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { STORAGE_MUTATIONS } from "./storage.ts"
+import { TIER_MUTATIONS } from "./tiers.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 
 const mutation: typeof defineMutation = (name, rule, file, ...rest) =>
@@ -299,6 +300,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     scene: "a node whose removal is hidden by a snapshot resets its log"
   },
   ...ARCHIVE_MUTATIONS,
+  ...TIER_MUTATIONS,
   ...DAMAGE_MUTATIONS,
   ...DAMAGED_DIRECTORY_MUTATIONS,
   ...DISK_MUTATIONS,

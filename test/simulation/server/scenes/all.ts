@@ -2,6 +2,7 @@
  * Lists every scenario, and defines a simulation in which the seed is a scenario's number, so that a mutation can be
  * run against its scenario.
  */
+
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
 import { ARCHIVE_SCENES } from "./archives.ts"
 import { BOOTSTRAP_SCENES } from "./bootstrap.ts"
@@ -36,6 +37,7 @@ import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { STALE_DIRECTORY_SCENES } from "./staleDirectories.ts"
 import { STATUS_SCENES } from "./status.ts"
 import { TIER_REPAIR_SCENES } from "./tierRepairs.ts"
+import { TIER_SCENES } from "./tiers.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
 import { UNCLEAN_SCENES } from "./unclean.ts"
 
@@ -73,7 +75,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...CATCH_UP_SCENES,
   ...SLOW_HOST_SCENES,
   ...CONTROLLER_DEFECT_SCENES,
-  ...ARCHIVE_SCENES
+  ...ARCHIVE_SCENES,
+  ...TIER_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {

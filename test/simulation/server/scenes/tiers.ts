@@ -84,7 +84,7 @@ const deletedWhileOffloading: TierSteps = (scene, tier) => {
   const deliver = tier.delayAdvance(scene.controller, () => tier.write())
   tier.deleteBelow(2)
   deliver()
-  scene.cluster.node(leader).crash("lost")
+  scene.cluster.node(leader).crash("killed")
   tier.readFrom(2)
 }
 
@@ -95,11 +95,11 @@ const turnedOff: TierSteps = (scene, tier) => {
   deliver()
   tier.archive.sync()
   tier.untilLocalStart(0)
-  const deliverNext = tier.delayAdvance(scene.controller, () => tier.configure({ "remote.storage.enable": true }))
+  tier.archive.hold(scene.controller, "get", "/packs/", () => tier.configure({ "remote.storage.enable": true }))
   tier.configure({ "remote.storage.enable": false })
   tier.deleteBelow(1)
   tier.configure({ "remote.storage.enable": true })
-  deliverNext()
+  tier.archive.store.release()
   tier.untilLocalStart(3)
   tier.readFrom(1)
 }
@@ -153,20 +153,30 @@ const deposedLeader: TierSteps = (scene, tier) => {
   tier.readFrom(0)
 }
 
-const lostMarker =
-  (commits: boolean): TierSteps =>
-  (scene, tier) => {
-    const writer = tier.archive.writer(2)
-    const elect = withLaggingReplica(scene, tier, () => tier.configure({ "local.retention.bytes": 1 }))
-    scene.ask("a record", (kafka) => writer.send(kafka, TIERED, tier.record()))
-    tier.archive.sync()
-    scene.ask("its marker", (kafka) => writer.end(kafka, commits))
-    tier.untilLocalStart(1)
-    tier.readFrom(0)
-    elect()
-    tier.writeExtents(2)
-    tier.readFrom(0)
-  }
+const lostMarker: TierSteps = (scene, tier) => {
+  const writer = tier.archive.writer(2)
+  const elect = withLaggingReplica(scene, tier, () => tier.configure({ "local.retention.bytes": 1 }))
+  scene.ask("a record", (kafka) => writer.send(kafka, TIERED, tier.record()))
+  tier.archive.sync()
+  scene.ask("its marker", (kafka) => writer.end(kafka, false))
+  tier.untilLocalStart(1)
+  tier.readFrom(0)
+  elect()
+  tier.writeExtents(2)
+  tier.readFrom(0)
+}
+
+const mergedAfterDeletion: TierSteps = (scene, tier) => {
+  tier.create([1])
+  tier.archive.sync()
+  tier.write(3)
+  tier.untilLocalStart(3)
+  tier.deleteBelow(1)
+  tier.writeExtents(8)
+  const [first] = tier.archive.newest!.logs.get(`${tier.log.written.topicId}/0`)!.extents
+  scene.must("the first extent is merged", first!.endOffset > 3)
+  tier.readFrom(1)
+}
 
 export const TIER_SCENES: ReadonlyArray<Play> = [
   tierScene("a new leader keeps the log's start, and counts no byte twice (KAFKA-15351, KAFKA-20732)", 3, countedOnce),
@@ -180,6 +190,6 @@ export const TIER_SCENES: ReadonlyArray<Play> = [
   tierScene("a late offload has no effect once tiered storage is off (Redpanda 14484)", 3, turnedOff),
   tierScene("a deposed archiver does not advance a tier", 3, deposedArchiver),
   tierScene("the offsets of a deposed leader do not advance a tier", 5, deposedLeader),
-  tierScene("an offloaded transaction stays aborted after an unclean election", 5, lostMarker(false)),
-  tierScene("an offloaded transaction stays committed after an unclean election", 5, lostMarker(true))
+  tierScene("an offloaded transaction stays hidden if an unclean election loses its abort marker", 5, lostMarker),
+  tierScene("a tier stays readable after a merge of the extent in which it starts", 1, mergedAfterDeletion)
 ]

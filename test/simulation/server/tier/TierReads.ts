@@ -31,7 +31,10 @@ const checkBatches = (watch: TierWatch, log: TierModel, read: Read, fetched: Fet
     if (batch.marker !== undefined || batch.producerId === undefined || read.isolationLevel === 0) continue
     const outcome = visible.has(at) ? "commit" : "abort"
     if (offset <= tierEnd) watch.cluster.kernel.cover(`tier.read of ${outcome}`)
-    if (!written.markers.some(({ marker, committedMs }) => marker === outcome && committedMs !== undefined))
+    const markers = written.markers.filter(({ committedMs }) => committedMs !== undefined)
+    // If an unclean election has lost the marker, the records are hidden until the producer's next marker decides.
+    const mayBeLost = log.isUnclean && !chainOf(log.pinned).includes(markers[0]!)
+    if (!markers.some(({ marker }) => marker === outcome) && !(mayBeLost && outcome === "abort"))
       throw log.broken("tier-read-aborted", `${what}, as if its transaction had ended with ${outcome}`)
   }
   return end

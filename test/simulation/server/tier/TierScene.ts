@@ -83,8 +83,9 @@ export class TierScene extends TierWatch {
 
   /** Checks the log start offset, and reads all records. */
   readFrom(offset: number): void {
+    const leader = this.#scene.leaderOf(TIERED)
     this.#scene.ask("all records", (kafka) => readTiered(this, kafka))
-    const { logStartOffset } = this.#scene.partition(this.#scene.leaderOf(TIERED), TIERED)!
+    const { logStartOffset } = this.#scene.partition(leader, TIERED)!
     this.#scene.must(`the log starts at ${offset}, not at ${logStartOffset}`, logStartOffset === offset)
   }
 
