@@ -44,6 +44,10 @@ const patterns = Array.from(text.matchAll(/`([a-z]+\.[a-z.]*)\$\{\w+\}`/g), (mat
  */
 const properties = new Map([
   ["cleanup.policy", "compacts"],
+  ["remote.storage.enable", "isTiered"],
+  ["remote.log.copy.disable", "localRetentionMs"],
+  // Only a change of the configs reads this one.
+  ["remote.log.delete.on.disable", "disablingProblem"],
   ...Array.from(settings.matchAll(/(\w+): \w+\(\w*\(?"([a-z.]+)"/g), (match) => [match[2]!, match[1]!] as const)
 ])
 
