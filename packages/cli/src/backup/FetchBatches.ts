@@ -1,7 +1,7 @@
 /** Reads the committed batches of one partition, across leader changes. */
 
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
-import { fetchOnce, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import { fetchOnce, noRecordsError, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -41,8 +41,7 @@ export const fetchBatches = (
       })
       const name = `${source.topic}-${source.partition}`
       if (typeof next !== "number") return yield* clientError("protocol", `Fetching ${name}: ${next.message}`)
-      if (next === offset)
-        return yield* clientError("timeout", `${name} returns no committed records at offset ${offset}.`)
+      if (next === offset) return yield* noRecordsError(source.topic, source.partition, offset)
       return { batches, nextOffset: Math.min(next, endOffset) }
     })
   )

@@ -35,8 +35,6 @@ export const makeBacklog = Effect.fnUntraced(function* (
     const logs = [...partitions.all()].filter(
       (log) => log.settings.isTiered && (log.topic === topic || log.settings.importSource !== "")
     )
-    // A restore can write more than a disk holds within file.delete.delay.ms.
-    logs[0]?.store.context.garbage.hurry()
     const bytes = logs.reduce((sum, log) => sum + (isServing(log, log.leaderEpoch) ? backlogOf(log) : 0), 0)
     if (bytes < bytesMax / 2) problem = ""
     else if (!isRunning) {

@@ -53,7 +53,7 @@ const sourceArchive = async (timestamp = OLD_MS) => {
 }
 
 const play = (nodes: number, steps: (scene: Scene) => void) => {
-  const broker = { "archive.lag.max.ms": "2000" }
+  const broker = { "archive.lag.max.ms": "2000", "default.replication.factor": "1" }
   expect(playScene({ name: "", nodes, broker, startsNodes: true, play: steps }).cluster.complaints).toEqual([])
 }
 
@@ -139,7 +139,7 @@ it("restores from an archive and from a backup of the tier wait longer than the 
     ) => {
       archive.fault = noPacks
       const running = scene.start(Effect.flatMap(scene.kafka, call))
-      scene.pass(20_000)
+      scene.pass(8_000)
       expect(progress.warnings.splice(0).at(-1)).toMatch(WAITS)
       expect(logOf(scene, topic).logEndOffset - start).toBeLessThan(1.2 * BATCHES)
       archive.fault = undefined
