@@ -190,7 +190,8 @@ function serviceOf(parts: Parts): Wal["Service"] {
     full: () => appender.full,
     problem: () => watch.problem,
     demandSpace: () => {
-      if (maintainer.isOutOfSpace) maintainer.demand(true)
+      // Until the problem is reported, the node accepts further batches, which would use up the reserve.
+      if (maintainer.isOutOfSpace && watch.problem !== undefined) maintainer.demand(true)
     },
     withholdSpace: (onRejected) => {
       appender.withholdSpace(onRejected)
