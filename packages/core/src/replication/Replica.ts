@@ -464,8 +464,8 @@ export class Replica<D> {
   }
 
   /**
-   * Advances the log start to `offset` (at most the high watermark) for retention or DeleteRecords. Call this on the
-   * leader, which passes the new offset on to its followers.
+   * Advances the log start to `offset` (at most the high watermark) for retention or DeleteRecords. The other replicas
+   * adopt it.
    */
   startAt(nowMs: number, offset: number): void {
     if (this.#log.startAt(offset) !== undefined) this.#leader?.onLogStartAdvanced(nowMs)

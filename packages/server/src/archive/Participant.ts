@@ -124,9 +124,12 @@ export class Participant {
   trim(): void {
     for (const log of this.#parts.partitions.all()) {
       const { tier } = log
-      if (tier === undefined || !isServing(log, log.leaderEpoch)) continue
+      // A full follower may be unable to accept its leader's requests, and so to learn the new start.
+      const isStuck = tier !== undefined && !log.leads && log.store.context.wal.problem() === "full"
+      if (tier === undefined || !(isStuck || isServing(log, log.leaderEpoch))) continue
+      const due = isStuck ? offloadOffsetOf(log.store) : (this.#offloadOffsets.get(log) ?? 0)
       const isDamaged = log.isOnlyReplica && log.store.failure !== undefined
-      const offloaded = isDamaged ? tier.endOffset : Math.min(this.#offloadOffsets.get(log) ?? 0, tier.endOffset)
+      const offloaded = isDamaged ? tier.endOffset : Math.min(due, tier.endOffset)
       const offset = Math.min(Math.max(tier.startOffset, offloaded), log.highWatermark)
       if (offset > log.localStartOffset) log.store.listener.startAt(offset)
     }

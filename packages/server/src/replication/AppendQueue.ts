@@ -9,6 +9,9 @@
  * The queue is bounded. Requests beyond `QUEUED_BYTES_MAX` are dropped as if the connection had broken, and the leader
  * resends them. Requests with records are also dropped while the disk is full or stalled. Requests without records are
  * still accepted then, because they tell the follower which data it may delete.
+ *
+ * A tiered log frees space only through a leader that has committed its epoch. If that needs a full follower, the follower
+ * accepts the uncommitted records of earlier epochs, and takes their space from its reserve.
  */
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
@@ -32,14 +35,17 @@ export class AppendQueue {
   readonly #writes: ReplicaWrites
   readonly #stalls: Queue.Queue<void>
   readonly #accept: (request: PeerAppend) => void
+  readonly #isNeededByTier: (request: PeerAppend) => boolean
 
   /** `accept` receives each request when it may proceed. */
   constructor(
     wal: Wal["Service"],
     writes: ReplicaWrites,
     stalls: Queue.Queue<void>,
-    accept: (request: PeerAppend) => void
+    accept: (request: PeerAppend) => void,
+    isNeededByTier: (request: PeerAppend) => boolean = () => false
   ) {
+    this.#isNeededByTier = isNeededByTier
     this.#accept = accept
     this.#wal = wal
     this.#writes = writes
@@ -69,7 +75,10 @@ export class AppendQueue {
     if (this.#queued.size === 1) Queue.offerUnsafe(this.#stalls, undefined)
   }
 
-  #isDropped({ previous, end }: PeerAppend): boolean {
+  #isDropped(request: PeerAppend): boolean {
+    const { previous, end, epoch, highWatermark } = request
+    const delaysEpoch = previous.epoch < epoch && previous.offset >= highWatermark
+    if (delaysEpoch && this.#wal.problem() === "full" && this.#isNeededByTier(request)) return false
     return this.#wal.problem() !== undefined && end.offset > previous.offset
   }
 

@@ -187,12 +187,14 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   }
 
   /**
-   * Only the leader moves the log start offset here; followers get theirs from the leader. In both roles, the state
-   * machine writes the new offset to the log.
+   * Followers get their log start offset from the leader, and move it here only within the tier. In both roles, the
+   * state machine writes the new offset to the log.
    */
   startAt(offset: number): void {
     const { replica } = this.#hosted
-    if (this.isLeader && offset > replica.watermarks.logStartOffset)
+    const mayMove =
+      this.isLeader || offset <= Math.min(this.partition.tier?.endOffset ?? 0, this.partition.highWatermark)
+    if (mayMove && offset > replica.watermarks.logStartOffset)
       replica.startAt(this.#parts.msAt(monotonicMicros()), offset)
     this.#stepped()
   }

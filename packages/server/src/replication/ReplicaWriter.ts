@@ -36,6 +36,8 @@ export class ReplicaWriter {
   readonly #parts: WriterParts
   readonly #retry: (queued: QueuedWrite) => void
   #isBroken = false
+  /** The latest truncation or reset. Once it is done, the stored log is a prefix of the state machine's log. */
+  #truncation: QueuedWrite | undefined
   #persistedMicros = Number.NEGATIVE_INFINITY
 
   /** `retry` passes a queued write to the partition's actor, which calls `run`. */
@@ -66,6 +68,8 @@ export class ReplicaWriter {
   #enqueue(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const store = this.#store
     const queued: QueuedWrite = { _tag: "Write", attempt: this.#attempt(sequence, write), isDone: false }
+    if (write._tag === "Truncate" || write._tag === "Reset") this.#truncation = queued
+    if (write._tag === "LogStart") this.#startEarly(write.offset)
     let isRetry = false
     this.#parts.writes.put(() => {
       if (queued.isDone) return true
@@ -78,6 +82,13 @@ export class ReplicaWriter {
       return queued.isDone || this.#isBroken
     })
     isRetry = true
+  }
+
+  /** On a full disk, a deletion overtakes the queued writes, because they may be waiting for the space that it frees. */
+  #startEarly(offset: number): void {
+    const store = this.#store
+    if (!this.#parts.writes.isWaiting || this.#isBroken || store.deleted || this.#truncation?.isDone === false) return
+    if (store.context.wal.problem() === "full") store.startAt(Math.min(offset, store.logEndOffset))
   }
 
   /** Makes one attempt at a queued write. Only the partition's actor calls it. */

@@ -5,6 +5,9 @@
 import { reassignmentBytesPerSecond } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
+import { isWritableWithout } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Effect, Layer, Queue } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
@@ -79,6 +82,12 @@ const eventsOf = (registry: PartitionRegistry): Pick<ReplicaParts, "tookOver" | 
   }
 }
 
+const isTieredWithoutMajority = (image: MetadataImage, topicId: string, index: number): boolean => {
+  const topic = image.topicById(topicId)
+  const partition = topic && isTiered(topic) ? topic.partitions[index] : undefined
+  return partition !== undefined && !isWritableWithout(image.brokers, partition, () => false)
+}
+
 const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const registry = yield* PartitionRegistry.make
   const { wal, proposer, metadata, stores, spawn, fork } = registry.parts
@@ -89,7 +98,13 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const { msAt, replicas } = yield* ClusterTiming
   const history = new CatchUpThrottle()
   const writes = new ReplicaWrites(wal, yield* Queue.unbounded<void>(), () => replication.wake())
-  const frames = new AppendQueue(wal, writes, yield* Queue.unbounded<void>(), (request) => replication.accept(request))
+  const frames = new AppendQueue(
+    wal,
+    writes,
+    yield* Queue.unbounded<void>(),
+    (request) => replication.accept(request),
+    ({ topicId, partition }) => isTieredWithoutMajority(metadata.image(), topicId, partition)
+  )
   const replication: Replication = new Replication({
     host,
     peers: yield* Peers,
