@@ -171,7 +171,10 @@ export const walkBatches = Effect.fnUntraced(function* (
   for (let pos = 0, scanned = 0; pos < batches.length; pos += RecordBatch.sizeInBytes(batches, pos)) {
     if (RecordBatch.maxTimestamp(batches, pos) < wanted()) continue
     const batch = batches.subarray(pos, pos + RecordBatch.sizeInBytes(batches, pos))
-    const walked = yield* attempt(() => walkInline(log, batch, visit))
+    const walked = yield* Effect.try({
+      try: () => walkInline(log, batch, visit),
+      catch: (error) => storageError(log.segments.directory, error)
+    })
     if (walked === "large") yield* largeBatches.withPermit(walkInSteps(log, batch, visit))
     if (++scanned % BATCHES_PER_TICK === 0) yield* Effect.yieldNow
   }
