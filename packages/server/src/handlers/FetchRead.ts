@@ -12,6 +12,7 @@ import type { Partitions } from "../replication/Partitions.ts"
 import type { CachedRead, TieredLogs, TierMiss } from "../replication/TieredLogs.ts"
 import { emptyRead, type Read } from "../storage/log/LogReader.ts"
 import { readSpan } from "../storage/log/SpanReader.ts"
+import { BUFFER_BYTES } from "../storage/segment/SegmentFileBuffers.ts"
 import type { TopicAccessCheck } from "./access/RecordAccess.ts"
 import type { FetchTarget } from "./FetchSessions.ts"
 import { endOfEpoch, leaderEpochError } from "./LeaderEpochCheck.ts"
@@ -34,7 +35,7 @@ export interface PartitionRead {
   /** The bytes that count toward `min.bytes`. Infinite if the fetch must be completed immediately. */
   readonly countedBytes: number
   /** Set if the records come from the archive, or must first be downloaded from it. */
-  readonly cached?: CachedRead
+  readonly cached?: Pick<CachedRead, "aborted">
   readonly miss?: TierMiss
 }
 
@@ -168,7 +169,19 @@ const readTier = (
   const { nextOffset, hasRecords } = cached
   if (!hasRecords && nextOffset < end)
     return nextOffset < log.localStartOffset ? { ...nothing, countedBytes: maxBytes } : nextOffset
-  return { ...nothing, read: { ...emptyRead(nextOffset), ...cached }, cached, countedBytes: Number.POSITIVE_INFINITY }
+  return { ...nothing, read: copyOf(cached, log), cached, countedBytes: Number.POSITIVE_INFINITY }
+}
+
+const copyOf = ({ slices, bytes, hasRecords, nextOffset }: CachedRead, { store }: Partition): Read => {
+  const read = { ...emptyRead(nextOffset), bytes, hasRecords }
+  if (bytes < BUFFER_BYTES / 2) return { ...read, slices: [Buffer.concat(slices)] }
+  const buffer = store.context.buffers.lease(bytes)
+  let at = 0
+  for (const slice of slices) {
+    buffer.bytes.set(slice, at)
+    at += slice.length
+  }
+  return { ...read, slices: [buffer.bytes.subarray(0, bytes)], leases: [buffer], pinnedBytes: buffer.bytes.length }
 }
 
 const partitionOf = ({ partitions, byId }: ReadOptions, target: FetchTarget): Partition | ErrorCode => {

@@ -3,12 +3,11 @@
  * records.
  *
  * Records are normally views of the commit ring (the in-memory buffer of the newest WAL records) or of pooled read
- * buffers. Leases keep that memory from being reused until the connection has handed the bytes to the kernel. In three
+ * buffers. Leases keep that memory from being reused until the connection has handed the bytes to the kernel. In two
  * cases the records are copied into a single buffer instead:
  * - The records consist of many small slices. A system call that gathers 1,000 slices costs more than the copy.
  * - The records would pin much larger pooled buffers while buffers are scarce. With the copy, a client that does not
  *   read its response holds only the bytes that it requested.
- * - The records come from the archive, whose cache must be able to free its chunks.
  * @see KIP-227 (the partitions in an incremental response)
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -130,11 +129,11 @@ const remember = ({ target, errorCode, partition }: PartitionRead): void => {
  * Returns the records for the response. Leases that the returned records still need are added to `leases`, and all
  * other leases are released.
  */
-const recordsOf = ({ partition, read, cached }: PartitionRead, leases: Array<Lease>): Uint8Array | RecordSlices => {
+const recordsOf = ({ partition, read }: PartitionRead, leases: Array<Lease>): Uint8Array | RecordSlices => {
   if (read === undefined || partition === undefined) return EMPTY
   const { slices } = read
   const scattered = slices.length !== 1 && read.bytes / Math.max(1, slices.length) <= GATHERED_SLICE_BYTES_MAX
-  if (!scattered && cached === undefined && !pinsTooMuch(read, partition)) {
+  if (!scattered && !pinsTooMuch(read, partition)) {
     leases.push(...read.leases)
     return slices.length === 1 ? slices[0]! : new RecordSlices(slices)
   }

@@ -62,7 +62,7 @@ export const divideMemory = (totalBytes: number) => {
     /** The packs of 9 MiB that the archive uploads at once. */
     archivePacks: share(256 * MIB, 4),
     /** Downloaded records of tiered topics. */
-    tierCacheBytes: share(16, 40 * MIB),
+    tierCacheBytes: share(16, 32 * MIB),
     /** The newest data that is assumed to be in the page cache. */
     pageCacheBytes: share(4),
 

@@ -16,7 +16,7 @@ export interface TieredRead {
   readonly aborted: ReadonlyArray<AbortedTransaction>
 }
 
-/** The slices are views of much larger buffers, so the reader must copy what it keeps. */
+/** The reader must copy the slices before it yields, because the next download may free them. */
 export interface CachedRead extends Pick<Read, "slices" | "bytes" | "hasRecords" | "nextOffset"> {
   readonly aborted: () => ReadonlyArray<AbortedTransaction>
 }

@@ -1,5 +1,6 @@
 /** Keeps chunks in memory. Those that a reader has finished or abandoned are evicted first. */
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { freeBuffer } from "../../io/HeapGarbage.ts"
 import { type Boundary, type Chunk, startOf } from "./Chunk.ts"
 
 const CHUNKS_MAX = 1_024
@@ -54,13 +55,18 @@ export class ChunkCache {
     this.#unfinishedBytes += this.#costOf(chunk)
   }
 
+  /** Evicts finished chunks until `bytes` are free. */
+  makeRoom(bytes: number): void {
+    for (const old of this.#keys.keys()) {
+      if (this.#bytes + bytes <= this.#bytesMax) return
+      if (!this.#unfinished.has(old)) this.#evict(old)
+    }
+  }
+
   add(extent: Extent, chunk: Chunk): void {
     const key = extentKey(extent)
     this.#bytes += this.#costOf(chunk)
-    for (const old of this.#keys.keys()) {
-      if (this.#bytes <= this.#bytesMax) break
-      if (!this.#unfinished.has(old)) this.#evict(old)
-    }
+    this.makeRoom(0)
     while (this.#bytes > this.#bytesMax) this.#evict(this.#unfinished.keys().next().value!)
     this.#keys.set(chunk, key)
     this.#byExtent.set(key, [...(this.#byExtent.get(key) ?? []), chunk])
@@ -89,5 +95,6 @@ export class ChunkCache {
     this.#finish(chunk)
     this.#keys.delete(chunk)
     this.#bytes -= this.#costOf(chunk)
+    freeBuffer(chunk.bytes)
   }
 }

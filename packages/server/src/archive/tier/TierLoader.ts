@@ -9,6 +9,7 @@ import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Deferred, Effect, Semaphore } from "effect"
 import { type ArchiveError, damaged } from "../../client/archive/Documents.ts"
 import type { ObjectStore, StoreError } from "../../client/objects/ObjectStore.ts"
+import { freeBuffer } from "../../io/HeapGarbage.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import type { TierMiss } from "../../replication/TieredLogs.ts"
 import type { CatalogFollower } from "./CatalogFollower.ts"
@@ -131,6 +132,7 @@ export class TierLoader {
   ): Effect.fn.Return<void, StoreError | ArchiveError> {
     const { store, cache, downloads } = this.#parts
     const key = keyOf(timeline, "packs", extent.pack)
+    cache.makeRoom(downloads.bytes)
     for (let start = cache.boundary(extent, offset); ; ) {
       const bytes = downloadBytes(extent, start, start.offset < offset ? Math.max(size, CHUNK_BYTES) : size)
       const get = store.get(key, { position: extent.position + start.position, bytes })
@@ -139,6 +141,7 @@ export class TierLoader {
       const chunk = found.length === bytes ? verifyChunk(extent, start, found) : undefined
       if (chunk === undefined) return yield* damaged(store, key, "has other contents than were uploaded")
       if (chunk.end.offset > offset) return cache.add(extent, chunk)
+      freeBuffer(found)
       start = chunk.end
     }
   }

@@ -107,7 +107,6 @@ export const makeTierReader = Effect.fnUntraced(function* (
     read: Effect.fnUntraced(function* (log, offset, maxBytes) {
       while (true) {
         const read = readCached(false)(log, offset, Number.POSITIVE_INFINITY, maxBytes, true)
-        // The copy keeps the caller from pinning an evicted chunk.
         if (typeof read !== "number")
           return { batches: Buffer.concat(read.slices), nextOffset: read.nextOffset, aborted: read.aborted() }
         yield* Deferred.await(loader.load({ log, offset: read, maxBytes }).done)

@@ -25,7 +25,10 @@ export interface ObjectStore {
    * ended, even by interruption. `crc32c` is their checksum, if the caller already has it.
    */
   readonly put: (key: string, chunks: ReadonlyArray<Uint8Array>, crc32c?: number) => Effect.Effect<void, StoreError>
-  /** Returns the object or a range of it. The result is shorter than the range only if the object ends early. */
+  /**
+   * Returns the object or a range of it, in a buffer that the caller owns. The result is shorter than the range only if the
+   * object ends early.
+   */
   readonly get: (
     key: string,
     range?: { readonly position: number; readonly bytes: number }
