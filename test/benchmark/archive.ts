@@ -258,7 +258,6 @@ async function tiered(): Promise<void> {
   const configs = {
     "remote.storage.enable": "true",
     "local.retention.bytes": "0",
-    "file.delete.delay.ms": "0",
     "segment.bytes": String(8 << 20)
   }
   await adminOf(nodes).createTopic({ topic: TOPIC, partitions: PARTITIONS, configs })

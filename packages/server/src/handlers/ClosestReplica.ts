@@ -11,7 +11,7 @@ import type { Partition } from "../replication/Partition.ts"
 
 const BY_RACK = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
-/** Returns the node to read from instead of this leader, or -1 to stay with the leader. */
+/** Returns the node to read from instead of this one, or -1. A follower asks only for offsets below its local start. */
 type Closest = (partition: Partition, offset: number) => number
 
 const leader: Closest = () => -1
@@ -24,7 +24,8 @@ export const closestReplicas = (broker: BrokerConfig, image: () => MetadataImage
 
 const closest = (image: MetadataImage, partition: Partition, offset: number, rack: string): number => {
   const described = image.topicById(partition.topicId)?.partitions[partition.partition]
-  if (described === undefined || offset < partition.localStartOffset) return -1
+  if (described === undefined) return -1
+  if (offset < partition.localStartOffset) return partition.leads ? -1 : described.leader
   const isInRack = (node: number) => image.brokers.get(node)?.rack === rack
   if (isInRack(described.leader)) return -1
   let node = -1

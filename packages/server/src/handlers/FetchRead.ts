@@ -123,7 +123,12 @@ const readPartition = (
   // A consumer of a half-restored topic keeps its position and retries. The error waits like an empty response.
   if (partition.settings.importSource !== "")
     return { ...failed(target, undefined, ErrorCode.OFFSET_NOT_AVAILABLE), countedBytes: 0 }
-  const errorCode = rejection(options, target, partition)
+  const errorCode = rejection(target, partition, closest !== undefined)
+  if (!partition.leads && options.hasArchive && target.fetchOffset < partition.localStartOffset) {
+    // A follower can adopt its leader's local start before it learns that the topic is tiered.
+    if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.OFFSET_OUT_OF_RANGE)
+      return toLeader(options, target, partition)
+  }
   if (errorCode !== ErrorCode.NONE) return failed(target, partition, errorCode)
   const preferredReplica = closest !== undefined && partition.leads ? closest(partition, target.fetchOffset) : -1
   if (preferredReplica !== -1) {
@@ -152,6 +157,14 @@ const readPartition = (
     options.runFork(logReadError(partition, `A fetch at offset ${fetchOffset}`, Cause.fail(error)))
     return failed(target, partition, readErrorCode(partition, Cause.fail(error)))
   }
+}
+
+/** Names the leader as the preferred replica, because librdkafka and KafkaJS keep theirs for minutes after an error. */
+const toLeader = ({ closest }: ReadOptions, target: FetchTarget, partition: Partition): PartitionRead => {
+  const preferredReplica = closest?.(partition, target.fetchOffset) ?? -1
+  return preferredReplica === -1
+    ? failed(target, partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    : { ...found(target, partition, undefined, undefined, Number.POSITIVE_INFINITY), preferredReplica }
 }
 
 /** Returns an offset in the local log instead if the rest of the tier has only empty batches. */
@@ -197,15 +210,12 @@ const beyondEnd = (partition: Partition): ErrorCode =>
   partition.leads ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.OFFSET_NOT_AVAILABLE
 
 /** Returns the error that prevents the read, or NONE. */
-const rejection = ({ closest, hasArchive }: ReadOptions, target: FetchTarget, partition: Partition): ErrorCode => {
+const rejection = (target: FetchTarget, partition: Partition, followersServe: boolean): ErrorCode => {
   if (partition.closedWith !== ErrorCode.NONE) return partition.closedWith
   // In Fetch, any negative epoch means "not set". In ListOffsets and OffsetForLeaderEpoch, only -1 does.
   const stale = leaderEpochError(Math.max(-1, target.currentLeaderEpoch), partition.epoch)
   if (stale !== ErrorCode.NONE) return stale
-  if (closest === undefined && !partition.leads) return ErrorCode.NOT_LEADER_OR_FOLLOWER
-  // A follower can adopt its leader's local start before it learns that the topic is tiered.
-  if (!partition.leads && hasArchive && target.fetchOffset < partition.localStartOffset)
-    return ErrorCode.NOT_LEADER_OR_FOLLOWER
+  if (!followersServe && !partition.leads) return ErrorCode.NOT_LEADER_OR_FOLLOWER
   if (target.fetchOffset < partition.logStartOffset) return ErrorCode.OFFSET_OUT_OF_RANGE
   // Treat a last fetched epoch in the future as out of range. Such a record cannot have come from this log, and this
   // log cannot tell where the client's log diverged from it.

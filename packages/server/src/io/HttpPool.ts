@@ -5,6 +5,7 @@
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from "node:http"
 import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Data, Effect, type Scope } from "effect"
+import { countDownloaded } from "./DownloadGarbage.ts"
 import { countGarbage } from "./HeapGarbage.ts"
 
 /** Amazon S3 closes an idle connection after about 20 s. */
@@ -102,6 +103,7 @@ const run = (
       if (bytes > bytesMax) fail("oversized")
       else if (whole === undefined) chunks.push(chunk)
       else whole.set(chunk, bytes - chunk.length)
+      countDownloaded(chunk.length)
       countGarbage(chunk.length)
     })
     response.on("end", () => {
