@@ -36,7 +36,11 @@ const partition = {
     maxTimestamp: (end: number) => Effect.succeed({ offset: end - 1, timestamp: end - 1, leaderEpoch: 5 })
   }
 }
-const partitions = { readable: () => partition, serving: () => partition } as unknown as Partitions["Service"]
+const partitions = {
+  readable: () => partition,
+  serving: () => partition,
+  find: () => partition
+} as unknown as Partitions["Service"]
 
 const lookFrom = (from: Partial<FetchTarget>, epochs = partition.store.epochs) => {
   const target: FetchTarget = {
