@@ -116,6 +116,14 @@ describe("seeds", () => {
     for (const state of ["accept", "release", "reject", "renew", "redelivered", "deadLetter"])
       expect(coverage[`share.${state}`], state).toBeGreaterThan(0)
   })
+  it("a run passes in which a node offloads its topics, and serves them from the archive", () => {
+    const alone = ["voters=1", "observers=0", "topics=1", "tellers=0", "groupMembers=0", "produceEveryMs=40"]
+    const quick = ["delayMs=0.5", "jitterMs=0.1", "fsyncMs=0.5", "fsyncJitterMs=0.1", "tailChance=0", "lossChance=0"]
+    const tiers = ["tiers=true", "toggleEveryMs=0", "losesMajority=false", "restoredNodes=0", "safetyMs=500"]
+    const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, ...ADDED_LATER, ...alone, ...quick, ...tiers] })
+    for (const state of ["offloaded", "cold read", "cold search"])
+      expect(coverage[`tier.${state}`], state).toBeGreaterThan(0)
+  })
   it("a run passes in which a cluster archives to a failing store, and is restored", () => {
     const quick = ["delayMs=0.5", "jitterMs=0.1", "fsyncMs=0.5", "fsyncJitterMs=0.1", "tailChance=0", "lossChance=0"]
     const archive = ["archives=true", "storeFaultEveryMs=100", "faultMs=50", "restoredNodes=1", "tellers=1", "voters=3"]

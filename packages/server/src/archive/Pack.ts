@@ -22,6 +22,8 @@ export class Pack {
   #buffer: Uint8Array
   #length = 0
   #turnBytes = 0
+  /** A range has one extent per pack, so its rest needs the next pack. */
+  #hasRest = false
 
   constructor(name: string, buffer: Uint8Array, fullBytes: number) {
     this.name = name
@@ -30,7 +32,7 @@ export class Pack {
   }
 
   get isFull(): boolean {
-    return this.#length >= this.#fullBytes
+    return this.#length >= this.#fullBytes || this.#hasRest
   }
   /** A large batch replaces the first buffer with a larger one. */
   get buffer(): Uint8Array {
@@ -115,6 +117,7 @@ export class Pack {
       crc32c: crc32c(this.#buffer, position, this.#length),
       ...(aborted.length > 0 && { aborted })
     })
+    this.#hasRest = stored.length > 0
     return { ...range, baseOffset: last.endOffset, stored }
   }
 

@@ -16,6 +16,7 @@ const ALONE = (
 const bySeeds = (name: string, file: string, find: string, replace: string): Mutation =>
   defineMutation(name, RULE, file, find, replace, { sets: ALONE, seedsMax: 20 })
 const inScene = mutationsByScene(RULE)
+const inMerge = inScene("a tier stays readable after a merge of the extent in which it starts")
 const whenOff = inScene("a late offload has no effect once tiered storage is off (Redpanda 14484)")
 const afterElection = inScene("the offsets of a deposed leader do not advance a tier")
 const atNewLeader = inScene("a new leader keeps the log's start, and counts no byte twice (KAFKA-15351, KAFKA-20732)")
@@ -46,7 +47,8 @@ export const TIER_MUTATIONS: ReadonlyArray<Mutation> = [
     "scan.result.maxTimestamp",
     "taken[0]!.maxTimestamp"
   ),
-  inScene("a tier stays readable after a merge of the extent in which it starts")(
+  inMerge("a merge continues in the same pack", archive("Pack"), " || this.#hasRest", ""),
+  inMerge(
     "a merged extent begins with deleted batches",
     archive("Pack"),
     "RecordBatch.endOffset(slices[0]!, 0) <= range.baseOffset",

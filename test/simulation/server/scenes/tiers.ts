@@ -169,13 +169,14 @@ const lostMarker: TierSteps = (scene, tier) => {
 const mergedAfterDeletion: TierSteps = (scene, tier) => {
   tier.create([1])
   tier.archive.sync()
-  tier.write(3)
-  tier.untilLocalStart(3)
-  tier.deleteBelow(1)
+  // The merged extents fill a pack only with the deleted batches.
+  tier.write(11)
+  tier.untilLocalStart(11)
+  tier.deleteBelow(10)
   tier.writeExtents(8)
   const [first] = tier.archive.newest!.logs.get(`${tier.log.written.topicId}/0`)!.extents
-  scene.must("the first extent is merged", first!.endOffset > 3)
-  tier.readFrom(1)
+  scene.must("the first extent is merged", first!.baseOffset === 10)
+  tier.readFrom(10)
 }
 
 export const TIER_SCENES: ReadonlyArray<Play> = [
