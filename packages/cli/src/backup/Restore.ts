@@ -8,6 +8,7 @@ import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { describeGroup } from "@chronik-effect/client/GroupAdmin.ts"
 import { type GroupRef, resolveGroup, storedOffsets, storeOffsets } from "@chronik-effect/client/GroupPositions.ts"
+import { isChronik } from "@chronik-effect/client/jobs/TopicSetup.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -103,7 +104,8 @@ const writeTopic = Effect.fnUntraced(function* (
   else yield* beginRestore(client, topic, plan.configs)
   const { topicId } = yield* client.atAny(() => client.placement(topic, true))
   const messageBytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
-  const pace = hasTier(plan.configs) ? makePace(client, { topic, topicId }, (text) => progress.warn(text)) : UNPACED
+  const isPaced = hasTier(plan.configs) && (yield* isChronik(client))
+  const pace = isPaced ? makePace(client, { topic, topicId }, (text) => progress.warn(text)) : UNPACED
   yield* Effect.forEach(
     plan.partitions,
     (saved, partition) =>

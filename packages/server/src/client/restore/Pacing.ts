@@ -18,7 +18,7 @@ export type Pace = (bytes: number) => Effect.Effect<void, ClientError>
 
 export const UNPACED: Pace = () => Effect.void
 
-/** The backlog is that of the target's topic and of all importing topics. Apache Kafka never reports one. */
+/** The backlog is that of the target's topic and of all importing topics. Apache Kafka would not respond. */
 export const makePace = (
   client: KafkaClient,
   { topic: name, topicId }: Omit<ProduceTarget, "partition">,
