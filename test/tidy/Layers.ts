@@ -192,6 +192,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
     "packages/server/src/coordinator/TransactionVerification.ts",
     "the delay before a request to a remote coordinator is retried"
   ],
+  ["packages/server/src/share/PartitionLog.ts", "the delay before a failed read from the archive is reported"],
   ["packages/server/src/share/StateCalls.ts", "the delay before a write to the coordinator is retried"],
   ["packages/server/src/handlers/ShareHandler.ts", "the delay of SHARE_SESSION_LIMIT_REACHED"],
   ["packages/server/src/cluster/DamagedStart.ts", "the delay before the request to the cluster is retried"],

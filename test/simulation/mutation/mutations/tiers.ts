@@ -22,7 +22,7 @@ const afterElection = inScene("the offsets of a deposed leader do not advance a 
 const atNewLeader = inScene("a new leader keeps the log's start, and counts no byte twice (KAFKA-15351, KAFKA-20732)")
 
 export const TIER_MUTATIONS: ReadonlyArray<Mutation> = [
-  bySeeds("a leader deletes local records beyond its tier", archive("Participant"), "?? 0, tier.endOffset)", "?? 0)"),
+  bySeeds("a leader deletes local records beyond its tier", archive("Participant"), "(due, tier.endOffset)", "(due)"),
   bySeeds(
     "DeleteRecords leaves the records in the tier",
     "server/src/replication/TierStart.ts",
