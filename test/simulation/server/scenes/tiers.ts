@@ -170,7 +170,9 @@ const mergedAfterDeletion: TierSteps = (scene, tier) => {
   tier.create([1])
   tier.archive.sync()
   // The merged extents fill a pack only with the deleted batches.
+  tier.archive.store.faults.add(() => "down")
   tier.write(11)
+  tier.archive.store.release()
   tier.untilLocalStart(11)
   tier.deleteBelow(10)
   tier.writeExtents(8)
