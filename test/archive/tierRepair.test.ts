@@ -1,5 +1,6 @@
 /** The archive has the only copy of a tier, so no repair may replace it or drop it. */
 
+import { gunzipSync, gzipSync } from "node:zlib"
 import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
@@ -184,6 +185,17 @@ describe("the journal of a tier", () => {
     await site.node.sync()
     site.lose("/spare/")
     expect([await site.read(), (await archived(site.store, site.topic)).length]).toEqual(["0a 1b 2c 3d", 4])
+  })
+
+  test("may have begun in format 1", async () => {
+    await using site = await setUp("")
+    const { objects } = site.store
+    await site.restart(() => {
+      for (const [key, bytes] of objects)
+        objects.set(key, gzipSync(String(gunzipSync(bytes)).replace(/"format":\d+/, '"format":1')))
+    })
+    await site.add("a")
+    expect([await archived(site.store, site.topic), site.keys("timelines").length]).toEqual([["0 a"], 1])
   })
 
   test("is written again from memory", async () => {

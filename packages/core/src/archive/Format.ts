@@ -4,7 +4,7 @@ import { ClusterState } from "./ClusterState.ts"
 
 const { Array: List, Boolean: Flag, Int, optionalKey, String: Text, Struct } = Schema
 
-export const ARCHIVE_FORMAT = 1
+export const ARCHIVE_FORMAT = 2
 
 /** The history of one cluster. A restored cluster starts its own, so it never changes the one that it came from. */
 export const Timeline = Struct({

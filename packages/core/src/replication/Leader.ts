@@ -66,7 +66,7 @@ export class Leader<D> {
     this.#context = context
     this.epoch = epoch
     this.#assignment = assignment
-    const restarts = tierEnd !== undefined && lacksTierEnd(log.watermarks, log.markers, tierEnd)
+    const restarts = tierEnd !== undefined && lacksTierEnd(log.watermarks, log.markers, tierEnd, assignment.unclean)
     const before = restarts ? { epoch, offset: tierEnd.offset } : log.end
     this.epochStartOffset = epoch === 0 ? 0 : before.offset
     if (log.promised < epoch) log.promise(epoch, false)

@@ -13,5 +13,18 @@ it.each([
   ["has evicted the tier's epoch", 0, 9, EVICTED, 1, false]
 ])("rule 42 decides on a log that %s", (_, logStartOffset, logEndOffset, pairs, epoch, expected) => {
   const epochs = LeaderEpochs.fromPairs(pairs)
-  expect(lacksTierEnd({ logStartOffset, logEndOffset }, epochs, { epoch, offset: 5 })).toBe(expected)
+  expect(lacksTierEnd({ logStartOffset, logEndOffset }, epochs, { epoch, offset: 5 }, true)).toBe(expected)
+})
+
+it("rule 42 trusts only the latest epoch after a clean election", () => {
+  const lacks = (pairs: ReadonlyArray<number>) =>
+    lacksTierEnd({ logStartOffset: 0, logEndOffset: 9 }, LeaderEpochs.fromPairs(pairs), { epoch: 2, offset: 5 }, false)
+  expect(
+    [
+      [0, 0, 1, 7],
+      [3, 0],
+      [0, 0, 3, 7],
+      [3, 7]
+    ].map(lacks)
+  ).toEqual([true, true, false, false])
 })

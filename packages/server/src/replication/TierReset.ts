@@ -13,7 +13,7 @@ export const warnOfTierReset = ({ context, identity }: PartitionStore, offset: n
 /** Call this on a standalone node, before the partition serves. */
 export const continueTier = ({ store, config, watermarks }: PartitionState): void => {
   const end = tierEndOf(config.tier)
-  if (end === undefined || !lacksTierEnd(store, store.epochs, end)) return
+  if (end === undefined || !lacksTierEnd(store, store.epochs, end, false)) return
   warnOfTierReset(store, end.offset)
   store.reset(end.offset, config.leaderEpoch, true, undefined)
   watermarks.reset(end.offset, true)

@@ -86,7 +86,7 @@ it("explains a location without a usable archive", () => {
   expect(choose(store.timeline("a", "10+"))).toContain("no restore point yet")
   const name = formatEntryName({ sequence: 2, timeMs: 20, kind: "point", writer: "1", id: "20", parent: "10" })
   for (const key of [keyOf("a".repeat(16), "journal", name), TIMELINES + "b".repeat(16)]) {
-    Effect.runSync(putDocument(store, key, { format: 2 }))
-    expect(choose(store)).toMatch(/has format 2.*Use a newer release\.$/)
+    Effect.runSync(putDocument(store, key, { format: 3 }))
+    expect(choose(store)).toMatch(/has format 3.*Use a newer release\.$/)
   }
 })
