@@ -183,6 +183,8 @@ export const LONG_FILES: ReadonlyMap<string, string> = new Map([])
  * the deadline heap.
  */
 export const SLEEPERS: ReadonlyMap<string, string> = new Map([
+  [`${SERVER}/archive/Backlog.ts`, "pauses after a failed round"],
+  [`${SERVER}/client/restore/Pacing.ts`, "a client that asks the nodes again while they have a backlog"],
   ["packages/server/src/actor/Deadlines.ts", "the shared timer for all requests"],
   ["packages/server/src/testing/ClockJobs.ts", "no event says that a worker has stopped making progress"],
   ["packages/server/src/testing/ClockAdvance.ts", "a leap must be in the past before anything gets a timestamp"],

@@ -35,7 +35,7 @@ const OPTIONS = {
   atMs: undefined,
   timeline: undefined
 }
-const WAITS = /^The restore has to wait: \d MB must move to the archive first.*\(forbidden\)/
+const WAITS = /^The restore has to wait: \d MB must move to the archive first.*\(rejected\)/
 
 const sourceArchive = async (timestamp = OLD_MS) => {
   const store = new MemoryStore()
@@ -74,7 +74,7 @@ const warningsOf = ({ cluster }: Scene) => cluster.nodes.flatMap(({ warnings }) 
 const logOf = (scene: Scene, topic = "t") => scene.partition(scene.leaderOf(topic), topic)!
 
 const noPacks: StoreFault = ({ operation, key }, perform) =>
-  operation === "put" && key.includes("packs/") ? storeFailure("forbidden") : perform
+  operation === "put" && key.includes("packs/") ? storeFailure("rejected") : perform
 
 const expectRecords = (scene: Scene, topic = "t", start = START) => {
   expect(logOf(scene, topic).logStartOffset).toBe(start)
