@@ -58,7 +58,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a fiber crashes and is restarted, and no client notices",
     "supervision",
     "storage/cleaning/Retention.ts",
-    "  if (!hasLimits(store)) return false\n",
+    "  if (!hasLimits(store) || store.identity.settings().isTiered) return false\n",
     '  if (store.logEndOffset > 20) throw new Error("planted")\n'
   ),
   mutation(
