@@ -135,8 +135,6 @@ const matchesSearch = ({ record, parts }: Found, search: string): boolean => {
   )
 }
 
-/** The timestamp that means the first offset on the leader's disk. */
-const EARLIEST_LOCAL = -4
 /** A round waits half a second for the archive. */
 const TIER_ROUNDS_MAX = 60
 
@@ -179,7 +177,7 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
         let isOver = isIdle
         for (const partition of isIdle ? open : []) {
           const offset = reader.positions.get(partition)!
-          if (offset >= (yield* Admin.listOffset(client, topic, partition, EARLIEST_LOCAL))) continue
+          if (offset >= (yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST_LOCAL))) continue
           if (idleRounds >= TIER_ROUNDS_MAX) return yield* noRecordsError(topic, partition, offset)
           isOver = false
         }

@@ -1,8 +1,7 @@
 /** Tells a restore when to wait, so that it cannot fill the disk faster than the archiver offloads it. */
 import { Effect, type Scope } from "effect"
-import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import { offloadOffsetOf } from "../storage/cleaning/Retention.ts"
+import { backlogBytesOf } from "../storage/cleaning/Retention.ts"
 import type { ArchiveService } from "./Archive.ts"
 import { isServing } from "./LedLog.ts"
 import { Tuning } from "./Tuning.ts"
@@ -10,14 +9,6 @@ import { Tuning } from "./Tuning.ts"
 /** A round starts at half of this backlog, so that it overlaps with the restore. */
 const BACKLOG_PACKS_MAX = 8
 const RETRY_MS = 2_000
-
-/** Returns the size of the segments that the local retention lets go, but that the tier does not have yet. */
-const backlogOf = (log: Partition): number => {
-  const [from, to] = [log.tier?.endOffset ?? 0, offloadOffsetOf(log.store)]
-  let sum = 0
-  for (const { endOffset, bytes } of log.store.rolls.segments()) if (endOffset > from && endOffset <= to) sum += bytes
-  return sum
-}
 
 export const makeBacklog = Effect.fnUntraced(function* (
   round: Effect.Effect<unknown, string>
@@ -35,7 +26,10 @@ export const makeBacklog = Effect.fnUntraced(function* (
     const logs = [...partitions.all()].filter(
       (log) => log.settings.isTiered && (log.topic === topic || log.settings.importSource !== "")
     )
-    const bytes = logs.reduce((sum, log) => sum + (isServing(log, log.leaderEpoch) ? backlogOf(log) : 0), 0)
+    const bytes = logs.reduce(
+      (sum, log) => sum + (isServing(log, log.leaderEpoch) ? backlogBytesOf(log.store, log.tier?.endOffset) : 0),
+      0
+    )
     if (bytes < bytesMax / 2) problem = ""
     else if (!isRunning) {
       isRunning = true

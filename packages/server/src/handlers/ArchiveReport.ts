@@ -6,17 +6,13 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import { offloadOffsetOf } from "../storage/cleaning/Retention.ts"
+import { backlogBytesOf } from "../storage/cleaning/Retention.ts"
 
 /** A consumer that is stuck retries much more often than this. */
 const RECENT_MS = 60_000
 
-const backlogOf = ({ leads, settings, store, localStartOffset }: Partition): number => {
-  if (!leads || !settings.isTiered) return 0
-  const end = offloadOffsetOf(store)
-  const due = store.rolls.segments().filter(({ endOffset }) => endOffset > localStartOffset && endOffset <= end)
-  return due.reduce((sum, { bytes }) => sum + bytes, 0)
-}
+const backlogOf = ({ leads, settings, store, tier }: Partition): number =>
+  leads && settings.isTiered ? backlogBytesOf(store, tier?.endOffset) : 0
 
 export const makeArchiveReport: Effect.Effect<
   () => ReadonlyArray<HealthItem>,

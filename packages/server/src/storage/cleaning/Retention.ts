@@ -161,6 +161,13 @@ export const offloadOffsetOf = (store: PartitionStore): number => {
   return planRetention(segments, store.logStartOffset, endOffset, limits, ageClockMillis(store.context))
 }
 
+/** Returns the size of the segments that the local retention lets go, but that the tier does not have yet. */
+export const backlogBytesOf = (store: PartitionStore, tierEnd: number = store.logStartOffset): number => {
+  const end = offloadOffsetOf(store)
+  const due = store.rolls.segments().filter(({ endOffset }) => endOffset > tierEnd && endOffset <= end)
+  return due.reduce((sum, { bytes }) => sum + bytes, 0)
+}
+
 /** A file that compaction has reduced to a filler has no age of its own, and expires with the segment after it. */
 const retentionSegments = (store: PartitionStore, changedMillis?: number): ReadonlyArray<RetentionSegment> => {
   const segments: Array<RetentionSegment> = []
