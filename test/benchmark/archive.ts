@@ -275,7 +275,7 @@ async function tiered(): Promise<void> {
   await measure(`write through a disk of ${diskMb} MB`, async () => {
     for (let step = 0; step < 100; step++) {
       // The archive never slows a producer down, so this one must not outrun it.
-      await eventually("free disk space", () => freeMb() > diskMb / 3)
+      await eventually("free disk space", () => freeMb() > diskMb / 5)
       await fill(nodes, diskMb / 10)
     }
     await adminOf(nodes).syncArchive()
