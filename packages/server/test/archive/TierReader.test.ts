@@ -116,12 +116,13 @@ test.each([
   run(function* () {
     const { store, reader, logs } = yield* setUp(layout, consumers * each)
     let [running, most] = [0, 0]
-    store.fault = Effect.fnUntraced(function* (_, perform) {
-      most = Math.max(most, ++running)
-      for (let turn = 0; turn < 5; turn++) yield* Effect.yieldNow
-      running--
-      return yield* perform
-    })
+    store.fault = (_, perform) =>
+      Effect.gen(function* () {
+        most = Math.max(most, ++running)
+        for (let turn = 0; turn < 5; turn++) yield* Effect.yieldNow
+        running--
+        return yield* perform
+      })
     const all = Array.from({ length: consumers }, (_, i) =>
       consume(reader, logs.slice(i * each, (i + 1) * each), maxBytes)
     )
