@@ -113,7 +113,7 @@ export const readWarm = (
       while (!scan.isDone) scan.readNow()
       if (scan.isFull || read.nextOffset < file.endOffset) return read
     }
-    if (read.nextOffset < endOffset) readWal(log, read, endOffset, maxBytes, minOneBatch)
+    if (read.nextOffset < endOffset) readWal(log, read, endOffset, maxBytes, minOneBatch, verifiesAll)
     return read
   } catch (error) {
     for (const lease of read.leases) lease.release()
@@ -334,7 +334,14 @@ class FileScan {
   }
 }
 
-const readWal = (log: LogView, read: Draft, endOffset: number, maxBytes: number, minOneBatch: boolean): void => {
+const readWal = (
+  log: LogView,
+  read: Draft,
+  endOffset: number,
+  maxBytes: number,
+  minOneBatch: boolean,
+  verifiesAll: boolean
+): void => {
   const { context, manifest } = log
   const { index } = manifest
   const { wal } = context
@@ -354,7 +361,7 @@ const readWal = (log: LogView, read: Draft, endOffset: number, maxBytes: number,
       i = readRun(log, read, i, endOffset, maxBytes)
       continue
     }
-    if (context.verifiesRecent) checkWalBatch(log, i, view, 0)
+    if (verifiesAll || context.verifiesRecent) checkWalBatch(log, i, view, 0)
     const pinned = chunk !== undefined && wal.chunkAt(address) === chunk
     const lease = pinned ? undefined : wal.lease(address)
     if (pinned || lease !== undefined) {
