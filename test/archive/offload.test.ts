@@ -1,37 +1,28 @@
 /** When a tiered log's records leave the disk and the archive. The names cite the reports of other brokers' faults. */
+
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { type ArchiveCall, Nodes } from "@chronik-effect/server/archive/Nodes.ts"
 import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { deleteFromTier } from "@chronik-effect/server/replication/TierStart.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect } from "effect"
-import { describe, expect, test } from "vitest"
-import { createTopic } from "../badinput/Requests.ts"
+import { describe, expect, test, vi } from "vitest"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { archived, keysIn, pointOf, startNode } from "./ArchivingNode.ts"
-import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+import { storeFailure } from "./stores/MemoryStore.ts"
+import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise
 const HOUR_MS = 3_600_000
-/** One such record fills a segment. */
-const LARGE = 600_000
-const TIERED = {
-  "remote.storage.enable": "true",
-  "local.retention.bytes": "0",
-  "retention.ms": "-1",
-  "segment.bytes": "1048576"
-}
 
 const setUp = async (configs = {}) => {
-  const store = new MemoryStore()
-  const node = await startNode(store)
-  const topic = await createTopic(node.peer, "orders", { ...TIERED, ...configs })
-  await node.sync()
-  const log = Context.get(node.services, Partitions).find("orders", 0)!
+  const node = await startTieredNode(configs)
+  const { store, topic, log } = node
   return {
     ...node,
-    store,
-    topic,
-    log,
     starts: () => ({ log: log.logStartOffset, local: log.localStartOffset }),
     round: () => run(node.archive.trySync()),
     retain: () => run(Context.get(node.services, Retention).round),
@@ -96,6 +87,22 @@ describe("offloading", () => {
     expect(await node.read()).toEqual(["0 a", "1 b", "2 c", "3 d", "4 e"])
   })
 
+  test.each(["a file", "memory"])("never accepts a recent batch that is damaged in %s", async (place) => {
+    await using node = await setUp()
+    const { store } = node.log
+    if (place === "a file") {
+      await node.fill("a")
+      node.disk.files.get(store.segments.find(0).logPath)!.clear(100, 1)
+    } else {
+      await node.write(node.topic, "a")
+      const { index } = store.manifest
+      store.context.wal.view(index.address(0), index.length(0))!.fill(0, -2)
+    }
+    await node.round()
+    expect([node.log.tier, keysIn(node.store, "packs")]).toEqual([undefined, []])
+    expect(store.failure?.reason).toMatch(/invalid checksum|damaged in the WAL/)
+  })
+
   test("waits for an open transaction in the same extent", async () => {
     await using node = await setUp()
     const client = new TransactionClient(node.peer, "teller", 2)
@@ -149,6 +156,18 @@ describe("a tiered log's start", () => {
     expect(await node.extents()).toEqual([])
   })
 
+  test("passes no record of unknown age", async () => {
+    await using node = await setUp({ "retention.ms": String(HOUR_MS) })
+    await node.write(node.topic, "a", { timestamp: -1 }).then(node.sync)
+    await node.retain()
+    expect(node.starts(), "without a timestamp").toEqual({ log: 0, local: 1 })
+    await node.stop()
+    node.store.fault = () => storeFailure("unavailable")
+    await using again = await startNode(node.store, {}, node.disk)
+    await run(Context.get(again.services, Retention).round)
+    expect(Context.get(again.services, Partitions).find("orders", 0)!.logStartOffset, "without the catalog").toBe(0)
+  })
+
   test("obeys retention.bytes while the store is down", async () => {
     await using node = await setUp({ "retention.bytes": String(2 * LARGE) })
     await node.fill("a").then(node.round)
@@ -176,6 +195,24 @@ describe("a tiered log's start", () => {
     expect((await node.deleteBelow(node.topic, 2)).topics[0]!.partitions[0]!.lowWatermark).toBe(2)
     await node.sync()
     expect(await node.read()).toEqual(["2 c"])
+  })
+
+  test("is not moved by a leader's report, or by a deletion in another leader epoch", async () => {
+    await using node = await setUp()
+    for (const value of "ab") await node.write(node.topic, value)
+    await node.sync()
+    const metadata = Context.get(node.services, MetadataStore)
+    const cutAfterReport = async (startOffset: number, endOffset: number) => {
+      const report = { ...node.topic, ...metadata.image().topic("orders")!.partitions[0]!, startOffset, endOffset }
+      const nodes = new Nodes("round", metadata, (() => Effect.succeed([report])) as ArchiveCall)
+      await run(Effect.gen(() => nodes.poll(report.leader)))
+      return (await run(Effect.gen(() => nodes.cut()))).logs
+    }
+    expect(await cutAfterReport(2, 2)).toMatchObject([{ startOffset: 0, tierEnd: 2 }])
+    expect(await cutAfterReport(0, 1)).toEqual([])
+    using _epoch = vi.spyOn(node.log, "epoch", "get").mockReturnValue(7)
+    const { errorCode } = await run(Effect.flip(deleteFromTier(metadata, node.log, 1, HOUR_MS)))
+    expect([errorCode, node.starts().log]).toEqual([ErrorCode.NOT_LEADER_OR_FOLLOWER, 0])
   })
 
   test("becomes the local start when tiered storage is turned off, and stays there", async () => {

@@ -4,34 +4,30 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { makeTierReader } from "@chronik-effect/server/archive/tier/TierReader.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect, Latch } from "effect"
 import { expect, test, vi } from "vitest"
 import { batchesIn, createTopic, type FetchOptions, fetchOne, fetchRequest } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { eventually } from "../support/Until.ts"
-import { keysIn, startNode } from "./ArchivingNode.ts"
-import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+import { keysIn } from "./ArchivingNode.ts"
+import { storeFailure } from "./stores/MemoryStore.ts"
+import { startTieredNode, TIERED } from "./TieredNode.ts"
 
-const TIERED = { "remote.storage.enable": "true", "local.retention.bytes": "0", "retention.ms": "-1" }
 /** A fetch that is not woken fails its test. */
 const FOREVER = { maxWaitMs: 3_600_000 }
 
 const offsetsIn = (response: FetchedRecords) => batchesIn(response).map((one) => RecordBatch.baseOffset(one, 0))
 
 const setUp = async () => {
-  const store = new MemoryStore()
-  const node = await startNode(store)
-  const topic = await createTopic(node.peer, "orders", { ...TIERED, "segment.bytes": "1048576" })
-  await node.sync()
-  const log = Context.get(node.services, Partitions).find("orders", 0)!
+  const node = await startTieredNode()
+  const { topic, log } = node
   const offload = async (values: string) => {
     for (const value of values) await node.write(topic, value)
     await node.sync()
     expect(log.localStartOffset).toBe(log.highWatermark)
   }
   const fetch = (options: FetchOptions = {}) => fetchOne(node.peer, topic, { ...FOREVER, ...options })
-  return { ...node, store, topic, log, offload, fetch }
+  return { ...node, offload, fetch }
 }
 
 test("a fetch obeys its limits, and needs one request beside the archiver", async () => {
@@ -43,6 +39,25 @@ test("a fetch obeys its limits, and needs one request beside the archiver", asyn
   expect(offsetsIn(first)).toEqual([0])
   expect(first).toMatchObject({ logStartOffset: 0, highWatermark: 3 })
   expect(node.store.requests).toHaveLength(1)
+})
+
+test("a fetch joins each log's extents from shared packs, and skips no batch that does not fit", async () => {
+  await using node = await setUp()
+  const other = await createTopic(node.peer, "other", TIERED)
+  for (const value of "abc") {
+    await node.write(node.topic, value.padEnd(200_000))
+    await node.write(other, value)
+    await node.offload("")
+  }
+  await node.write(node.topic, "local")
+  const fetchBoth = async (options: FetchOptions) => {
+    const { responses } = await node.peer.call(FetchApi, 16, fetchRequest([other, node.topic], options))
+    return responses.map(({ partitions }) => offsetsIn(partitions[0]!).join())
+  }
+  for (const topic of [node.topic, other])
+    for (const offset of [0, 1, 2]) await fetchOne(node.peer, topic, { ...FOREVER, offset })
+  expect(await fetchBoth({})).toEqual(["0,1,2", "0,1,2"])
+  expect(await fetchBoth({ partitionMaxBytes: 1_000 })).toEqual(["0,1,2", ""])
 })
 
 test("a hanging store delays no local partition, and one fetch serves many archived ones (KAFKA-14915)", async () => {

@@ -19,22 +19,12 @@ import { createTopic, deleteTopic } from "../badinput/Requests.ts"
 import { fetchAll } from "../durability/SalvageWorld.ts"
 import { archived, keysIn, newDisk, startNode } from "./ArchivingNode.ts"
 import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise
-const TIERED = {
-  "remote.storage.enable": "true",
-  "local.retention.bytes": "0",
-  "retention.ms": "-1",
-  "segment.bytes": "1048576"
-}
-/** One such record fills a segment file. */
-const LARGE = 600_000
 
 const setUp = async (values = "ab", configs = {}, broker = {}) => {
-  const [store, disk] = [new MemoryStore(), newDisk()]
-  const node = await startNode(store, broker, disk)
-  const topic = await createTopic(node.peer, "orders", { ...TIERED, ...configs })
-  await node.sync()
+  const { store, disk, topic, log: _log, ...node } = await startTieredNode(configs, broker)
   const site = {
     store,
     disk,

@@ -12,7 +12,6 @@ import { lagTimeMetrics } from "@chronik-effect/server/admin/metrics/LagTimeMetr
 import { recordHandlers, streamLimit } from "@chronik-effect/server/admin/RecordHandlers.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { MetricPage } from "@chronik-effect/server/observe/MetricPage.ts"
-import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { TieredLogs } from "@chronik-effect/server/replication/TieredLogs.ts"
 import { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import { Context, Effect, Latch, Stream } from "effect"
@@ -21,10 +20,10 @@ import type { Peer } from "../badinput/Peer.ts"
 import { createTopic, latestOffset, NOW, produce, type Topic, utf8 } from "../badinput/Requests.ts"
 import { committedValues, TransactionClient } from "../badinput/TransactionClient.ts"
 import { configureGroup, connect, memberAt, subscribe } from "../share/ShareMember.ts"
-import { newDisk, startNode } from "./ArchivingNode.ts"
-import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+import { startNode } from "./ArchivingNode.ts"
+import { storeFailure } from "./stores/MemoryStore.ts"
+import { startTieredNode } from "./TieredNode.ts"
 
-const TIERED = { "remote.storage.enable": "true", "local.retention.bytes": "0", "retention.ms": "-1" }
 const LARGEST = -3
 const UNAVAILABLE = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, offset: -1 }
 
@@ -34,16 +33,10 @@ const list = async (peer: Peer, { name }: Topic, timestamp: number, options = {}
 }
 
 const setUp = async (configs = {}, partitions = 1) => {
-  const [store, disk] = [new MemoryStore(), newDisk()]
-  const node = await startNode(store, { "offsets.topic.num.partitions": "1" }, disk)
-  const topic = await createTopic(node.peer, "orders", { ...TIERED, ...configs }, partitions)
-  const log = Context.get(node.services, Partitions).find("orders", 0)!
+  const node = await startTieredNode(configs, { "offsets.topic.num.partitions": "1" }, partitions)
+  const { store, topic, log } = node
   return {
     ...node,
-    store,
-    disk,
-    topic,
-    log,
     port: Context.get(node.services, KafkaListener).port,
     tiers: Context.get(node.services, TieredLogs),
     /** Writes one record per timestamp to each partition, and moves all records to the tier. */

@@ -4,6 +4,7 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
@@ -13,6 +14,7 @@ import { readPartition } from "../src/Fetch.ts"
 import { type Connect, connectSocket } from "../src/io/NetClient.ts"
 import { type KafkaClient, makeKafkaClient, parseBootstrap } from "../src/KafkaClient.ts"
 import { makeProducer } from "../src/Produce.ts"
+import { TopicReader } from "../src/TopicReader.ts"
 import { type Asked, startFakeBroker } from "./FakeBroker.ts"
 
 const APIS = [ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, InitProducerIdApi]
@@ -187,5 +189,23 @@ describe("parseBootstrap", () => {
     ["http://a:1", undefined]
   ])("%s", (text, addresses) => {
     expect(parseBootstrap(text)).toEqual(addresses)
+  })
+})
+
+describe("TopicReader", () => {
+  it("returns the records of one partition before it reports the error of another", async () => {
+    const batches = [buildBatch([{ value: null }])]
+    await using broker = await startFakeBroker(OFFERED, ({ apiKey, reply }) => {
+      const led = [0, 1].map((partitionIndex) => ({ partitionIndex, leaderId: 1 }))
+      if (apiKey === MetadataApi.key)
+        return reply({ ...topicOn(broker.port), topics: [{ name: "t", partitions: led }] })
+      const failed = { partitionIndex: 1, errorCode: ErrorCode.INVALID_REQUEST }
+      reply({ responses: [{ partitions: [{ partitionIndex: 0, records: batches.pop() ?? null }, failed] }] })
+    })
+    const rounds = await run(broker.port, (client) => {
+      const round = new TopicReader(client, "t", new Map([0, 0].entries())).round([0, 1])
+      return Effect.all([round, Effect.flip(round)])
+    })
+    expect(rounds).toMatchObject([[{ partition: 0, offset: 0 }], { code: ErrorCode.INVALID_REQUEST }])
   })
 })

@@ -2,6 +2,7 @@ import { expect, test } from "vitest"
 import { Catalog, endOffsetOf } from "../../src/archive/Catalog.ts"
 import { Draft } from "../../src/archive/Draft.ts"
 import type { Extent } from "../../src/archive/Format.ts"
+import { planMerges, tierJoins } from "../../src/archive/MergePlan.ts"
 import { packName } from "../../src/archive/Names.ts"
 
 const LOG = { topicId: "table", partition: 0 }
@@ -18,9 +19,9 @@ const setUp = (sizes: ReadonlyArray<number>) => {
   const extents = sizes.map((bytes, i) => extent(10 * i, 10 * i + 10, bytes))
   catalog.apply({ name: "", packsFrom: 1, logs: [{ ...LOG, startOffset: 0, source: "old", extents }] })
   const draft = new Draft(catalog)
-  const begin = (startOffset: number, endOffset: number, source: string) => {
+  const begin = (startOffset: number, endOffset: number, source: string, tier = {}) => {
     const leader = { leader: 1, leaderEpoch: 1, epoch: 0, isImporting: false, compacted: { source, bytes: MB } }
-    draft.begin([{ ...LOG, ...leader, startOffset, endOffset }], new Set([LOG.topicId]), new Set())
+    draft.begin([{ ...LOG, ...leader, ...tier, startOffset, endOffset }], new Set([LOG.topicId]), new Set())
   }
   const commit = () => {
     catalog.apply({ name: "", ...draft.entry(2) })
@@ -77,4 +78,24 @@ test.each([
   const tasks = draft.optionalTasks()
   expect(tasks.length).toBe(length * count)
   expect(tasks.every(({ range }) => range.previous?.epoch === range.baseOffset - 1)).toBe(true)
+})
+
+test.each([
+  [undefined, -1, ["0-10"]],
+  [4, -1, ["4-10", "0-4"]],
+  [undefined, 48, ["6-10", "0-6"]]
+])("with the tier's end at %s and a retention of %i ms, the merges are %j", (tierEnd, retentionMs, expected) => {
+  const extents = Array.from({ length: 10 }, (_, i) => ({ ...extent(i, i + 1, 100), maxTimestamp: i }))
+  const merges = planMerges(extents, new Set(), tierJoins(tierEnd, retentionMs))
+  expect(merges.map(({ baseOffset, endOffset }) => `${baseOffset}-${endOffset}`)).toEqual(expected)
+})
+
+test.each([
+  [10, [10]],
+  [15, [10, 15]]
+])("a log that has shrunk to offset %i keeps its tier, and no other old extent", (endOffset, expected) => {
+  const { draft, begin, commit } = setUp([100, 100, 100])
+  begin(0, endOffset, "old", { tierEnd: 10 })
+  for (const task of draft.requiredTasks()) draft.accept(task, { extents: [extent(10, endOffset, 50)] })
+  expect(commit().extents.map((one) => one.endOffset)).toEqual(expected)
 })

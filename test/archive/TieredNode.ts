@@ -1,0 +1,23 @@
+/** An archiving node with the tiered topic `orders`. By default, each round offloads all of its records. */
+import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { Context } from "effect"
+import { createTopic } from "../badinput/Requests.ts"
+import { newDisk, startNode } from "./ArchivingNode.ts"
+import { MemoryStore } from "./stores/MemoryStore.ts"
+
+export const TIERED = {
+  "remote.storage.enable": "true",
+  "local.retention.bytes": "0",
+  "retention.ms": "-1",
+  "segment.bytes": "1048576"
+}
+/** One such record fills a segment. */
+export const LARGE = 600_000
+
+export const startTieredNode = async (configs = {}, broker = {}, partitions = 1) => {
+  const [store, disk] = [new MemoryStore(), newDisk()]
+  const node = await startNode(store, broker, disk)
+  const topic = await createTopic(node.peer, "orders", { ...TIERED, ...configs }, partitions)
+  await node.sync()
+  return { ...node, store, disk, topic, log: Context.get(node.services, Partitions).find("orders", 0)! }
+}
