@@ -93,7 +93,7 @@ export class TierWatch {
       const name = nameOf(written)
       const log = this.logs.get(name) ?? new TierModel(written, this.records.deletions(name))
       this.logs.set(name, log)
-      if (unclean && leaderEpoch > log.leaderEpoch && log.pinned) this.cluster.kernel.cover("tier.unclean")
+      if (unclean && !log.isUnclean && log.pinned) this.cluster.kernel.cover("tier.unclean")
       log.leaderEpoch = leaderEpoch
       log.isUnclean ||= unclean
       log.wasOff ||= isOff
