@@ -7,7 +7,8 @@ import type { PartitionState } from "./PartitionState.ts"
 export const warnOfTierReset = ({ context, identity }: PartitionStore, offset: number): void =>
   context.warn(
     `The log of ${identity.topic}-${identity.partition} has lost records, and continues at offset ${offset}. Tiered ` +
-      "storage serves the records below it. Earlier restore points may have later ones."
+      "storage serves the records below it. Earlier restore points may have later ones. A transaction that was " +
+      "open at that offset has lost its outcome."
   )
 
 /** Call this on a standalone node, before the partition serves. */
