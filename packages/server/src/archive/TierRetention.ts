@@ -16,8 +16,8 @@ const CATALOG_WAIT_MS = 10_000
 /** A segment without bytes would never count as too much, and more bytes could make the one before it go too early. */
 const UNKNOWN_BYTES = 1
 
-/** Records without timestamps are as old as this node's first look at them. */
-const firstSeen = new WeakMap<Extent, number>()
+/** Records without timestamps are as old as this node's first look at them. The keys are their extents' ends. */
+const firstSeen = new WeakMap<Partition["store"], Map<number, number>>()
 
 /** Returns what precedes the local segments. No byte counts twice, although their first one may overlap an extent. */
 const archivedSegments = (
@@ -26,12 +26,20 @@ const archivedSegments = (
 ): ReadonlyArray<RetentionSegment> => {
   const end = Math.min(store.rolls.segments()[0]?.baseOffset ?? localStartOffset, localStartOffset)
   const segments: Array<RetentionSegment> = []
+  const seen = firstSeen.get(store) ?? new Map<number, number>()
+  firstSeen.set(store, seen)
+  const ends = new Set(seen.size > 0 ? extents.map(({ endOffset }) => endOffset) : [])
+  if (ends.size > 0) for (const offset of seen.keys()) if (!ends.has(offset)) seen.delete(offset)
   let baseOffset = logStartOffset
   for (const extent of extents) {
     const endOffset = Math.min(extent.endOffset, end)
     if (endOffset <= baseOffset) continue
-    if (extent.maxTimestamp < 0 && !firstSeen.has(extent)) firstSeen.set(extent, store.context.nowMillis())
-    const maxTimestamp = onAgeClock(store, endOffset - 1, firstSeen.get(extent) ?? extent.maxTimestamp)
+    if (extent.maxTimestamp < 0 && !seen.has(extent.endOffset)) seen.set(extent.endOffset, store.context.nowMillis())
+    const maxTimestamp = onAgeClock(
+      store,
+      endOffset - 1,
+      Math.max(seen.get(extent.endOffset) ?? -1, extent.maxTimestamp)
+    )
     segments.push({ baseOffset, endOffset, maxTimestamp, bytes: extent.endOffset > end ? UNKNOWN_BYTES : extent.bytes })
     baseOffset = endOffset
   }

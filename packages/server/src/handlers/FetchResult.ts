@@ -107,6 +107,18 @@ const withoutRecords = (partitionRead: PartitionRead): PartitionRead => {
 }
 
 /**
+ * brod takes an empty response below the last stable offset for a gap, and skips a record. It fetches each partition
+ * separately, so an error delays no other one. Unlike KAFKA_STORAGE_ERROR, this error does not stop its consumer.
+ */
+export const withoutFalseGap = (reads: ReadonlyArray<PartitionRead>): ReadonlyArray<PartitionRead> => {
+  const [only] = reads
+  if (reads.length !== 1 || only?.partition?.tier === undefined || only.errorCode !== ErrorCode.NONE) return reads
+  const hasRecords = only.read !== undefined && only.read.bytes > 0 && !isOutdated(only)
+  if (hasRecords || only.target.fetchOffset >= only.partition.lastStableOffset) return reads
+  return [{ ...withoutRecords(only), errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }]
+}
+
+/**
  * Whether an incremental response must include the partition (KIP-227). An error is sent every time, and so is the
  * first result after an error.
  */

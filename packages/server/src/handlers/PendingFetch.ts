@@ -28,7 +28,7 @@ import {
   requestMisses,
   withoutRevoked
 } from "./FetchRead.ts"
-import { buildFetchResult, isLedElsewhere } from "./FetchResult.ts"
+import { buildFetchResult, isLedElsewhere, withoutFalseGap } from "./FetchResult.ts"
 import type { FetchContext, FetchSessions, FetchTarget } from "./FetchSessions.ts"
 import { type CatchUp, isUnknownTopic } from "./MetadataCatchUp.ts"
 import { logReadError, readErrorCode } from "./ReadErrors.ts"
@@ -39,6 +39,8 @@ export const READ_COMMITTED = 1
 const CLOSEST_FROM = 11
 /** The first version whose errors include the current leader (KIP-951). */
 const LEADERS_FROM = 16
+/** The last version that the Erlang client sends. */
+const BROD_VERSION_MAX = 10
 /** A fetch with nothing to return waits at least this long for the archive, so that its client does not spin. */
 const DOWNLOAD_WAIT_MS = 500
 
@@ -374,7 +376,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
         : undefined
     const isConsumer = request.clientId !== METRICS_CLIENT_ID || request.connection.principal.type !== NODE
     const { responses, leases, spans, bytes, errorCode } = buildFetchResult(
-      reads,
+      request.apiVersion <= BROD_VERSION_MAX ? withoutFalseGap(reads) : reads,
       this.#context,
       this.#readOptions.committedOnly,
       leaders,

@@ -157,7 +157,11 @@ export const offloadOffsetOf = (store: PartitionStore): number => {
   const endOffset = Math.min(store.listener.lastStableOffset(), store.logEndOffset)
   const limits = { retentionMs, retentionBytes }
   // An import's fillers have no timestamps, and must not keep the old records behind them on disk.
-  const segments = retentionSegments(store, importSource === "" ? undefined : 0)
+  // Neither must a timestamp in the future.
+  const segments = retentionSegments(store, ({ maxTimestamp, changedMillis }) => ({
+    maxTimestamp: Math.min(maxTimestamp, changedMillis),
+    changedMillis: importSource === "" ? changedMillis : 0
+  }))
   return planRetention(segments, store.logStartOffset, endOffset, limits, ageClockMillis(store.context))
 }
 
@@ -169,11 +173,14 @@ export const backlogBytesOf = (store: PartitionStore, tierEnd: number = store.lo
 }
 
 /** A file that compaction has reduced to a filler has no age of its own, and expires with the segment after it. */
-const retentionSegments = (store: PartitionStore, changedMillis?: number): ReadonlyArray<RetentionSegment> => {
+const retentionSegments = (
+  store: PartitionStore,
+  timesOf?: (segment: LogSegment) => Partial<LogSegment>
+): ReadonlyArray<RetentionSegment> => {
   const segments: Array<RetentionSegment> = []
   for (const segment of store.rolls.segments().toReversed()) {
     const next = segments.at(-1)
-    const own = toRetentionSegment(store, changedMillis === undefined ? segment : { ...segment, changedMillis })
+    const own = toRetentionSegment(store, timesOf === undefined ? segment : { ...segment, ...timesOf(segment) })
     const isEmptied = segment.maxTimestamp < 0 && segment.bytes === HEADER_BYTES
     segments.push(isEmptied && next !== undefined ? { ...own, maxTimestamp: next.maxTimestamp } : own)
   }
