@@ -19,11 +19,11 @@ import {
   type DeleteRecordsRequest,
   type DeleteRecordsResponse
 } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
-import { Effect } from "effect"
+import { Effect, type Scope } from "effect"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import { deleteFromTier } from "../replication/TierStart.ts"
+import { type DeleteFromTier, tierDeleter } from "../replication/TierStart.ts"
 import type { Handler } from "./Handler.ts"
 
 type RequestedPartition = DeleteRecordsRequest["topics"][number]["partitions"][number]
@@ -37,19 +37,27 @@ export const make = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const handler: Handler<DeleteRecordsRequest, DeleteRecordsResponse> = {
     api: DeleteRecordsApi,
-    handle: ({ topics, timeoutMs }) =>
-      Effect.forEach(
+    handle: ({ topics, timeoutMs }) => {
+      // Use the default timeout if the request's is 0, because the request must still wait for its fsync. In Kafka the
+      // timeout covers only the wait for followers.
+      const duration = timeoutMs > 0 ? timeoutMs : PROPOSE_TIMEOUT_MS
+      const fromTier = tierDeleter(metadata, duration)
+      return Effect.forEach(
         lastEntries(topics),
         ([name, requested]) =>
           Effect.forEach(
             requested.values(),
-            (one) => deleteFrom(metadata, partitions.serving(name, one.partitionIndex), one, timeoutMs),
+            (one) => deleteFrom(fromTier, partitions.serving(name, one.partitionIndex), one, duration),
             {
               concurrency: "unbounded"
             }
           ).pipe(Effect.map((responses) => ({ name, partitions: responses }))),
         { concurrency: "unbounded" }
-      ).pipe(Effect.map((responses) => ({ throttleTimeMs: 0, topics: responses })))
+      ).pipe(
+        Effect.map((responses) => ({ throttleTimeMs: 0, topics: responses })),
+        Effect.scoped
+      )
+    }
   }
   return handler
 })
@@ -81,19 +89,16 @@ const rejectionOf = (partition: Partition, offset: number): ErrorCode => {
 }
 
 const deleteFrom = (
-  metadata: MetadataStore["Service"],
+  deleteFromTier: DeleteFromTier,
   partition: Partition | ErrorCode,
   requested: RequestedPartition,
-  timeoutMs: number
-): Effect.Effect<Response> => {
+  duration: number
+): Effect.Effect<Response, never, Scope.Scope> => {
   if (typeof partition === "number") return Effect.succeed(rejected(requested, partition))
   const rejection = rejectionOf(partition, requested.offset)
   if (rejection !== ErrorCode.NONE) return Effect.succeed(rejected(requested, rejection))
   const offset = requested.offset === HIGH_WATERMARK ? partition.highWatermark : requested.offset
-  // Use the default timeout if the request's is 0, because the request must still wait for its fsync. In Kafka the
-  // timeout covers only the wait for followers.
-  const duration = timeoutMs > 0 ? timeoutMs : PROPOSE_TIMEOUT_MS
-  const fromTier = deleteFromTier(metadata, partition, offset, duration)
+  const fromTier = deleteFromTier(partition, offset)
   return fromTier.pipe(
     Effect.andThen(() => partition.deleteRecords(offset)),
     // The topic may have become tiered meanwhile.

@@ -2,7 +2,7 @@
 
 import type { TierChange } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { Effect } from "effect"
+import { Array as Arrays, Effect, Fiber, type Scope } from "effect"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import { AppendFailed } from "./Append.ts"
 import type { Partition } from "./Partition.ts"
@@ -16,19 +16,24 @@ export const tierStartOf = (log: Partition, offset: number): TierChange => {
 }
 
 /** Completes when the log no longer serves the records below `offset` from the archive. */
-export const deleteFromTier = (
-  metadata: MetadataStore["Service"],
-  log: Partition,
-  offset: number,
-  timeoutMs: number
-): Effect.Effect<void, AppendFailed> =>
-  Effect.gen(function* () {
+export type DeleteFromTier = (log: Partition, offset: number) => Effect.Effect<void, AppendFailed, Scope.Scope>
+
+/** Concurrent deletions share a metadata command, because applying one takes time for each tier in the cluster. */
+export const tierDeleter = (metadata: MetadataStore["Service"], timeoutMs: number): DeleteFromTier => {
+  const waiting: Array<TierChange> = []
+  let proposal: Fiber.Fiber<unknown, AppendFailed> | undefined
+  const propose = Effect.gen(function* () {
+    proposal = undefined
+    for (const tiers of Arrays.chunksOf(waiting.splice(0), TIER_CHANGES_MAX))
+      yield* metadata.propose({ _tag: "AdvanceTiers", tiers, archiver: null }, timeoutMs)
+  }).pipe(Effect.mapError(() => new AppendFailed({ errorCode: ErrorCode.REQUEST_TIMED_OUT })))
+  return Effect.fnUntraced(function* (log, offset) {
     const isDone = (): boolean => !log.settings.isTiered || (log.tier?.startOffset ?? 0) >= offset
     if (!isDone() && log.leads) {
-      yield* Effect.mapError(
-        metadata.propose({ _tag: "AdvanceTiers", tiers: [tierStartOf(log, offset)], archiver: null }, timeoutMs),
-        () => new AppendFailed({ errorCode: ErrorCode.REQUEST_TIMED_OUT })
-      )
+      waiting.push(tierStartOf(log, offset))
+      proposal ??= yield* Effect.forkScoped(propose)
+      yield* Fiber.join(proposal)
     }
     if (!isDone()) return yield* new AppendFailed({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   })
+}
