@@ -153,6 +153,11 @@ export class Draft {
     })
   }
 
+  /** Returns whether extents of the log's tier wait to be merged. */
+  hasMergeBacklog(name: LogName): boolean {
+    return this.#rewrites.get(logKey(name))?.some(({ isStored }) => isStored) ?? false
+  }
+
   /** Call this before the log's tier grows to `offset`. */
   cancelRewritesBelow(name: LogName, offset: number): void {
     this.#keepRewrites(logKey(name), ({ isStored, copy }) => isStored || copy.startOffset >= offset)
@@ -166,10 +171,13 @@ export class Draft {
     )
     const planned = new Map<string, Array<Rewrite>>()
     for (const cut of cuts) {
-      if (this.#rewrites.has(logKey(cut)) || !this.isCurrent(cut)) continue
+      const waiting = this.#rewrites.get(logKey(cut)) ?? []
+      if (waiting.some(({ isStored }) => !isStored) || !this.isCurrent(cut)) continue
       const log = this.#log(cut)
       const mayJoin = tierJoins(cut.tierEnd, cut.tiered?.retentionMs)
-      const ranges = planMerges(log.extents, sparse, mayJoin).slice(0, MERGES_PER_LOG_MAX)
+      // Merges from the store may wait for many rounds, and must not hold up those from the disk.
+      const from = waiting.length === 0 ? 0 : Math.max(cut.tierEnd ?? 0, ...waiting.map((one) => one.endOffset!))
+      const ranges = planMerges(extentsEndingIn(log, from), sparse, mayJoin).slice(0, MERGES_PER_LOG_MAX)
       const merges = ranges.map(({ baseOffset, endOffset }) => ({
         copy: { ...log, startOffset: Math.max(baseOffset, log.startOffset), extents: [] },
         endOffset,
@@ -181,7 +189,8 @@ export class Draft {
       else if (merges.length > 0) planned.set(logKey(cut), merges)
     }
     const share = Math.max(MERGES_PER_LOG_MIN, MERGES_MAX / planned.size)
-    for (const [key, merges] of planned) this.#rewrites.set(key, merges.slice(0, share))
+    for (const [key, merges] of planned)
+      this.#rewrites.set(key, [...(this.#rewrites.get(key) ?? []), ...merges.slice(0, share)])
   }
 
   accept({ cut, range, rewrite }: UploadTask, { extents, obstacle }: UploadedRange): void {

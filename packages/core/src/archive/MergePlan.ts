@@ -7,7 +7,7 @@ import type { Extent } from "./Format.ts"
 import { sequenceOfPack } from "./Names.ts"
 
 /** Extents of this size are not merged, so a bulk load is uploaded only once. */
-const LARGE_BYTES = 1024 * 1024
+export const LARGE_BYTES: number = 1024 * 1024
 const TINY_BYTES = 1024
 const MERGED_MIN = 4
 /** A pack's other extents get this many entries to expire or to be merged. */

@@ -1,7 +1,9 @@
 /** The last step of a round: extends the tiers, which lets the leaders delete local files (docs/internals/tiered-storage.md). */
-import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
+
+import { type ArchivedLog, bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import type { DraftCut } from "@chronik-effect/core/archive/Draft.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { LARGE_BYTES } from "@chronik-effect/core/archive/MergePlan.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TierChange } from "@chronik-effect/core/metadata/Command.ts"
@@ -51,6 +53,8 @@ export const offload = Effect.fnUntraced(function* (
     .filter((cut) => cut.tiered !== undefined && draft.isCurrent(cut))
     .map((cut) => ({ ...catalog.log(cut), cut, extents: extentsToOffload(catalog.log(cut), cut) }))
     .filter(({ extents }) => extents.length > 0)
+    // Small extents could join a tier faster than they are merged there. On a disk, merging them takes no download.
+    .filter(({ cut, extents }) => !draft.hasMergeBacklog(cut) || bytesOf(extents) >= LARGE_BYTES)
   if (due.length === 0) return
   yield* journal.check()
   yield* journal.keepSpares()

@@ -101,6 +101,11 @@ export class Uploader implements Behavior<UploadMessage> {
       const pack = new Pack(packName(sequence, randomId()), buffer, packBytes)
       while (index < ranges.length && !pack.isFull) {
         results[index] ??= { extents: [] }
+        // Each stored range waits for the store, so small ones would use up the time long before they fill a pack.
+        if (ranges[index]!.stored !== undefined && index > 0 && this.#nowMs() >= endMs) {
+          index++
+          continue
+        }
         const rest = yield* this.#add(pack, timeline, remaining[index]!, index)
         if (typeof rest === "string") results[index++]!.obstacle = rest
         else if (rest.baseOffset < rest.endOffset) remaining[index] = rest
