@@ -133,6 +133,14 @@ test.each([
   })
 )
 
+test("a fetch downloads small extents concurrently, although other readers have filled the cache", () =>
+  run(function* () {
+    const { reader, logs } = yield* setUp([[10], [1, 60_000]], 20)
+    for (const log of logs) yield* reader.read(log, 1, 1)
+    const misses = logs.map((log) => ({ log, offset: 0, maxBytes: 65_536 }))
+    expect(reader.request(misses, false)).toHaveLength(16)
+  }))
+
 test("a read finds an offset deep in an extent, and continues past empty batches", () =>
   run(function* () {
     const { reader, log } = yield* setUp([[...times(30, 100_000), 0], [0], [0, 10, 10]])

@@ -50,9 +50,14 @@ export class TierLoader {
     const { downloads } = this.#parts
     const known = misses.map((miss) => downloads.get(this.#keyOf(miss)))
     let needsOne = !isServed && downloads.count < QUEUED_MAX && known.every((one) => one?.hasFailed !== false)
+    // Small extents share the size of that one download, so that a full cache does not make them take turns.
+    const bytesMax = needsOne ? downloads.bytes + Math.min(CHUNK_BYTES, this.#parts.cacheBytes / REQUESTS_MAX) : 0
     for (const [index, miss] of misses.entries()) {
       if (known[index] !== undefined) continue
-      if (!needsOne && this.#spareBytes < this.#parts.cacheBytes / 4) break
+      const extent = this.#extentOf(miss)
+      const fits = typeof extent === "object" && downloads.bytes + extent.bytes <= bytesMax
+      const isGranted = needsOne || (fits && downloads.count < REQUESTS_MAX)
+      if (!isGranted && this.#spareBytes < this.#parts.cacheBytes / 4) break
       known[index] = this.load(miss, misses.length)
       needsOne = false
     }
