@@ -3,7 +3,7 @@
 import { Catalog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { Draft } from "@chronik-effect/core/archive/Draft.ts"
-import type { Entry, Timeline } from "@chronik-effect/core/archive/Format.ts"
+import type { Entry, LogChange, Timeline } from "@chronik-effect/core/archive/Format.ts"
 import {
   type EntryKind,
   type EntryName,
@@ -63,6 +63,13 @@ export interface NewEntry {
   /** Whether the entry repeats the whole catalog, so that it does not depend on its parent's contents. */
   readonly isWhole?: boolean
 }
+
+/** The lost entries may have decided a log's open transactions, so it is behind until it is uploaded again. */
+const repeated = (log: LogChange): LogChange => ({
+  ...(log.extents.at(-1)?.open && { behindSinceMs: 0 }),
+  ...log,
+  replaces: true
+})
 
 export class JournalWriter {
   readonly timeline: Timeline
@@ -159,9 +166,7 @@ export class JournalWriter {
     const [writer, parent] = [ownership.writers.at(-1)!, this.head?.id ?? NO_PARENT]
     const name = formatEntryName({ sequence, timeMs, kind, writer, id: randomId(), parent })
     const changes = { name, ...(!this.hasState(state) && { state }), ...this.draft.entry(sequence) }
-    const entry = isWhole
-      ? { ...changes, state, logs: this.catalog.logs.map((log) => ({ ...log, replaces: true })) }
-      : changes
+    const entry = isWhole ? { ...changes, state, logs: this.catalog.logs.map(repeated) } : changes
     this.#mayHaveRival = true
     yield* this.#write("journal", entry)
     this.ownership = yield* commitOwnership(metadata, ownership, {

@@ -1,5 +1,5 @@
 /** Keeps a catalog that covers the tiers. It reads the journal only on demand, and not at all beside the archiver. */
-import type { Catalog, LogName } from "@chronik-effect/core/archive/Catalog.ts"
+import type { ArchivedLog, Catalog, LogName } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -29,6 +29,11 @@ interface Copy {
   readonly variables: MetadataImage["variables"]
 }
 
+/** A repaired journal may lack markers that the disk still has. Their transactions must not count as aborted. */
+const awaitsMarker = ({ topicId, partition, behindSinceMs, extents }: ArchivedLog, image: MetadataImage): boolean =>
+  behindSinceMs !== undefined &&
+  (extents.at(-1)?.open ?? []).some((one) => one.firstOffset < (tierOf(image, topicId, partition)?.endOffset ?? 0))
+
 export class CatalogFollower {
   readonly #parts: FollowerParts
   readonly #copies = new Map<string, Copy>()
@@ -51,13 +56,19 @@ export class CatalogFollower {
       if (!isSame || !hasRecords(known)) return undefined
       this.#checked.set(log, image.variables)
     }
-    return copy.catalog.log(log).extents
+    const archived = copy.catalog.log(log)
+    return awaitsMarker(archived, image) ? undefined : archived.extents
   }
 
   /** Reads up to the newest committed entry. Calls for one timeline must not overlap. */
   *catchUp(timeline: string): Effect.fn.Return<void, ArchiveError | StoreError> {
     const image = this.#parts.image()
-    if (this.#share(timeline, image)) return
+    if (!this.#share(timeline, image)) yield* this.#load(timeline, image)
+    if (this.#copies.get(timeline)!.catalog.logs.some((log) => awaitsMarker(log, image)))
+      return yield* damaged(this.#parts.store, timeline, "lacks the outcome of a transaction until the next upload")
+  }
+
+  *#load(timeline: string, image: MetadataImage): Effect.fn.Return<void, ArchiveError | StoreError> {
     const head = parseEntryName(ownershipsOf(image).find((one) => one.timeline === timeline)?.head ?? "")
     if (head === undefined) return yield* damaged(this.#parts.store, timeline, "is not a timeline of this cluster")
     const followed = yield* Effect.catchTag(

@@ -61,23 +61,28 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const roundWithout = Effect.fnUntraced(function* (skipped: Pick<ReadonlySet<string>, "has">) {
     let moved = 0
     let seen = 0
+    let hasSpared = false
     for (const store of [...stores.all()]) {
       if (hasLimits(store)) yield* store.rolls.updateFully()
       if (skipped.has(store.identity.topicId)) continue
       const nowMillis = stores.context.nowMillis()
       const jumps = observeJumps()
       if (applyRetention(store, nowMillis, jumps)) moved++
-      if (jumps.jumpedMs !== warnedJumpMs && isSpared(store, nowMillis, jumps)) {
-        warnedJumpMs = jumps.jumpedMs
-        yield* Effect.logWarning(jumps.isAheadOfPeers ? aheadWarning(jumps.jumpedMs) : jumpWarning(jumps.jumpedMs))
-      }
+      if (jumps.jumpedMs !== warnedJumpMs) hasSpared ||= isSpared(store, nowMillis, jumps)
       if (++seen % STORES_PER_TICK === 0) yield* Effect.yieldNow
     }
-    yield* retainTiered((store, start, older) =>
-      skipped.has(store.identity.topicId)
-        ? start
-        : plannedStart(store, stores.context.nowMillis(), observeJumps(), start, older)
-    )
+    yield* retainTiered((store, start, older) => {
+      if (skipped.has(store.identity.topicId)) return start
+      const [nowMillis, jumps] = [stores.context.nowMillis(), observeJumps()]
+      const planned = plannedStart(store, nowMillis, jumps, start, older)
+      hasSpared ||= jumps.jumpedMs > 0 && plannedStart(store, nowMillis, undefined, start, older) > planned
+      return planned
+    })
+    const { jumpedMs, isAheadOfPeers } = observeJumps()
+    if (hasSpared && jumpedMs > 0 && jumpedMs !== warnedJumpMs) {
+      warnedJumpMs = jumpedMs
+      yield* Effect.logWarning(isAheadOfPeers ? aheadWarning(jumpedMs) : jumpWarning(jumpedMs))
+    }
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
   }, Effect.withSpan("log retention"))
