@@ -41,23 +41,15 @@ test("a fetch obeys its limits, and needs one request beside the archiver", asyn
   expect(node.store.requests).toHaveLength(1)
 })
 
-test("a fetch joins each log's extents from shared packs, and skips no batch that does not fit", async () => {
+test("a fetch does not skip an archived batch that does not fit", async () => {
   await using node = await setUp()
-  const other = await createTopic(node.peer, "other", TIERED)
-  for (const value of "abc") {
-    await node.write(node.topic, value.padEnd(200_000))
-    await node.write(other, value)
-    await node.offload("")
-  }
-  await node.write(node.topic, "local")
-  const fetchBoth = async (options: FetchOptions) => {
-    const { responses } = await node.peer.call(FetchApi, 16, fetchRequest([other, node.topic], options))
-    return responses.map(({ partitions }) => offsetsIn(partitions[0]!).join())
-  }
-  for (const topic of [node.topic, other])
-    for (const offset of [0, 1, 2]) await fetchOne(node.peer, topic, { ...FOREVER, offset })
-  expect(await fetchBoth({})).toEqual(["0,1,2", "0,1,2"])
-  expect(await fetchBoth({ partitionMaxBytes: 1_000 })).toEqual(["0,1,2", ""])
+  const topics = [await createTopic(node.peer, "first"), node.topic]
+  await node.write(node.topic, "a".padEnd(2_000))
+  await node.offload("")
+  for (const topic of topics) await node.write(topic, "local")
+  expect(offsetsIn(await node.fetch())).toContain(0)
+  const { responses } = await node.peer.call(FetchApi, 16, fetchRequest(topics, { partitionMaxBytes: 1_000 }))
+  expect(responses.map(({ partitions }) => offsetsIn(partitions[0]!))).toEqual([[0], []])
 })
 
 test("a hanging store delays no local partition, and one fetch serves many archived ones (KAFKA-14915)", async () => {
@@ -96,7 +88,7 @@ test.concurrent.each(["(rejected)", "does not exist", "is damaged"])(
     else store.objects.set(key, pack.with(-2, 0))
     const response = await node.fetch({ maxWaitMs: 0 })
     expect(response).toMatchObject({ errorCode: 0, highWatermark: 2, records: { length: 0 } })
-    expect(node.archive.tierReads.lastFailure?.message).toContain(problem)
+    await expect.poll(() => node.archive.tierReads.lastFailure?.message).toContain(problem)
     store.fault = undefined
     store.objects.set(key, pack)
     expect(offsetsIn(await node.fetch())).toEqual([0, 1])

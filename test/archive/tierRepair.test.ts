@@ -177,6 +177,13 @@ describe("the journal of a tier", () => {
     expect([await site.read(), (await archived(site.store, site.topic)).length]).toEqual(["0a 1b 2c 3d", 4])
   })
 
+  test("has a spare copy from the first offload on", async () => {
+    await using site = await setUp("a")
+    await site.restart(() => site.lose("^\\w+/(journal|checkpoints)/"))
+    await site.node.sync()
+    expect(await site.read()).toBe("0a")
+  })
+
   test("may have begun in format 1", async () => {
     await using site = await setUp("")
     const { objects } = site.store

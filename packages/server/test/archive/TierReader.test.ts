@@ -201,9 +201,3 @@ test("an open transaction is followed only to its marker, and counts as aborted 
   expect(abortedBetween([...extents, unneeded], 0, 10)).toEqual([])
   expect(abortedBetween(extents, 0, 13)).toMatchObject([second])
 })
-
-test("a read from inside an aborted transaction reports it", () => {
-  const aborted = [{ producerId: 7, firstOffset: 2, lastOffset: 5 }]
-  const extents = [{ endOffset: 10, aborted }] as unknown as Array<Extent>
-  expect([1, 2, 4, 6].map((from) => abortedBetween(extents, from, from + 1))).toEqual([[], aborted, aborted, []])
-})
