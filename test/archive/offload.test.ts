@@ -6,7 +6,7 @@ import { type ArchiveCall, Nodes } from "@chronik-effect/server/archive/Nodes.ts
 import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
-import { deleteFromTier } from "@chronik-effect/server/replication/TierStart.ts"
+import { tierDeleter } from "@chronik-effect/server/replication/TierStart.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect } from "effect"
 import { describe, expect, test, vi } from "vitest"
@@ -211,7 +211,7 @@ describe("a tiered log's start", () => {
     expect(await cutAfterReport(2, 2)).toMatchObject([{ startOffset: 0, tierEnd: 2 }])
     expect(await cutAfterReport(0, 1)).toEqual([])
     using _epoch = vi.spyOn(node.log, "epoch", "get").mockReturnValue(7)
-    const { errorCode } = await run(Effect.flip(deleteFromTier(metadata, node.log, 1, HOUR_MS)))
+    const { errorCode } = await run(Effect.flip(Effect.scoped(tierDeleter(metadata, HOUR_MS)(node.log, 1))))
     expect([errorCode, node.starts().log]).toEqual([ErrorCode.NOT_LEADER_OR_FOLLOWER, 0])
   })
 
