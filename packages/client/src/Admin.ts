@@ -249,7 +249,11 @@ export const offsetAt = (
     const found = response.topics[0]?.partitions[0]
     const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
     if (found === undefined || code !== ErrorCode.NONE) {
-      return yield* brokerError(code, `Listing the offsets of ${name}-${partition}`)
+      const hint =
+        code === ErrorCode.KAFKA_STORAGE_ERROR
+          ? 'It cannot read its disk or its archive. Run "chronik-effect doctor".'
+          : null
+      return yield* brokerError(code, `Listing the offsets of ${name}-${partition}`, hint)
     }
     return found.offset
   })

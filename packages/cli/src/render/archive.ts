@@ -2,8 +2,11 @@
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
 import { ageText, sizeText } from "./units.ts"
 
+/** The size is also 0 while the node cannot read the archive. */
 export const pointText = ({ pointTimeMs, bytes }: ArchiveStatus): string =>
-  pointTimeMs === null ? "" : ` Its newest point is ${new Date(pointTimeMs).toISOString()} (${sizeText(bytes)}).`
+  pointTimeMs === null
+    ? ""
+    : ` Its newest point is ${new Date(pointTimeMs).toISOString()}${bytes > 0 ? ` (${sizeText(bytes)})` : ""}.`
 
 export const lagText = (status: ArchiveStatus): string =>
   `The archive ${status.location} is ${status.lagMs === null ? "not complete yet" : `${ageText(status.lagMs)} behind`}.${pointText(status)}`

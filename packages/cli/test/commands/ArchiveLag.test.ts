@@ -109,9 +109,14 @@ it("shows a tiered topic that offloads, cannot offload, loses its objects and is
     await expect.poll(() => node.kafka("doctor")).toMatchObject(failsWith("stdout", "1 MB beyond the local retention"))
   }
   await expect(start({ dataDir, isArchiveOff: true })).rejects.toThrow("Topic t is tiered")
+  {
+    await using node = await start({ dataDir, archive: `${archive}-typo` })
+    expect(await node.archive("sync")).toMatchObject(failsWith("stderr", `this cluster's archive (${archive})`))
+  }
   rmSync(archive, { recursive: true })
   {
     await using node = await start({ dataDir, archive })
+    expect((await node.archive("status")).stdout).toMatch(/newest point is \S+Z\./)
     const OFF = "topic alter t --unset remote.storage.enable"
     expect(await node.kafka(OFF)).toMatchObject(failsWith("stderr", "invalid to disable remote storage"))
     expect((await node.kafka(`${OFF} --config remote.log.delete.on.disable=true`)).stderr).toContain("are deleted")

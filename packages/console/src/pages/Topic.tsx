@@ -23,6 +23,9 @@ type TopicView = Success<"Topic">
 const recordsOf = ({ partitions }: TopicView): number =>
   partitions.reduce((sum, { startOffset, endOffset }) => sum + ((endOffset ?? 0) - (startOffset ?? 0)), 0)
 
+const hasTier = ({ partitions }: TopicView): boolean =>
+  partitions.some(({ startOffset, localStartOffset }) => (localStartOffset ?? 0) > (startOffset ?? 0))
+
 export function TopicPage({ topic, tab = "records" }: { readonly topic: string; readonly tab?: string | undefined }) {
   const { value, error, refresh } = useCall("Topic", { topic }, POLL_MS)
   const [open, setOpen] = useState<"produce" | "delete" | undefined>(undefined)
@@ -56,7 +59,7 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
           </a>
         ))}
       </div>
-      {tab === "records" && <Records topic={topic} partitions={value.partitions.length} />}
+      {tab === "records" && <Records topic={topic} partitions={value.partitions.length} hasTier={hasTier(value)} />}
       {tab === "consumers" && <GroupList topic={topic} />}
       {tab === "partitions" && <PartitionActions view={value} onDone={refresh} />}
       {tab === "partitions" && <Partitions view={value} />}

@@ -14,7 +14,7 @@ export const Archive = ({ status, problems }: NonNullable<Success<"Cluster">["ar
             {status.lagMs === null ? "not complete yet" : formatDuration(status.lagMs)}
           </td>
           <td>{status.pointTimeMs === null ? "none" : formatTime(status.pointTimeMs)}</td>
-          <td>{bytes(status.bytes)}</td>
+          <td>{status.bytes > 0 ? bytes(status.bytes) : "–"}</td>
         </tr>
       </Table>
     )}

@@ -80,7 +80,13 @@ function useRecords(topic: string, start: Start, search: string, partition: stri
   return { payload, problem, matches: selection?.matches, ...useStream("Records", payload, RECORDS_MAX, selection) }
 }
 
-export function Records({ topic, partitions }: { readonly topic: string; readonly partitions: number }) {
+interface Props {
+  readonly topic: string
+  readonly partitions: number
+  readonly hasTier: boolean
+}
+
+export function Records({ topic, partitions, hasTier }: Props) {
   const [start, setStart] = useState<Start>({ kind: "live", detail: "" })
   const [search, setSearch] = useState("")
   const [filter, setFilter] = useState("")
@@ -121,7 +127,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
           {problem ??
             (payload === undefined
               ? promptOf(start)
-              : emptyText(search, matches !== undefined, state === "open", isLive))}
+              : emptyText(search, matches !== undefined, state === "open", isLive, hasTier))}
         </Empty>
       ) : (
         <ol class={shown.every(({ timestampMs }) => isToday(timestampMs)) ? "records" : "records dated"}>
@@ -149,9 +155,10 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
 const promptOf = ({ kind }: Start): string =>
   kind === "time" ? "Enter a date and a time, in your time zone." : "Enter an offset: a whole number, 0 or more."
 
-function emptyText(search: string, isFiltered: boolean, isOpen: boolean, isLive: boolean): string {
+function emptyText(search: string, isFiltered: boolean, isOpen: boolean, isLive: boolean, hasTier: boolean): string {
   if (isFiltered) return isOpen ? "No record matches the filter yet." : "No record matches the filter."
   if (search !== "") return isOpen ? `Searching for “${search}”. No matches yet.` : `No record contains “${search}”.`
+  if (hasTier && isOpen) return "Waiting for records. If old ones do not appear, check the archive on the Cluster page."
   if (isLive) return "No records yet. New records appear here as soon as they are committed."
   return isOpen ? "Reading…" : "No records from this position on."
 }

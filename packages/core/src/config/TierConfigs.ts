@@ -68,6 +68,9 @@ const tierTraps = (configs: EffectiveConfigs): ReadonlyArray<string> => {
   return [
     compactsTier(configs) ? "is tiered, so it is not compacted. Set its cleanup.policy to delete." : undefined,
     booleanOf(text(COPY_DISABLE)) ? undefined : diskTrap(configs),
+    booleanOf(text(DELETE_ON_DISABLE))
+      ? `has ${DELETE_ON_DISABLE}=true, so resetting ${TIERED} deletes its old records at once. Unless you mean to, set it to false.`
+      : undefined,
     hasDefault
       ? `still deletes records after ${durationInWords(WEEK_MS)}, even those in the archive. To keep them longer, set retention.ms.`
       : undefined

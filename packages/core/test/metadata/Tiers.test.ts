@@ -159,6 +159,7 @@ const KEPT = { ...ON, "retention.ms": "-1" }
 it.each<[Record<string, string>, Array<string>]>([
   [{ "local.retention.ms": "-2" }, []],
   [{ "local.retention.ms": "5" }, ["no effect without remote.storage.enable"]],
+  [{ ...KEPT, "remote.log.delete.on.disable": "true" }, ["keeps all", "deletes its old records at once"]],
   [ON, ["keeps all its records on disk", "after 7 days"]],
   [{ ...KEPT, "remote.log.copy.disable": "true" }, []],
   [{ ...KEPT, "local.retention.bytes": "1000000" }, ["of 1024 MiB"]],

@@ -239,7 +239,7 @@ const resumeTiers = Effect.fnUntraced(function* (
   const loaded = exact ?? { catalog: yield* loadIntactPart(store, id, head), checkpoint: undefined }
   const lacking = tiers.filter((tier) => !coversTier(id, loaded.catalog, tier))
   if (lacking.length > 0)
-    return yield* Effect.andThen(confirmSince(metadata, image), lacksTiers(store.location, lacking))
+    return yield* Effect.andThen(confirmSince(metadata, image), lacksTiers(store.location, lacking, before.location))
   const parent = timelines.find((one) => one.id === sourceTimeline(image))?.id
   const timeline = timelines.find((one) => one.id === id) ?? {
     id,

@@ -10,7 +10,7 @@ import type { Cut } from "./Nodes.ts"
 const SHOWN_MAX = 5
 
 export const GIVE_UP =
-  "To give those records up, delete them with DeleteRecords, or set remote.storage.enable=false and " +
+  "To give those records up, delete them in the console or with DeleteRecords, or set remote.storage.enable=false and " +
   "remote.log.delete.on.disable=true on their topics."
 export const RESTORE = "To keep them, start a new cluster with empty data directories and --restore-from."
 
@@ -26,11 +26,12 @@ export const coversTier = (timeline: string, catalog: Catalog, tier: PartitionTi
   return tier.timeline === timeline && log.startOffset <= tier.startOffset && hasEnd
 }
 
-export const lacksTiers = (location: string, tiers: ReadonlyArray<PartitionTier>): ArchiveError => {
+export const lacksTiers = (location: string, tiers: ReadonlyArray<PartitionTier>, last = location): ArchiveError => {
   const ranges = tiers.map((tier) => rangeText(tier.topic, tier.partition, tier.startOffset, tier.endOffset))
+  const own = last === location ? "" : ` (${last})`
   const message =
     `${location} lacks the journal for the tiered records of ${listText(ranges)}, so nothing is archived. Point ` +
-    `--archive at this cluster's archive or a complete copy, or put the objects below ${tiers[0]!.timeline}/ back. ${GIVE_UP}`
+    `--archive at this cluster's archive${own} or a complete copy, or put the objects below ${tiers[0]!.timeline}/ back. ${GIVE_UP}`
   return new ArchiveError({ reason: "rejected", message })
 }
 

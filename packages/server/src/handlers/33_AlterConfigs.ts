@@ -7,6 +7,7 @@
  * Edge cases: a null value gets INVALID_REQUEST, loggers cannot be changed through this API, and `validateOnly` changes
  * nothing.
  */
+import { DELETE_ON_DISABLE, TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { decideReplaceConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
 import {
   AlterConfigsApi,
@@ -15,10 +16,19 @@ import {
 } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { alterEach, tooManyResources } from "../metadata/ConfigChanges.ts"
+import { alterEach, type ResourceResponse, tooManyResources } from "../metadata/ConfigChanges.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { withUsableStores } from "../metadata/StoreChanges.ts"
 import type { Handler } from "./Handler.ts"
+
+/** KafkaJS hides the response's message, and shows only "Configuration is invalid". */
+const logKeptTier = (responses: ReadonlyArray<ResourceResponse>): Effect.Effect<void> => {
+  const kept = responses.find(({ errorMessage }) => errorMessage?.endsWith(`${DELETE_ON_DISABLE}=true.`))
+  if (kept === undefined) return Effect.void
+  return Effect.logWarning(
+    `Rejected an AlterConfigs request for topic ${kept.resourceName} without ${TIERED}=true. It replaces all configs, so list all that the topic has, including its retention.`
+  )
+}
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
@@ -34,7 +44,10 @@ export const make = Effect.gen(function* () {
           store.brokerConfig(),
           liveStores
         )
-      ).pipe(Effect.map((responses) => ({ throttleTimeMs: 0, responses })))
+      ).pipe(
+        Effect.tap(logKeptTier),
+        Effect.map((responses) => ({ throttleTimeMs: 0, responses }))
+      )
     }
   }
   return handler

@@ -9,11 +9,14 @@ import { MetadataStore } from "./MetadataStore.ts"
 export const layerTierCheck: Layer.Layer<never, InvalidNodeConfig, NodeConfig | MetadataStore> = Layer.effectDiscard(
   Effect.gen(function* () {
     const names = [...(yield* MetadataStore).image().topics()].filter(isTiered).map(({ name }) => name)
-    if (names.length === 0 || (yield* NodeConfig).archive !== undefined) return
-    const problem =
-      `${subjectOf(names.sort())} is tiered, so its old records may be only in the archive. Start this node with the ` +
-      `cluster's --archive, even if that store is gone. To end the archive and delete those records, then set ` +
-      `${TIERED}=false and ${DELETE_ON_DISABLE}=true on each tiered topic.`
+    const { archive, durability } = yield* NodeConfig
+    if (names.length === 0 || archive !== undefined) return
+    const advice =
+      durability === "ephemeral"
+        ? 'A test broker has no archive. Start it from a directory that "serve --restore-from" has filled without --archive.'
+        : "Start this node with the cluster's --archive, even if that store is gone. To end the archive and delete those " +
+          `records, then set ${TIERED}=false and ${DELETE_ON_DISABLE}=true on each tiered topic.`
+    const problem = `${subjectOf(names.sort())} is tiered, so its old records may be only in the archive. ${advice}`
     return yield* new InvalidNodeConfig({ problems: [problem] })
   })
 )

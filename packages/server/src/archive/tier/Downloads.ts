@@ -6,9 +6,13 @@ import { TierUnavailable } from "../../replication/TieredLogs.ts"
 import type { TierReads } from "../Archive.ts"
 
 const RETRY_MS = 1_000
+/** A store that hangs fails a download only after a minute or more. */
+const SLOW_MS = 20_000
 const LOG_INTERVAL_MS = 60_000
 
 export interface Download {
+  readonly what: string
+  readonly startedMs: number
   readonly done: Deferred.Deferred<void, TierUnavailable>
   /** Wakes delayed fetches when the download ends, and again when a failed one may be retried. */
   readonly waiters: ReadableBytes
@@ -30,16 +34,27 @@ export class Downloads {
     this.#wallMs = wallMs
   }
 
-  /** Returns the download if it is unfinished or has just failed. */
+  /** Returns the download if it is unfinished or has just failed. Reports one that keeps its readers waiting. */
   get(key: string): Download | undefined {
-    return this.#byKey.get(key)
+    const download = this.#byKey.get(key)
+    if (download?.hasFailed === false && this.#wallMs() - download.startedMs >= SLOW_MS) {
+      const message = `Reading ${download.what} from the archive takes over ${SLOW_MS / 1_000} s. Check the store and the network.`
+      this.totals.lastFailure = { message, timeMs: this.#wallMs() }
+    }
+    return download
   }
 
   /** Starts `work`, unless a download with this key is unfinished. `what` completes "Cannot read". */
   start(key: string, what: string, bytes: number, work: Effect.Effect<void, { readonly message: string }>): Download {
     const known = this.#byKey.get(key)
     if (known?.hasFailed === false) return known
-    const download: Download = { done: Deferred.makeUnsafe(), waiters: new ReadableBytes(), hasFailed: false }
+    const download: Download = {
+      what,
+      startedMs: this.#wallMs(),
+      done: Deferred.makeUnsafe(),
+      waiters: new ReadableBytes(),
+      hasFailed: false
+    }
     this.#byKey.set(key, download)
     this.count++
     this.bytes += bytes
