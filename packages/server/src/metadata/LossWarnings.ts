@@ -5,6 +5,8 @@
  * It compares effective settings, so it also covers a changed broker default, and an AlterConfigs request that drops the
  * configs that it does not list. It must start after the node has caught up, or it would warn about past changes.
  */
+import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { deletionWarning, newlyDeleted, retentionWarning } from "@chronik-effect/core/config/RetentionChange.ts"
 import { tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -22,6 +24,12 @@ export const subjectOf = (topics: ReadonlyArray<string>): string => {
   const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more` : ""
   return `${topics.length === 1 ? "Topic" : "Each of the topics"} ${topics.slice(0, NAMED_MAX).join(", ")}${more}`
 }
+
+/** Kafka throttles and tunes its tiered storage with the dynamic broker configs `remote.*`. */
+const remoteConfigWarnings = (before: BrokerConfig, after: BrokerConfig): ReadonlyArray<string> =>
+  [...new Map([...after.dynamicDefault, ...after.dynamicOwn])]
+    .filter(([name, value]) => name.startsWith("remote.") && value !== before.text(name))
+    .map(([name]) => `The broker config ${displayText(name)} has no effect in chronik-effect. Remove it.`)
 
 export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retention> = Layer.effectDiscard(
   Effect.gen(function* () {
@@ -50,6 +58,8 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
         const deleted = old && newlyDeleted(topicSettings(old, before.broker), topicSettings(topic, broker))
         return deleted === undefined ? [] : [{ topic, deleted }]
       })
+      if (delta.brokerConfigsChanged)
+        for (const warning of remoteConfigWarnings(before.broker, broker)) run(Effect.logWarning(warning))
       before = { image, broker }
       for (const { topic } of affected) retention.postpone(topic.topicId)
       for (const [deleted, some] of Map.groupBy(affected, (one) => one.deleted)) {
