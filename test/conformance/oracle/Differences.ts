@@ -142,6 +142,32 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
     reason:
       "Kafka picks the protocol or member that comes first in its hash map. chronik-effect picks the first in " +
       "join order."
+  },
+  {
+    what: "ListOffsets asks for the last tiered offset (-5) or the next one (-6).",
+    reason:
+      "Kafka counts uploaded segments. chronik-effect counts only the [tier](tiered-storage.md), which grows when " +
+      "local retention is exceeded."
+  },
+  {
+    what: "ListOffsets asks for -3 or -6, and all records have left the disk.",
+    reason: "Kafka 4.3.1 returns no offset. chronik-effect returns it."
+  },
+  {
+    what: "A request needs the leader epoch of records that have left the disk.",
+    reason:
+      "Kafka keeps all epochs. chronik-effect returns the epoch -1 for the earliest offset, and may report a later " +
+      "end of an old epoch."
+  },
+  {
+    what: "A broker default conflicts with tiered storage.",
+    reason:
+      "Only Kafka rejects a `log.local.retention.*` above the total retention. Only chronik-effect rejects a " +
+      "`log.cleanup.policy` that would compact a tiered topic."
+  },
+  {
+    what: "A request sets a broker config `remote.*`, such as a throttle.",
+    reason: "chronik-effect stores it, and logs that it has no effect."
   }
 ]
 
