@@ -17,6 +17,8 @@ import { DESIRED_MEMBERSHIPS, isLeaving, MEMBERSHIP_CONFIG, membershipCommand } 
 import type { MetadataImage } from "./MetadataImage.ts"
 import { changedConfigs } from "./ReplayConfigs.ts"
 import { shareConfigProblem } from "./ShareVersion.ts"
+import { omissionProblem } from "./TieredTopics.ts"
+import { isTiered } from "./Tiers.ts"
 
 /** The maximum number of keys per resource in one request. No resource type has nearly this many. */
 export const KEYS_PER_RESOURCE_MAX = 1_000
@@ -97,7 +99,10 @@ export const decideReplaceConfigs = (
       if (value === null) return Result.fail(nullValue(name))
       changes.push({ name, op: ConfigOp.SET, value: withinSizeLimit(name, value) })
     }
-    return commandOf(target, changes, image)
+    const configs = changedConfigs(target.overrides, changes, target.inherited)
+    const willBeTiered = target.resourceType === ConfigResource.TOPIC && isTiered({ configs })
+    const loss = willBeTiered ? omissionProblem(target.overrides, removed, broker) : undefined
+    return loss === undefined ? commandOf(target, changes, image) : reject(ErrorCode.INVALID_CONFIG, loss)
   })
 }
 

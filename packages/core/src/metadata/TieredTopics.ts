@@ -2,10 +2,13 @@
  * Decides which topics may be tiered. Any node may come to lead one, so every node needs the archive. Such a node
  * registers a pseudo-endpoint that is never given to clients.
  */
+
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { booleanOf } from "../config/ConfigDefinition.ts"
+import { newlyDeleted } from "../config/RetentionChange.ts"
 import { compactsTier, DELETE_ON_DISABLE, type EffectiveConfigs, TIERED, tierConflicts } from "../config/TierConfigs.ts"
 import { topicConfigValue } from "../config/TopicConfig.ts"
+import { topicSettings } from "../config/TopicSettings.ts"
 import { nodesWithoutSupport } from "./KnownCommands.ts"
 import type { EndpointImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "./RegistryNodes.ts"
@@ -70,5 +73,19 @@ export const tieredDefaultProblem = (
   return (
     topic &&
     `The tiered topic ${topic.name} inherits log.cleanup.policy, and cannot be compacted. Set cleanup.policy=delete on that topic first.`
+  )
+}
+
+/** AlterConfigs resets the configs that it omits, which would delete what a tier exists to keep. */
+export const omissionProblem = (
+  configs: Configured["configs"],
+  omitted: ReadonlyArray<string>,
+  broker: BrokerConfig
+): string | undefined => {
+  const rest = new Map([...configs].filter(([name]) => !omitted.includes(name)))
+  const deleted = newlyDeleted(topicSettings({ configs }, broker), topicSettings({ configs: rest }, broker))
+  return (
+    deleted &&
+    `The request omits ${omitted.join(", ")}, so this tiered topic would delete ${deleted}. List all configs that should stay, or use IncrementalAlterConfigs.`
   )
 }

@@ -101,6 +101,14 @@ describe("turning tiered storage on", () => {
     expect(reason(alter(joined(tiered), { "retention.ms": "-1" }))).toBe("accepted")
   })
 
+  it("cannot shorten the retention by omitting it from AlterConfigs", () => {
+    const image = after(empty, create({ "retention.ms": "-1" }))
+    const replace = (configs: Configs) =>
+      reason(decideReplaceConfigs({ ...TOPIC, values: changesOf(configs) }, image, broker))
+    expect(replace(ON)).toContain("omits retention.ms, so this tiered topic would delete records older than 7 days")
+    expect([replace({ ...ON, "retention.ms": "5" }), replace({})]).toEqual(["accepted", "accepted"])
+  })
+
   it.each(["__consumer_offsets", "_schemas"])("is rejected for %s", (name) => {
     expect(reason(create({ ...ON, "cleanup.policy": "delete" }, empty, name))).toContain(`${name} cannot be tiered`)
   })

@@ -28,6 +28,9 @@ const STEP_OF_TOPIC: ReadonlyMap<string, CutStep> = new Map([
 const stepOf = (topic: string): CutStep =>
   STEP_OF_TOPIC.get(topic) ?? (topic.startsWith(REDRIVE_PREFIX) ? "groups" : "records")
 
+/** A full follower may be unable to accept its leader's requests, and so to learn a new start. */
+const isStuck = ({ leads, store }: Partition): boolean => !leads && store.context.wal.problem() === "full"
+
 interface OpenCut {
   readonly round: string
   readonly passes: number
@@ -55,7 +58,7 @@ export class Participant {
   #cut: OpenCut | undefined
   /** By log id, how far each compacted log is archived at least. */
   #archivedEnds = new Map<number, number>()
-  /** For each tiered log that this node led at the last poll, the offset below which it need not be on disk. */
+  /** As of the last poll, the offset below which each tiered log need not be on disk. */
   readonly #offloadOffsets = new Map<Partition, number>()
   #progressMs: number
 
@@ -75,6 +78,9 @@ export class Participant {
       if (partition.leads) sum += partition.logStartOffset + partition.highWatermark
       if (partition.settings.isTiered && isServing(partition, partition.leaderEpoch))
         this.#offloadOffsets.set(partition, offloadOffsetOf(partition.store))
+      // The leader will adopt this start, so it gets a round to learn of the tier.
+      else if (partition.tier !== undefined && isStuck(partition))
+        this.#offloadOffsets.set(partition, Math.min(offloadOffsetOf(partition.store), partition.tier.endOffset))
     }
     for (const offset of this.#offloadOffsets.values()) sum += offset
     this.#poll = { round, atMs: this.#parts.nowMs(), ends }
@@ -124,10 +130,8 @@ export class Participant {
   trim(): void {
     for (const log of this.#parts.partitions.all()) {
       const { tier } = log
-      // A full follower may be unable to accept its leader's requests, and so to learn the new start.
-      const isStuck = tier !== undefined && !log.leads && log.store.context.wal.problem() === "full"
-      if (tier === undefined || !(isStuck || isServing(log, log.leaderEpoch))) continue
-      const due = isStuck ? offloadOffsetOf(log.store) : (this.#offloadOffsets.get(log) ?? 0)
+      if (tier === undefined || !(isStuck(log) || isServing(log, log.leaderEpoch))) continue
+      const due = this.#offloadOffsets.get(log) ?? 0
       const isDamaged = log.isOnlyReplica && log.store.failure !== undefined
       const offloaded = isDamaged ? tier.endOffset : Math.min(due, tier.endOffset)
       const offset = Math.min(Math.max(tier.startOffset, offloaded), log.highWatermark)
