@@ -73,6 +73,13 @@ const hasDiverged = (log: ArchivedLog, { endOffset, epoch, tierEnd }: DraftCut):
 
 const aboveTier = (log: ArchivedLog, { tierEnd = 0 }: DraftCut): ReadonlyArray<Extent> => extentsEndingIn(log, tierEnd)
 
+/** Returns whether a tier is about to begin with a copy that may have records which compaction has removed since. */
+export const predatesCompaction = (log: ArchivedLog, { compacted, tiered, tierEnd }: DraftCut): boolean =>
+  compacted !== undefined &&
+  log.source !== compacted.source &&
+  tierEnd === undefined &&
+  (tiered?.offloadOffset ?? 0) > log.startOffset
+
 /** Another replica may be less compacted, and have records whose tombstone or abort the later extents no longer show. */
 const hasSameBatches = (log: ArchivedLog, copy: ArchivedLog, { compacted }: DraftCut): boolean => {
   const old = extentsEndingIn(log, copy.startOffset, endOffsetOf(copy))
@@ -121,6 +128,8 @@ export class Draft {
       }
       const isLost = lostPacks.size > 0 && aboveTier(log, cut).some(({ pack }) => lostPacks.has(pack))
       if (this.#required(key) === undefined && (isLost || hasDiverged(log, cut))) this.#copyAgain(cut, true)
+      if (predatesCompaction(log, cut) && !this.#rewrites.get(key)?.some(({ isMerge }) => !isMerge))
+        this.#copyAgain(cut, false)
       if (this.#rewrites.has(key)) this.#finishRewrites(cut)
     }
   }

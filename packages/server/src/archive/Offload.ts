@@ -1,7 +1,7 @@
 /** The last step of a round: extends the tiers, which lets the leaders delete local files (docs/internals/tiered-storage.md). */
 
 import { type ArchivedLog, bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
-import type { DraftCut } from "@chronik-effect/core/archive/Draft.ts"
+import { type DraftCut, predatesCompaction } from "@chronik-effect/core/archive/Draft.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { LARGE_BYTES } from "@chronik-effect/core/archive/MergePlan.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
@@ -50,7 +50,7 @@ export const offload = Effect.fnUntraced(function* (
   const timeline = journal.timeline.id
   assert(!draft.hasChanges, "only committed extents may join a tier")
   const due = logs
-    .filter((cut) => cut.tiered !== undefined && draft.isCurrent(cut))
+    .filter((cut) => cut.tiered !== undefined && draft.isCurrent(cut) && !predatesCompaction(catalog.log(cut), cut))
     .map((cut) => ({ ...catalog.log(cut), cut, extents: extentsToOffload(catalog.log(cut), cut) }))
     .filter(({ extents }) => extents.length > 0)
     // Small extents could join a tier faster than they are merged there. On a disk, merging them takes no download.
