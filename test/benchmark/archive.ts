@@ -2,9 +2,10 @@
  * Measures the cost of `--archive` on a local SeaweedFS, with two clusters that take turns.
  *
  *   npm run bench -- archive [cpu requests transactions restore tiered] [--nodes 1] [--megabytes 300] [--rounds 4]
- *     [--record-bytes 100] [--batch-records 100] [--disk-megabytes 500] [--store seaweedfs]
+ *     [--record-bytes 100] [--batch-records 100] [--disk-megabytes 500] [--store seaweedfs] [--memory-megabytes N]
  *
- * `tiered` mounts a tmpfs as each node's disk, and so needs root.
+ * `tiered` mounts a tmpfs as each node's disk, and so needs root. `--memory-megabytes` tells the nodes that they have a
+ * container with that limit.
  */
 import assert from "node:assert/strict"
 import { execFileSync } from "node:child_process"
@@ -52,6 +53,7 @@ const {
     megabytes: option("300"),
     store: option("seaweedfs"),
     "disk-megabytes": option("500"),
+    "memory-megabytes": { type: "string" },
     rounds: option("4"),
     "record-bytes": option("100"),
     "batch-records": option("100")
@@ -304,6 +306,8 @@ const store = await startRealServer(
   REAL_SERVERS.find((one) => one === server) ?? assert.fail(`--store must be one of ${REAL_SERVERS.join(", ")}.`)
 )
 Object.assign(process.env, store.environment)
+if (values["memory-megabytes"] !== undefined)
+  process.env.NODE_OPTIONS = `--import=data:text/javascript,process.constrainedMemory=()=>${values["memory-megabytes"]}e6`
 try {
   for (const part of parts) await part().finally(stopAll)
 } finally {
