@@ -7,7 +7,7 @@
  * Edge cases: a null value gets INVALID_REQUEST, loggers cannot be changed through this API, and `validateOnly` changes
  * nothing.
  */
-import { DELETE_ON_DISABLE, TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { decideReplaceConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
 import {
   AlterConfigsApi,
@@ -23,10 +23,12 @@ import type { Handler } from "./Handler.ts"
 
 /** KafkaJS hides the response's message, and shows only "Configuration is invalid". */
 const logKeptTier = (responses: ReadonlyArray<ResourceResponse>): Effect.Effect<void> => {
-  const kept = responses.find(({ errorMessage }) => errorMessage?.endsWith(`${DELETE_ON_DISABLE}=true.`))
+  const kept = responses.find(({ errorMessage }) =>
+    /disable remote storage|this tiered topic would delete/.test(errorMessage ?? "")
+  )
   if (kept === undefined) return Effect.void
   return Effect.logWarning(
-    `Rejected an AlterConfigs request for topic ${kept.resourceName} without ${TIERED}=true. It replaces all configs, so list all that the topic has, including its retention.`
+    `Rejected an AlterConfigs request that would delete records of topic ${kept.resourceName}. It replaces all configs, so list all that the topic has, including ${TIERED} and its retention.`
   )
 }
 

@@ -9,11 +9,16 @@ import { MEMORY } from "./MemoryBudgets.ts"
 
 /** The bytes between two checks. */
 const CHECK_BYTES = 1024 * 1024
+const DOWNLOADED_BYTES_MAX = 4 * 1024 * 1024
 
 type Collect = (options?: { readonly type: "minor" }) => void
 
 let uncheckedBytes = 0
 let droppedBytes = 0
+let downloadedBytes = 0
+let hasDownloaded = false
+/** What the cache of tiered records has freed since the last full collection. Filling it again makes no garbage. */
+let freedBytes = 0
 /** The least memory in use since the last full collection. */
 let liveBytes = Number.POSITIVE_INFINITY
 let collect: Collect | undefined
@@ -28,12 +33,33 @@ export const countGarbage = (bytes: number): void => {
   liveBytes = Math.min(liveBytes, used)
   // A full collection takes time in proportion to the live heap, so a large one is collected less often.
   const allowed = Math.max(MEMORY.garbageBytes, liveBytes / 8)
-  if (used < liveBytes + allowed) return
+  if (used < liveBytes + freedBytes + allowed) return
   collect ??= exposeCollector()
   collect({ type: "minor" })
-  if (usedBytes() < liveBytes + allowed / 2) return
+  if (usedBytes() < liveBytes + freedBytes + allowed / 2) return
   collect()
   liveBytes = usedBytes()
+  freedBytes = 0
+}
+
+/** Reports received bytes. V8 would run full collections for their buffers, which cost more than the download. */
+export const countDownloaded = (bytes: number): void => {
+  countGarbage(bytes)
+  downloadedBytes += bytes
+  if (downloadedBytes < DOWNLOADED_BYTES_MAX || "Bun" in globalThis || "Deno" in globalThis) return
+  downloadedBytes = 0
+  // A small heap gets so little room to grow that every few downloads would still start a full collection.
+  if (!hasDownloaded && Number.isFinite(MEMORY.garbageBytes))
+    process.getBuiltinModule("node:v8").setFlagsFromString("--heap-growing-percent=100")
+  hasDownloaded = true
+  collect ??= exposeCollector()
+  collect({ type: "minor" })
+}
+
+/** Frees a download, which empties all of its views. A small buffer may be shared, and stays. */
+export const freeBuffer = ({ buffer, length }: Uint8Array): void => {
+  if (length > Buffer.poolSize) (buffer as ArrayBuffer).transfer(0)
+  freedBytes = Math.min(freedBytes + length, MEMORY.tierCacheBytes)
 }
 
 /**

@@ -5,8 +5,7 @@
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from "node:http"
 import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Data, Effect, type Scope } from "effect"
-import { countDownloaded } from "./DownloadGarbage.ts"
-import { countGarbage } from "./HeapGarbage.ts"
+import { countDownloaded } from "./HeapGarbage.ts"
 
 /** Amazon S3 closes an idle connection after about 20 s. */
 const IDLE_MS = 15_000
@@ -104,7 +103,6 @@ const run = (
       else if (whole === undefined) chunks.push(chunk)
       else whole.set(chunk, bytes - chunk.length)
       countDownloaded(chunk.length)
-      countGarbage(chunk.length)
     })
     response.on("end", () => {
       // A server can respond before it has read the whole body.

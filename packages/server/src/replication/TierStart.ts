@@ -10,10 +10,14 @@ import type { Partition } from "./Partition.ts"
 /** The partitions in one metadata command. */
 export const TIER_CHANGES_MAX = 1_000
 
-export const tierStartOf = (log: Partition, offset: number): TierChange => {
-  const { topicId, partition, epoch: leaderEpoch, logStartOffset } = log
-  return { topicId, partition, leaderEpoch, startOffset: Math.max(offset, logStartOffset), end: null }
-}
+/** The log's own start must not widen the deletion: a leader can adopt a local start before it learns of the tier. */
+export const tierStartOf = ({ topicId, partition, epoch }: Partition, startOffset: number): TierChange => ({
+  topicId,
+  partition,
+  leaderEpoch: epoch,
+  startOffset,
+  end: null
+})
 
 /** Completes when the log no longer serves the records below `offset` from the archive. */
 export type DeleteFromTier = (log: Partition, offset: number) => Effect.Effect<void, AppendFailed, Scope.Scope>
