@@ -10,7 +10,7 @@
 import assert from "node:assert/strict"
 import { execFileSync } from "node:child_process"
 import { randomBytes } from "node:crypto"
-import { readFileSync, statfsSync } from "node:fs"
+import { readFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { fetchOnce, visitBatches } from "@chronik-effect/client/Fetch.ts"
@@ -28,7 +28,6 @@ import { Nodes } from "../durability/cluster/Nodes.ts"
 import { quantile } from "../durability/cluster/Outages.ts"
 import { TransactionalProcessor } from "../durability/cluster/TransactionalProcessor.ts"
 import useBundle from "../support/bundleSetup.ts"
-import { eventually } from "../support/Until.ts"
 import { cpuMs, untilIdle } from "./Host.ts"
 import { median } from "./Rows.ts"
 
@@ -256,15 +255,13 @@ const readWhole = ({ bootstrap }: Nodes, partition: number): Promise<number> =>
 
 async function tiered(): Promise<void> {
   const [location, diskMb] = [store.location("tiered"), Number(values["disk-megabytes"])]
-  const nodes = await start(["--archive", location, ...SHORT_LAG], 0, diskMb)
+  const nodes = await start(["--archive", location], 0, diskMb)
   const configs = {
     "remote.storage.enable": "true",
     "local.retention.bytes": "0",
     "segment.bytes": String(8 << 20)
   }
   await adminOf(nodes).createTopic({ topic: TOPIC, partitions: PARTITIONS, configs })
-  const freeMb = () =>
-    Math.min(...mounted.map((path) => statfsSync(path)).map(({ bavail, bsize }) => (bavail * bsize) / 1e6))
   const measure = async (what: string, work: () => Promise<number>): Promise<number> => {
     const [beganMs, beforeMs] = [performance.now(), usedMs(nodes)]
     const sizeMb = Math.round((await work()) / 1e6)
@@ -276,11 +273,10 @@ async function tiered(): Promise<void> {
   }
   await measure(`write through a disk of ${diskMb} MB`, async () => {
     for (let step = 0; step < 100; step++) {
-      // The archive never slows a producer down, so this one must not outrun it.
-      await eventually("free disk space", () => freeMb() > diskMb / 5)
       await fill(nodes, diskMb / 10)
+      // The archive never slows a producer down, so this one must not outrun it.
+      await adminOf(nodes).syncArchive()
     }
-    await adminOf(nodes).syncArchive()
     return diskMb * 1e7
   })
   await untilIdle([store.pid!])

@@ -160,6 +160,10 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "end of an old epoch."
   },
   {
+    what: "AlterConfigs omits the retention of a tiered topic, and the default is shorter.",
+    reason: "Kafka resets it. chronik-effect rejects the request, because it would delete the old records."
+  },
+  {
     what: "A broker default conflicts with tiered storage.",
     reason:
       "Only Kafka rejects a `log.local.retention.*` above the total retention. Only chronik-effect rejects a " +

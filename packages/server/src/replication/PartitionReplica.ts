@@ -262,7 +262,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   }
 
   write(sequence: number, write: ReplicaWrite<Uint8Array>): void {
-    if (write._tag === "Reset" && this.#hosted.replica.role !== "follower")
+    if (write._tag === "Reset" && this.#state.config.tier !== undefined && this.#hosted.replica.role !== "follower")
       warnOfTierReset(this.#state.store, write.to.offset)
     this.#writer.write(sequence, write)
   }

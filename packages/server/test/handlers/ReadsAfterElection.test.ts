@@ -24,6 +24,7 @@ const partition = {
   epoch: 6,
   leaderEpoch: 6,
   logStartOffset: 0,
+  localStartOffset: 0,
   settings: { importSource: "" },
   highWatermark: 90,
   lastStableOffset: 90,
