@@ -69,7 +69,7 @@ test("a committed transaction does not count as aborted while a repaired journal
   await using node = await startNode(store, {}, first.disk)
   await node.failedSync()
   expect((await fetchOne(node.peer, topic, { isolationLevel: 1 })).abortedTransactions ?? []).toEqual([])
-  expect(node.archive.tierReads.lastFailure?.message).toContain("lacks the outcome of a transaction")
+  await expect.poll(() => node.archive.tierReads.lastFailure?.message).toContain("lacks the outcome of a transaction")
   store.fault = undefined
   await node.sync()
   await expect.poll(() => committedValues(node.peer, topic)).toHaveLength(1)

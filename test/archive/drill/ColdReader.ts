@@ -1,6 +1,6 @@
 /** Reads the tiered topic from its start. The failing store may delay the reader, but must never make it skip a record. */
 import assert from "node:assert/strict"
-import { EARLIEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import { EARLIEST, EARLIEST_LOCAL, listOffset } from "@chronik-effect/client/Admin.ts"
 import { collectRecords, fetchOnce, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -8,7 +8,6 @@ import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
 import { ACCOUNTS, type History } from "./History.ts"
 
-const EARLIEST_LOCAL = -4
 const LIMITS = { maxBytes: 16_384, minBytes: 1, maxWaitMs: 500 }
 
 /** Returns the number of committed records that were on no disk. */

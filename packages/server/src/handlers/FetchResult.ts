@@ -178,6 +178,10 @@ const abortedIn = ({ target, partition, read, cached }: PartitionRead) => {
     .map(({ producerId, firstOffset }) => ({ producerId, firstOffset }))
 }
 
+/** A follower can adopt its leader's local start before it learns of the tier. -1 means unknown. */
+const reportedStartOf = (log: Partition): number =>
+  log.settings.isTiered && !log.leads ? (log.tier?.startOffset ?? -1) : log.logStartOffset
+
 const responseOf = (
   partitionRead: PartitionRead,
   records: Uint8Array | RecordSlices,
@@ -190,7 +194,7 @@ const responseOf = (
     errorCode,
     highWatermark: known ? partition.highWatermark : -1,
     lastStableOffset: known ? partition.lastStableOffset : -1,
-    logStartOffset: known ? partition.logStartOffset : -1,
+    logStartOffset: known ? reportedStartOf(partition) : -1,
     divergingEpoch: diverging,
     // As in Kafka: an empty list for a partition that is not hosted here, and null for other errors and for a diverging
     // epoch.

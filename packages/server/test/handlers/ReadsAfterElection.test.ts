@@ -10,7 +10,9 @@ import { Effect } from "effect"
 import * as ListOffsets from "../../src/handlers/02_ListOffsets.ts"
 import * as OffsetForLeaderEpoch from "../../src/handlers/23_OffsetForLeaderEpoch.ts"
 import { readPartitions } from "../../src/handlers/FetchRead.ts"
+import { buildFetchResult } from "../../src/handlers/FetchResult.ts"
 import type { FetchTarget } from "../../src/handlers/FetchSessions.ts"
+import type { Partition } from "../../src/replication/Partition.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
 import { TieredLogs } from "../../src/replication/TieredLogs.ts"
 import { callerOf } from "./Caller.ts"
@@ -125,3 +127,13 @@ it.effect("a timestamp beyond its high watermark is not known yet, with each ver
     }
   }).pipe(Effect.provideService(Partitions, partitions))
 )
+
+it("its follower does not report the local start as the start of a tiered log", () => {
+  const startWith = (tier?: object) => {
+    const follower = { ...partition, leads: false, logStartOffset: 3, settings: { isTiered: true }, tier }
+    const read = { ...lookFrom({})!, partition: follower as unknown as Partition }
+    const context = { sessionId: 0, targets: [], incremental: false, served: () => {} }
+    return buildFetchResult([read], context, false).responses[0]!.partitions![0]!.logStartOffset
+  }
+  expect([startWith(), startWith({ startOffset: 1, endOffset: 1 })]).toEqual([-1, 1])
+})
