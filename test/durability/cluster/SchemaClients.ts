@@ -76,13 +76,15 @@ export class SchemaClients {
   async request<A>(node: number, method: string, path: string, body?: object): Promise<A> {
     const signal = AbortSignal.timeout(SERVED_MS_MAX)
     const options = { method, signal, headers: { "content-type": "application/json" }, body: JSON.stringify(body) }
-    for (; ; this.counts.retried++) {
+    for (let previous = "none"; ; this.counts.retried++) {
       const { status, text } = await fetch(`${this.#urls[node]}/${path}`, options)
         .then(async (response) => ({ status: response.status, text: await response.text() }))
         .catch((error: unknown) => ({ status: 503, text: String(error) }))
       if (status === 200 || (status === 404 && method === "DELETE")) return JSON.parse(text)
       const isFinal = status < 500 || signal.aborted || text.includes("Internal error")
-      if (isFinal) throw new Error(`${method} /${path} on node ${node + 1}: ${status} ${text}`)
+      if (isFinal)
+        throw new Error(`${method} /${path} on node ${node + 1}: ${status} ${text}; previous response: ${previous}`)
+      previous = `${status} ${text}`
       await pause(100)
     }
   }
