@@ -32,7 +32,7 @@ export class Kernel implements World {
   readonly random: Prng
   readonly network: SimNetwork
   readonly coverage = new Coverage()
-  /** A check that applies whoever calls `run`. */
+  /** A check that runs after every event. */
   afterEvent: (() => void) | undefined
   readonly #heap = new EventHeap()
   readonly #observers: Array<Observer> = []

@@ -37,6 +37,7 @@ const offloadUpTo = async (offloadOffset: number, epoch = 3) => {
     return Effect.succeed(APPLIED)
   }
   const image = { topicById: () => ({}) }
+  // The casts are safe because `offload` uses nothing else.
   const parts = { store, metadata: { image: () => image, propose } } as unknown as JournalParts
   const intact = { lost: { packs: new Set() }, check: () => Effect.void, keepSpares: () => Effect.void }
   const journal = { ...intact, catalog, draft, timeline: { id: "l" }, ownership: {} } as unknown as JournalWriter

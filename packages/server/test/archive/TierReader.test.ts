@@ -68,6 +68,7 @@ const setUp = Effect.fnUntraced(function* (layout: Layout, partitions = 1) {
     return writeEntry(store, timeline, "journal", { name, state, packsFrom: 0, logs: changes })
   }
   yield* commit(layout)
+  // The reader uses only the variables.
   const image = () => ({ variables }) as unknown as MetadataImage
   const clocks = { nowMs: () => 0, wallMs: () => 0 }
   const reader = yield* makeTierReader({ store, image, journal: () => undefined, cacheBytes: CACHE_BYTES, ...clocks })
@@ -188,6 +189,7 @@ test.each(["journal", "packs"])("a request for %s that hangs fails, and the next
 
 test("an open transaction is followed only to its marker, and counts as aborted without one (KAFKA-16780)", () => {
   const [first, second] = [1, 12].map((firstOffset) => ({ producerId: 7, firstOffset }))
+  // The search uses only the ends and the transactions of these extents.
   const extents = [
     { endOffset: 10, open: [first] },
     { endOffset: 20, open: [second] }

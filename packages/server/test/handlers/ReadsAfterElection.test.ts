@@ -39,6 +39,7 @@ const partition = {
     maxTimestamp: (end: number) => Effect.succeed({ offset: end - 1, timestamp: end - 1, leaderEpoch: 5 })
   }
 }
+/** The casts in this file are safe because the handlers use nothing else. */
 const partitions = {
   readable: () => partition,
   serving: () => partition,
