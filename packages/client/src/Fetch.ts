@@ -102,12 +102,13 @@ export const fetchOnce = (connection: Connection, from: FetchFrom): Effect.Effec
 
 /**
  * Visits the whole batches of a response, and returns the next offset to fetch. Fails on a CRC mismatch. Control
- * batches and batches of aborted transactions are skipped.
+ * batches and batches of aborted transactions go to `skipped` instead.
  */
 export function visitBatches(
   { records, abortedTransactions }: FetchedRecords,
   offset: number,
-  visit: (bytes: Uint8Array, pos: number) => ClientError | undefined
+  visit: (bytes: Uint8Array, pos: number) => ClientError | undefined,
+  skipped?: (bytes: Uint8Array, pos: number) => undefined
 ): number | ClientError {
   const bytes = records ?? EMPTY_BYTES
   const aborted = new AbortedTransactions(abortedTransactions ?? [])
@@ -123,10 +124,8 @@ export function visitBatches(
     }
     const end = RecordBatch.endOffset(bytes, pos)
     if (end > next) {
-      if (!aborted.shouldSkip(bytes, pos)) {
-        const problem = visit(bytes, pos)
-        if (problem !== undefined) return problem
-      }
+      const problem = (aborted.shouldSkip(bytes, pos) ? skipped : visit)?.(bytes, pos)
+      if (problem !== undefined) return problem
       next = end
     }
     pos += size

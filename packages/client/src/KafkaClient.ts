@@ -163,7 +163,7 @@ export class KafkaClient {
    * Returns a shared connection to a broker's advertised address. An unreachable advertised address is the most common
    * setup mistake, so the error explains it.
    */
-  private advertised(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
+  advertised(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
     return Effect.mapError(this.shared(broker), (error) =>
       // Keep the original error if the advertised address is not the cause: the caller supplied its own transport
       // (`connect`), or the address is also in the bootstrap list.

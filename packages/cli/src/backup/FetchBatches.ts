@@ -1,6 +1,7 @@
 /** Reads the committed batches of one partition, across leader changes. */
 
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
 import { fetchOnce, noRecordsError, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
@@ -19,6 +20,14 @@ export interface FetchedBatches {
   readonly batches: ReadonlyArray<Uint8Array>
   /** Always greater than the offset that was requested. */
   readonly nextOffset: number
+  readonly logStartOffset: number
+  readonly connection: Connection
+}
+
+interface FetchOptions {
+  readonly maxBytes?: number
+  /** Returns a batch to include in place of a marker or an aborted batch. */
+  readonly replace?: (batch: Uint8Array) => Uint8Array
 }
 
 /**
@@ -29,19 +38,23 @@ export const fetchBatches = (
   client: KafkaClient,
   source: ProduceTarget,
   offset: number,
-  endOffset: number
+  endOffset: number,
+  { maxBytes = LIMITS.maxBytes, replace }: FetchOptions = {}
 ): Effect.Effect<FetchedBatches, ClientError> =>
   client.atLeader(source.topic, source.partition, (connection) =>
     Effect.gen(function* () {
-      const fetched = yield* fetchOnce(connection, { ...source, offset, ...LIMITS })
+      const fetched = yield* fetchOnce(connection, { ...source, offset, ...LIMITS, maxBytes })
       const batches: Array<Uint8Array> = []
-      const next = visitBatches(fetched, offset, (bytes, pos) => {
-        if (RecordBatch.baseOffset(bytes, pos) >= endOffset || RecordBatch.recordsCount(bytes, pos) === 0) return
-        batches.push(bytes.subarray(pos, pos + RecordBatch.sizeInBytes(bytes, pos)))
-      })
+      const take =
+        (change = (batch: Uint8Array) => batch) =>
+        (bytes: Uint8Array, pos: number): undefined => {
+          if (RecordBatch.baseOffset(bytes, pos) >= endOffset || RecordBatch.recordsCount(bytes, pos) === 0) return
+          batches.push(change(bytes.subarray(pos, pos + RecordBatch.sizeInBytes(bytes, pos))))
+        }
+      const next = visitBatches(fetched, offset, take(), replace && take(replace))
       const name = `${source.topic}-${source.partition}`
       if (typeof next !== "number") return yield* clientError("protocol", `Fetching ${name}: ${next.message}`)
       if (next === offset) return yield* noRecordsError(source.topic, source.partition, offset)
-      return { batches, nextOffset: Math.min(next, endOffset) }
+      return { batches, nextOffset: Math.min(next, endOffset), logStartOffset: fetched.logStartOffset, connection }
     })
   )

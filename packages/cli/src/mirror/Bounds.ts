@@ -1,0 +1,107 @@
+/** Reads the start and end offsets of many partitions, with three requests per leader. */
+import { EARLIEST, LATEST } from "@chronik-effect/client/Admin.ts"
+import { brokerError, ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import type { BrokerAddress, KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import * as Effect from "effect/Effect"
+
+export interface Bounds {
+  readonly start: number
+  /** The last stable offset. */
+  readonly stable: number
+  readonly end: number
+}
+
+export type ByPartition<A> = (topic: string, partition: number) => A
+
+type Topics = ReadonlyArray<{ readonly name: string; readonly partitions: number }>
+type Results = Map<string, Array<Record<keyof Bounds, number> | ClientError>>
+/** The partitions of one leader, by topic. */
+type Led = Map<string, Array<{ readonly partitionIndex: number; readonly leaderEpoch: number }>>
+
+/** In this order, start ≤ stable ≤ end holds even while the log grows. */
+const QUERIES = [
+  { field: "start", timestamp: EARLIEST, isolationLevel: 0 },
+  { field: "stable", timestamp: LATEST, isolationLevel: 1 },
+  { field: "end", timestamp: LATEST, isolationLevel: 0 }
+] as const
+
+const failure = (code: number, topic: string, partition: number): ClientError =>
+  brokerError(code, `Listing the offsets of ${topic}-${partition}`)
+
+const askLeader = Effect.fnUntraced(function* (connection: Connection, led: Led, timeoutMs: number, results: Results) {
+  for (const { field, timestamp, isolationLevel } of QUERIES) {
+    const topics = Array.from(led, ([name, partitions]) => ({
+      name,
+      // The epoch makes a deposed leader respond with an error instead of old offsets.
+      partitions: partitions.map(({ partitionIndex, leaderEpoch }) => ({
+        partitionIndex,
+        currentLeaderEpoch: leaderEpoch,
+        timestamp
+      }))
+    }))
+    const response = yield* connection.request(ListOffsetsApi, { replicaId: -1, isolationLevel, topics, timeoutMs })
+    for (const { name, partitions } of response.topics) {
+      const ofTopic = results.get(name) ?? []
+      for (const { partitionIndex, errorCode, offset } of partitions) {
+        ofTopic[partitionIndex] ??= { start: -1, stable: -1, end: -1 }
+        const bounds = ofTopic[partitionIndex]
+        if (errorCode !== ErrorCode.NONE) ofTopic[partitionIndex] = failure(errorCode, name, partitionIndex)
+        else if (!(bounds instanceof ClientError)) bounds[field] = offset
+      }
+    }
+  }
+})
+
+/** Asks each leader once, so that an unavailable partition delays no other. */
+export const pollBounds = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topics: Topics
+): Effect.fn.Return<ByPartition<Bounds | ClientError>, ClientError> {
+  const metadata = yield* client.atAny(() => client.metadata(topics.map(({ name }) => name)))
+  const leaders = new Map(metadata.brokers.map(({ nodeId }): [number, Led] => [nodeId, new Map()]))
+  const results: Results = new Map(topics.map(({ name }) => [name, []]))
+  const topicErrors = new Map(metadata.topics.map(({ name, errorCode }) => [name, errorCode]))
+  for (const { name, partitions } of metadata.topics) {
+    for (const [id, led] of Map.groupBy(partitions, ({ leaderId }) => leaderId)) leaders.get(id)?.set(name!, led)
+  }
+  const ask = (broker: BrokerAddress): Effect.Effect<void> => {
+    const led = leaders.get(broker.nodeId)!
+    if (led.size === 0) return Effect.void
+    return client.advertised(client.reach(broker)).pipe(
+      Effect.flatMap((connection) => askLeader(connection, led, client.timeoutMs, results)),
+      Effect.catch((error) =>
+        Effect.sync(() => {
+          for (const [name, partitions] of led)
+            for (const one of partitions) results.get(name)![one.partitionIndex] = error
+        })
+      )
+    )
+  }
+  yield* Effect.forEach(metadata.brokers, ask, { concurrency: "unbounded", discard: true })
+  return (topic, partition) => {
+    const found = results.get(topic)?.[partition]
+    if (found === undefined) return failure(topicErrors.get(topic) || ErrorCode.LEADER_NOT_AVAILABLE, topic, partition)
+    if (found instanceof ClientError || Math.min(found.start, found.stable, found.end) >= 0) return found
+    return failure(ErrorCode.OFFSET_NOT_AVAILABLE, topic, partition)
+  }
+})
+
+/** Retries until all leaders respond. */
+export const readBounds = (client: KafkaClient, topics: Topics): Effect.Effect<ByPartition<Bounds>, ClientError> =>
+  client.retry(
+    Effect.fnUntraced(function* () {
+      const polled = yield* pollBounds(client, topics)
+      const all = new Map(topics.map(({ name }): [string, Array<Bounds>] => [name, []]))
+      for (const { name, partitions } of topics) {
+        for (let partition = 0; partition < partitions; partition++) {
+          const bounds = polled(name, partition)
+          if (bounds instanceof ClientError) return yield* bounds
+          all.get(name)!.push(bounds)
+        }
+      }
+      return (topic: string, partition: number) => all.get(topic)![partition]!
+    })
+  )

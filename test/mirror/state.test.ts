@@ -1,0 +1,19 @@
+import { Schema } from "effect"
+import { expect, it } from "vitest"
+import { openState } from "../../packages/cli/src/mirror/State.ts"
+import { run, startPair } from "./Pair.ts"
+
+it("shares values between commands, but not between sources", async () => {
+  await using pair = await startPair()
+  const [{ state, target }, other] = [await pair.open(), (await pair.open()).state]
+  expect((await run(target.metadata(null))).topics).toEqual([])
+  const large = "x".repeat(300_000)
+  await run(state.set(Array.from({ length: 10 }, (_, index) => [`key${index}`, large])))
+  await run(state.set([["key0", undefined]]))
+  await run(other.refresh)
+  expect(other.get("key0", Schema.String)).toBeUndefined()
+  expect(other.get("key9", Schema.String)).toBe(large)
+  expect((await run(openState(target, "another"))).get("key9", Schema.String)).toBeUndefined()
+  await run(other.set([["key9", large]]))
+  expect(await pair.target.topic("_mirror").records()).toHaveLength(11)
+})
