@@ -22,33 +22,45 @@ export const given = (parsed: Parsed, flag: string, variable: string): string | 
   // An empty variable counts as unset.
   parsed.flags.get(flag)?.[0] ?? (process.env[variable] || undefined)
 
+/** What a cluster's connection flags start with. The source of `mirror` has "from-", and no environment variables. */
+export type FlagPrefix = "" | "from-"
+
+const setting = (parsed: Parsed, prefix: FlagPrefix, flag: string, variable: string): string | undefined =>
+  prefix === "" ? given(parsed, flag, variable) : parsed.flags.get(prefix + flag)?.[0]
+
 /** A command may connect several times, but must prompt only once, and its files may be pipes. */
-function once<A extends object>(read: (parsed: Parsed) => A): (parsed: Parsed) => A {
-  const results = new WeakMap<Parsed, A>()
-  return (parsed) => results.get(parsed) ?? results.set(parsed, read(parsed)).get(parsed)!
+function once<A extends object>(
+  read: (parsed: Parsed, prefix: FlagPrefix) => A
+): (parsed: Parsed, prefix?: FlagPrefix) => A {
+  const results = { "": new WeakMap<Parsed, A>(), "from-": new WeakMap<Parsed, A>() }
+  return (parsed, prefix = "") =>
+    results[prefix].get(parsed) ?? results[prefix].set(parsed, read(parsed, prefix)).get(parsed)!
 }
 
 /** Returns everything but the login of `--user`, which may need a prompt. */
-export const clientConfigOf = once((parsed): ClientConfig => {
-  const path = given(parsed, "command-config", "CHRONIK_COMMAND_CONFIG")
-  const fromFile: ClientConfig = path === undefined ? { properties: new Map() } : readCommandConfig(path)
-  const ca = given(parsed, "tls-ca", "CHRONIK_TLS_CA")
+export const clientConfigOf = once((parsed, prefix): ClientConfig => {
+  const path = setting(parsed, prefix, "command-config", "CHRONIK_COMMAND_CONFIG")
+  const fromFile: ClientConfig =
+    path === undefined ? { properties: new Map() } : readCommandConfig(path, `--${prefix}command-config`)
+  const ca = setting(parsed, prefix, "tls-ca", "CHRONIK_TLS_CA")
   const authorities = ca === undefined || ca === "system" ? undefined : readText(ca, "CA file")
   if (authorities === "") warn(`The CA file ${ca} is empty, so Node's default CAs are trusted.`)
   const tls = ca === undefined ? fromFile.tls : { ...fromFile.tls, ...(authorities !== undefined && { authorities }) }
   const problem = tls && tlsProblem(tls)
   if (problem !== undefined) throw usage(`${problem} Check ${[path, ca].filter(Boolean).join(" and ")}.`)
-  if (fromFile.properties.has("bootstrap.servers") && !given(parsed, "bootstrap-server", "CHRONIK_BOOTSTRAP_SERVER")) {
+  const hasAddress = prefix !== "" || given(parsed, "bootstrap-server", "CHRONIK_BOOTSTRAP_SERVER")
+  if (fromFile.properties.has("bootstrap.servers") && !hasAddress) {
     warn(`bootstrap.servers in ${path} has no effect. Pass the address with --bootstrap-server.`)
   }
   return { ...fromFile, ...(tls && { tls }) }
 })
 
-export const accessOf = once(async (parsed): Promise<ClientAccess> => {
-  const { properties: _, ...access } = clientConfigOf(parsed)
-  const user = given(parsed, "user", "CHRONIK_USER")
-  if (user === undefined && parsed.flags.has("password-file")) warn("--password-file has no effect without --user.")
-  const login = user === undefined ? access.login : await loginOf(user, parsed, access.login)
+export const accessOf = once(async (parsed, prefix): Promise<ClientAccess> => {
+  const { properties: _, ...access } = clientConfigOf(parsed, prefix)
+  const user = setting(parsed, prefix, "user", "CHRONIK_USER")
+  if (user === undefined && parsed.flags.has(`${prefix}password-file`))
+    warn(`--${prefix}password-file has no effect without --${prefix}user.`)
+  const login = user === undefined ? access.login : await loginOf(user, parsed, prefix, access.login)
   if (login === undefined) return access
   let hasWarned = false
   const onNoSasl = (address: string) => {
@@ -59,9 +71,15 @@ export const accessOf = once(async (parsed): Promise<ClientAccess> => {
   return { ...access, login: { ...login, onNoSasl } }
 })
 
-async function loginOf(user: string, parsed: Parsed, inFile: ClientLogin | undefined): Promise<ClientLogin> {
-  const file = given(parsed, "password-file", "CHRONIK_PASSWORD_FILE")
+async function loginOf(
+  user: string,
+  parsed: Parsed,
+  prefix: FlagPrefix,
+  inFile: ClientLogin | undefined
+): Promise<ClientLogin> {
+  const file = setting(parsed, prefix, "password-file", "CHRONIK_PASSWORD_FILE")
+  const prompt = `Password for ${user}${prefix === "" ? "" : " on the source"}`
   const password =
-    file === undefined ? await promptPassword(`Password for ${user}`, "Use --password-file.") : readPasswordFile(file)
+    file === undefined ? await promptPassword(prompt, `Use --${prefix}password-file.`) : readPasswordFile(file)
   return { user, password, ...(inFile?.mechanism === undefined ? {} : { mechanism: inFile.mechanism }) }
 }

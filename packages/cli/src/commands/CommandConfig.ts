@@ -30,13 +30,13 @@ const PROTOCOL = "security.protocol"
 const KNOWN_ELSEWHERE =
   /^(bootstrap\.servers|config\.providers.*|schema\.registry\.url|(schema\.registry\.)?(basic|bearer)\.auth\.(user\.info|token|credentials\.source)|ssl\.\w+store\.type)$/
 
-function readProperties(path: string): ReadonlyMap<string, string> {
-  const text = fileText(readBytes(path, "--command-config file"), path, true)
+function readProperties(path: string, flag: string): ReadonlyMap<string, string> {
+  const text = fileText(readBytes(path, `${flag} file`), path, true)
   return new Map(parseProperties(text).map(({ name, value }) => [name, value]))
 }
 
-export function readCommandConfig(path: string): ClientConfig {
-  const properties = readProperties(path)
+export function readCommandConfig(path: string, flag: string): ClientConfig {
+  const properties = readProperties(path, flag)
   const unused = new Set([...properties.keys()].filter((name) => !KNOWN_ELSEWHERE.test(name)))
   const environment = {
     env: process.env,

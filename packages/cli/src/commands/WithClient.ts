@@ -3,7 +3,12 @@
  */
 
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { type KafkaClient, makeKafkaClient, parseBootstrap } from "@chronik-effect/client/KafkaClient.ts"
+import {
+  type KafkaClient,
+  type KafkaClientOptions,
+  makeKafkaClient,
+  parseBootstrap
+} from "@chronik-effect/client/KafkaClient.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -14,7 +19,7 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { stderr } from "../render/Output.ts"
 import { readInt } from "../settings/Setting.ts"
-import { accessOf } from "./ClientAccess.ts"
+import { accessOf, type FlagPrefix } from "./ClientAccess.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
 
 const DEFAULT_BOOTSTRAP = "127.0.0.1:9092"
@@ -25,32 +30,56 @@ const SKIP_BROKER_AFTER_MS = 2_000
 const givenBootstrap = (parsed: Parsed): string | undefined =>
   parsed.flags.get("bootstrap-server")?.[0] ?? (process.env.CHRONIK_BOOTSTRAP_SERVER || undefined)
 
-export function bootstrapOf(parsed: Parsed): string {
-  const text = givenBootstrap(parsed) ?? localBootstrap() ?? DEFAULT_BOOTSTRAP
-  if (parseBootstrap(text) === undefined) {
-    throw usage(
-      `--bootstrap-server must be a comma-separated list of HOST:PORT, such as 127.0.0.1:9092, but is "${text}".`
-    )
-  }
-  return text
+export function readBootstrap(text: string, flag: string): string {
+  if (parseBootstrap(text) !== undefined) return text
+  throw usage(`${flag} must be a comma-separated list of HOST:PORT, such as 127.0.0.1:9092, but is "${text}".`)
 }
+
+export const bootstrapOf = (parsed: Parsed): string =>
+  readBootstrap(givenBootstrap(parsed) ?? localBootstrap() ?? DEFAULT_BOOTSTRAP, "--bootstrap-server")
 
 export function timeoutOf(parsed: Parsed): number {
   const text = parsed.flags.get("timeout")?.[0] ?? DEFAULT_TIMEOUT_SECONDS
   return 1_000 * readInt(toConfigUnit("timeout.seconds", text), "--timeout", 1, 3_600, "a number of seconds")
 }
 
-/**
- * Runs `program` to completion. The first signal interrupts it and lets it clean up; the second exits immediately. `topics` are the
- * topic names that the user gave, for a "Did you mean" message.
- */
+export async function clientOptionsOf(
+  parsed: Parsed,
+  bootstrap: string,
+  prefix?: FlagPrefix
+): Promise<KafkaClientOptions> {
+  const access = await accessOf(parsed, prefix)
+  const timeoutMs = timeoutOf(parsed)
+  return {
+    bootstrap,
+    timeoutMs,
+    clientId: "chronik-effect-cli",
+    waitForBroker: true,
+    passOverMs: SKIP_BROKER_AFTER_MS,
+    onWaiting: (error) => stderr.print(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${error.message}`),
+    ...access
+  }
+}
+
+/** `topics` are the topic names that the user gave, for a "Did you mean" message. */
 export async function withClient<A>(
   parsed: Parsed,
   program: (client: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>,
   topics: ReadonlyArray<string> = []
 ): Promise<A> {
-  const bootstrap = bootstrapOf(parsed)
-  const access = await accessOf(parsed)
+  const options = await clientOptionsOf(parsed, bootstrapOf(parsed))
+  const explained = (client: KafkaClient) =>
+    Effect.catch(program(client), (error) => explainUnknownTopic(client, topics, error))
+  return runUntilSignal(Effect.flatMap(makeKafkaClient(options), explained), (error) =>
+    text(error, connectAdvice(parsed, options.bootstrap), options.login === undefined)
+  )
+}
+
+/** Runs `program` to completion. The first signal interrupts it and lets it clean up; the second exits immediately. */
+export async function runUntilSignal<A>(
+  program: Effect.Effect<A, ClientError | CliFailure, Scope.Scope>,
+  explain: (error: ClientError) => string
+): Promise<A> {
   const abort = new AbortController()
   const onSignal = () => {
     if (abort.signal.aborted) process.exit(130)
@@ -58,34 +87,14 @@ export async function withClient<A>(
   }
   process.on("SIGINT", onSignal)
   process.on("SIGTERM", onSignal)
-  const timeoutMs = timeoutOf(parsed)
-  const onWaiting = (error: ClientError) =>
-    stderr.print(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${error.message}`)
-  const options = {
-    bootstrap,
-    timeoutMs,
-    clientId: "chronik-effect-cli",
-    waitForBroker: true,
-    passOverMs: SKIP_BROKER_AFTER_MS,
-    onWaiting,
-    ...access
-  }
-  const explained = (client: KafkaClient) =>
-    Effect.catch(program(client), (error) => explainUnknownTopic(client, topics, error))
-  const exit = await Effect.runPromiseExit(Effect.scoped(Effect.flatMap(makeKafkaClient(options), explained)), {
-    signal: abort.signal
-  })
+  const exit = await Effect.runPromiseExit(Effect.scoped(program), { signal: abort.signal })
   process.off("SIGINT", onSignal)
   process.off("SIGTERM", onSignal)
   if (Exit.isSuccess(exit)) return exit.value
   if (Cause.hasInterruptsOnly(exit.cause)) throw new CliFailure("Interrupted.", 130)
   const error = Cause.squash(exit.cause)
   if (error instanceof CliFailure) throw error
-  throw isClientError(error)
-    ? new CliFailure(text(error, connectAdvice(parsed, bootstrap), access.login === undefined), EXIT_FAILED, {
-        cause: error
-      })
-    : error
+  throw isClientError(error) ? new CliFailure(explain(error), EXIT_FAILED, { cause: error }) : error
 }
 
 const isClientError = (error: unknown): error is ClientError =>
