@@ -35,7 +35,7 @@ function readProperties(path: string, flag: string): ReadonlyMap<string, string>
   return new Map(parseProperties(text).map(({ name, value }) => [name, value]))
 }
 
-export function readCommandConfig(path: string, flag: string): ClientConfig {
+export function readCommandConfig(path: string, flag = "--command-config"): ClientConfig {
   const properties = readProperties(path, flag)
   const unused = new Set([...properties.keys()].filter((name) => !KNOWN_ELSEWHERE.test(name)))
   const environment = {
