@@ -4,8 +4,10 @@
  * The settings are immutable and are rebuilt when the topic's or the broker's configs change. "Forever" (2^63-1)
  * becomes `Number.MAX_SAFE_INTEGER`. For the retention keys, "no limit" stays -1, as in Kafka.
  */
+
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { booleanOf, integerOf, listElements } from "./ConfigDefinition.ts"
+import { mirrorPhase } from "./MirrorSource.ts"
 import { topicConfigValue } from "./TopicConfig.ts"
 
 export type CompressionType = "uncompressed" | "zstd" | "lz4" | "snappy" | "gzip" | "producer"
@@ -52,8 +54,10 @@ export interface TopicSettings {
   readonly producerExpirationMs: number
   /** Whether share groups can use this topic as their dead-letter topic. */
   readonly acceptsDeadLetters: boolean
-  /** Unless empty, only the import from this source may use the topic, and `deletes` and `compacts` are false. */
+  /** Unless empty, only the import from this source may write to the topic, and `deletes` is false. */
   readonly importSource: string
+  /** Whether the import is not a mirror. If so, the topic cannot be read, and `compacts` is false. */
+  readonly isRestoring: boolean
 }
 
 /**
@@ -95,7 +99,9 @@ const inheritedSettings = (broker: BrokerConfig): TopicSettings => {
 const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig): TopicSettings => {
   const text = (name: string): string => topicConfigValue(overrides, broker, name) ?? ""
   const integer = (name: string): number => integerOf(text(name))
-  const policy = text("import.source") === "" ? listElements(text("cleanup.policy")) : []
+  const importSource = text("import.source")
+  const isRestoring = importSource !== "" && mirrorPhase(importSource) === undefined
+  const policy = isRestoring ? [] : listElements(text("cleanup.policy"))
   const isTiered = booleanOf(text("remote.storage.enable"))
   const local = (name: string): number =>
     isTiered && !booleanOf(text("remote.log.copy.disable")) ? Math.max(-1, integer(name)) : -1
@@ -103,8 +109,9 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
     isTiered,
     localRetentionMs: local("local.retention.ms"),
     localRetentionBytes: local("local.retention.bytes"),
-    importSource: text("import.source"),
-    deletes: policy.includes("delete"),
+    importSource,
+    isRestoring,
+    deletes: policy.includes("delete") && importSource === "",
     compacts: policy.includes("compact") && !isTiered,
     retentionMs: integer("retention.ms"),
     retentionBytes: integer("retention.bytes"),

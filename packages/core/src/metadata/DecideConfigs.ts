@@ -14,6 +14,7 @@ import { type AlterConfigs, type ConfigChange, ConfigOp, ConfigResource } from "
 import { type ConfigTarget, targetOf } from "./ConfigTarget.ts"
 import { type Decision, type Rejection, reject } from "./Decide.ts"
 import { DESIRED_MEMBERSHIPS, isLeaving, MEMBERSHIP_CONFIG, membershipCommand } from "./DesiredMembership.ts"
+import { importSupportProblem, swapOf } from "./ImportSupport.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 import { changedConfigs } from "./ReplayConfigs.ts"
 import { shareConfigProblem } from "./ShareVersion.ts"
@@ -132,7 +133,7 @@ const commandOf = (
   const set = changes.filter(({ op }) => op !== ConfigOp.DELETE).map(({ name }) => name)
   const problem = target.problem(values, set)
   if (problem !== undefined) return Result.fail(problem)
-  const unsupported = shareConfigProblem(set, image)
+  const unsupported = shareConfigProblem(set, image) ?? (swapOf(changes) && importSupportProblem(image, "Mirrors"))
   if (unsupported !== undefined) return reject(ErrorCode.INVALID_CONFIG, unsupported)
   return Result.succeed({
     _tag: "AlterConfigs",

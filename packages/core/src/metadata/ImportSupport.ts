@@ -1,17 +1,45 @@
-/** Keeps `import.source` away from older releases, which would let producers write to the topic. */
+/** The rules for changing `import.source`, which is kept away from older releases that would not obey it. */
+import { displayText } from "../config/ConfigDefinition.ts"
+import { mirrorPhase } from "../config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "../config/TopicConfig.ts"
+import type { ConfigChange } from "./Command.ts"
 import { nodesWithoutSupport } from "./KnownCommands.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
+
+/** Returns both sides if the change is the compare-and-set `OLD>NEW` (docs/internals/mirror.md). */
+export const swapOf = (changes: ReadonlyArray<ConfigChange>): ReadonlyArray<string> | undefined => {
+  const sides = changes.find(({ name }) => name === IMPORT_SOURCE)?.value?.split(">")
+  return sides?.length === 2 && sides.every((side) => side === "" || mirrorPhase(side)) ? sides : undefined
+}
+
+/** Accepts the new value too, so that a request can be repeated. */
+export const swapProblem = (
+  configs: ReadonlyMap<string, string>,
+  changes: ReadonlyArray<ConfigChange>
+): string | undefined => {
+  const sides = swapOf(changes)
+  const current = configs.get(IMPORT_SOURCE) ?? ""
+  return sides === undefined || sides.includes(current)
+    ? undefined
+    : `The topic's ${IMPORT_SOURCE} is "${displayText(current)}", not "${displayText(sides[0]!)}". Another command has changed it.`
+}
+
+export const importSupportProblem = (image: MetadataImage, _tag: "Imports" | "Mirrors"): string | undefined => {
+  const [node] = nodesWithoutSupport(image, { _tag })
+  const task = _tag === "Imports" ? "restore from an archive" : "serve mirrored topics"
+  return node === undefined
+    ? undefined
+    : `Node ${node} runs a release that cannot ${task}. Upgrade or remove that node first.`
+}
 
 export const importConfigProblem = (
   configs: ReadonlyMap<string, string>,
   image: MetadataImage,
   isInternal: boolean = false
 ): string | undefined => {
-  if (!configs.has(IMPORT_SOURCE)) return undefined
+  const source = configs.get(IMPORT_SOURCE)
+  if (source === undefined) return undefined
   if (isInternal) return `An internal topic cannot have ${IMPORT_SOURCE}.`
-  const [node] = nodesWithoutSupport(image, { _tag: "Imports" })
-  return node === undefined
-    ? undefined
-    : `Node ${node} runs a release that cannot restore from an archive. Upgrade or remove that node first.`
+  if (source.includes(">")) return `${IMPORT_SOURCE} can be OLD>NEW only to change the phase of a mirrored topic.`
+  return importSupportProblem(image, mirrorPhase(source) ? "Mirrors" : "Imports")
 }

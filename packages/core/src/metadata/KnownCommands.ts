@@ -23,6 +23,7 @@ type GatedCommand =
   | "CompareAndSet"
   | "Imports"
   | "AdvanceTiers"
+  | "Mirrors"
 
 /**
  * The level that each command requires. Each release that adds commands raises the level. The first release advertises
@@ -39,7 +40,8 @@ const LEVEL_OF: Readonly<Record<GatedCommand, number>> = {
   ShareGroups: 3,
   CompareAndSet: 4,
   Imports: 4,
-  AdvanceTiers: 5
+  AdvanceTiers: 5,
+  Mirrors: 6
 }
 
 export const KNOWN_COMMANDS: EndpointImage = {

@@ -1,13 +1,16 @@
 /**
  * Replay of config and client quota changes. Like the rest of `replay`, it is deterministic and has a result for every
- * command. It rechecks only that the topic still exists, and that no tier is dropped by accident.
+ * command. It rechecks only that the topic still exists, and that no tier is dropped by accident. A compare-and-set of
+ * `import.source` is decided here, because the proposing node's image may be behind.
  */
 
 import { HashMap, Option } from "effect"
 import { listElements } from "../config/ConfigDefinition.ts"
+import { IMPORT_SOURCE } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { entityKey } from "./ClientQuotas.ts"
 import { type AlterClientQuotas, type AlterConfigs, type ConfigChange, ConfigOp, ConfigResource } from "./Command.ts"
+import { swapOf, swapProblem } from "./ImportSupport.ts"
 import { EMPTY_DELTA } from "./MetadataDelta.ts"
 import type { MetadataFields, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
@@ -47,6 +50,8 @@ const alterTopic = (image: MetadataImage, command: AlterConfigs): Outcome => {
   if (topic === undefined) {
     return rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no topic with the id ${command.resource}.`)
   }
+  const conflict = swapProblem(topic.configs, command.changes)
+  if (conflict !== undefined) return rejected(ErrorCode.INVALID_UPDATE_VERSION, conflict)
   const changed = { ...topic, configs: changedConfigs(topic.configs, command.changes, () => "") }
   const problem = disablingProblem(topic, changed)
   if (problem !== undefined) return rejected(ErrorCode.INVALID_CONFIG, problem)
@@ -98,6 +103,9 @@ export const changedConfigs = (
       values.set(name, next.join(","))
     }
   }
+  const source = swapOf(changes)?.[1]
+  if (source === "") values.delete(IMPORT_SOURCE)
+  else if (source !== undefined) values.set(IMPORT_SOURCE, source)
   return values
 }
 

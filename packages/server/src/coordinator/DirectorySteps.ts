@@ -63,5 +63,10 @@ export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partit
     from: 12,
     what: "its topics can now keep old records only in the archive, where older versions would not find them",
     run: Effect.void
+  },
+  {
+    from: 13,
+    what: "its metadata can now have mirrored topics, which older versions would keep closed after a cutover",
+    run: Effect.void
   }
 ]

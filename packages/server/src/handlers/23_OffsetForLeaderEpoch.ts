@@ -33,7 +33,7 @@ export const make = Effect.gen(function* () {
     const partition = partitions.serving(topic, requested.partition)
     if (typeof partition === "number") return rejected(partition)
     // A half-restored log would look truncated.
-    if (partition.settings.importSource !== "") return rejected(ErrorCode.OFFSET_NOT_AVAILABLE)
+    if (partition.settings.isRestoring) return rejected(ErrorCode.OFFSET_NOT_AVAILABLE)
     const stale = leaderEpochError(requested.currentLeaderEpoch, partition.leaderEpoch)
     if (stale !== ErrorCode.NONE) return rejected(stale)
     const found = endOfEpoch(partition, requested.leaderEpoch)

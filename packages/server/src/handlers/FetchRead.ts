@@ -121,7 +121,7 @@ const readPartition = (
   const partition = partitionOf(options, target)
   if (typeof partition === "number") return failed(target, undefined, partition)
   // A consumer of a half-restored topic keeps its position and retries. The error waits like an empty response.
-  if (partition.settings.importSource !== "")
+  if (partition.settings.isRestoring)
     return { ...failed(target, undefined, ErrorCode.OFFSET_NOT_AVAILABLE), countedBytes: 0 }
   const errorCode = rejection(target, partition, closest !== undefined)
   if (!partition.leads && options.hasArchive && target.fetchOffset < partition.localStartOffset) {

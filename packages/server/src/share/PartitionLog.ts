@@ -62,7 +62,7 @@ export class PartitionLog implements ShareLog {
     return source.leads && source.epoch === this.leaderEpoch && source.closedWith === ErrorCode.NONE
   }
   get isReady(): boolean {
-    return this.source.isEpochCommitted && this.source.settings.importSource === ""
+    return this.source.isEpochCommitted && !this.source.settings.isRestoring
   }
   get startOffset(): number {
     return this.source.logStartOffset

@@ -35,13 +35,36 @@ export const importSources = Effect.fnUntraced(function* (
 })
 
 /** Sets or removes the source of each topic, and waits until every broker has applied that. */
-export const setImportSources = Effect.fnUntraced(function* (
+export const setImportSources = (
   client: KafkaClient,
   sources: ReadonlyArray<readonly [topic: string, source: string | undefined]>
+): Effect.Effect<void, ClientError> =>
+  changeSources(
+    client,
+    sources.map(([topic, source]) => [topic, { value: source ?? null, source }])
+  )
+
+/**
+ * Changes the phase of mirrored topics, and waits until every live broker has applied that. "" stands for no source.
+ * It fails with INVALID_UPDATE_VERSION if a topic has neither source. Other topics may have changed even then.
+ */
+export const swapImportSources = (
+  client: KafkaClient,
+  swaps: ReadonlyArray<readonly [topic: string, old: string, next: string]>
+): Effect.Effect<void, ClientError> =>
+  changeSources(
+    client,
+    swaps.map(([topic, old, next]) => [topic, { value: `${old}>${next}`, source: next || undefined }])
+  )
+
+/** Sends each `value`, and waits for the resulting `source`. */
+const changeSources = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  sources: ReadonlyArray<readonly [topic: string, { value: string | null; source: string | undefined }]>
 ): Effect.fn.Return<void, ClientError> {
   for (let first = 0; first < sources.length; first += TOPICS_PER_REQUEST) {
     const some = new Map(sources.slice(first, first + TOPICS_PER_REQUEST))
-    const resources = [...some].map(([resourceName, value = null]) => ({
+    const resources = [...some].map(([resourceName, { value }]) => ({
       ...resourceOf(resourceName),
       configs: [{ name: IMPORT_SOURCE, configOperation: value === null ? ConfigOp.DELETE : ConfigOp.SET, value }]
     }))
@@ -54,7 +77,7 @@ export const setImportSources = Effect.fnUntraced(function* (
     )
     yield* client.atEach((connection) =>
       Effect.flatMap(connection.request(DescribeConfigsApi, { resources }), ({ results }) => {
-        const stale = results.find(({ resourceName, configs }) => configs[0]?.value !== some.get(resourceName))
+        const stale = results.find(({ resourceName, configs }) => configs[0]?.value !== some.get(resourceName)?.source)
         if (stale === undefined) return Effect.void
         if (stale.errorCode !== ErrorCode.NONE)
           return brokerError(stale.errorCode, `Describing the configs of ${stale.resourceName}`, stale.errorMessage)

@@ -18,7 +18,7 @@ import { Disk, DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
 import { SALVAGE_ADVICE } from "./SalvageAdvice.ts"
 
 /** The current format. `Migration` upgrades older directories to it. */
-export const FORMAT = 13
+export const FORMAT = 14
 /** The oldest format that this version can open. */
 export const FORMAT_OLDEST = 2
 export const NODE_FILE = "node.json"

@@ -32,6 +32,7 @@ export const SETTINGS: TopicSettings = {
   localRetentionBytes: -1,
   acceptsDeadLetters: false,
   importSource: "",
+  isRestoring: false,
   retentionMs: -1,
   retentionBytes: -1,
   segmentBytes: 200_000,
