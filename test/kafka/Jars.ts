@@ -10,7 +10,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, wr
 import { join } from "node:path"
 import { promisify } from "node:util"
 
-export type KafkaVersion = "3.9.2" | "4.3.1" | "4.4.0"
+export type KafkaVersion = "2.8.2" | "3.9.2" | "4.3.1" | "4.4.0"
 
 /** The version that the benchmarks and the differential test run. */
 export const KAFKA_VERSION: KafkaVersion = "4.3.1"

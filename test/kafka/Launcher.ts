@@ -1,8 +1,8 @@
 /**
  * Starts Apache Kafka on the loopback interface, for the benchmarks and the differential test. Every node is both a
- * broker and a KRaft controller.
+ * broker and a KRaft controller. Kafka 2.8 uses one ZooKeeper server instead, on the first controller port.
  */
-import { execFile } from "node:child_process"
+import { type ChildProcess, execFile } from "node:child_process"
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { delimiter, join } from "node:path"
 import { promisify } from "node:util"
@@ -27,6 +27,8 @@ export interface KafkaOptions {
   /** Added to every node's properties. If they replace `listeners`, they must keep both ports of the node. */
   readonly settings?: Settings
   readonly version?: KafkaVersion
+  /** Replaces the default heap and garbage collector options. */
+  readonly jvm?: ReadonlyArray<string>
 }
 
 export interface Kafka {
@@ -35,6 +37,8 @@ export interface Kafka {
   readonly startMs: number
   /** Kills one node with SIGKILL. Node ids start at 1. */
   readonly kill: (node: number) => Promise<void>
+  /** Starts a killed node again, without waiting for it. */
+  readonly restart: (node: number) => void
   /** Kills all nodes. No caller reads their data again, so a graceful shutdown would only take time. */
   readonly stop: () => Promise<void>
 }
@@ -48,10 +52,14 @@ const JVM_OPTIONS = [
   "-XX:+UseG1GC",
   "-XX:MaxGCPauseMillis=20",
   "-XX:InitiatingHeapOccupancyPercent=35",
-  "-XX:+ExplicitGCInvokesConcurrent",
-  "-Djava.awt.headless=true",
-  "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"
+  "-XX:+ExplicitGCInvokesConcurrent"
 ]
+const JVM_PROPERTIES = ["-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
+
+/** Starts quickly and uses little CPU time, for runs that measure nothing. */
+export const LIGHT_JVM: ReadonlyArray<string> = ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+
+const usesZooKeeper = (version?: KafkaVersion): boolean => version === "2.8.2"
 
 export const freeNodePorts = async (count: number): Promise<ReadonlyArray<NodePorts>> => {
   const nodes: Array<NodePorts> = []
@@ -75,15 +83,16 @@ const quorumSettings = (nodes: ReadonlyArray<NodePorts>): Settings =>
         "min.insync.replicas": "2"
       }
 
-const properties = ({ directory, nodes, settings }: KafkaOptions, id: number): string => {
+const properties = ({ directory, nodes, settings, version }: KafkaOptions, id: number): string => {
   const { client, controller } = nodes[id - 1]!
-  const listeners = `PLAINTEXT://127.0.0.1:${client},CONTROLLER://127.0.0.1:${controller}`
+  const plaintext = `PLAINTEXT://127.0.0.1:${client}`
+  const listeners = usesZooKeeper(version) ? plaintext : `${plaintext},CONTROLLER://127.0.0.1:${controller}`
   const all: Settings = {
-    "process.roles": "broker,controller",
-    "node.id": String(id),
+    ...(usesZooKeeper(version)
+      ? { "broker.id": String(id), "zookeeper.connect": `127.0.0.1:${nodes[0]!.controller}` }
+      : { "node.id": String(id), "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER" }),
     listeners,
     "advertised.listeners": listeners,
-    "controller.listener.names": "CONTROLLER",
     "inter.broker.listener.name": "PLAINTEXT",
     "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
     "log.dirs": join(directory, `data-${id}`),
@@ -97,12 +106,22 @@ const properties = ({ directory, nodes, settings }: KafkaOptions, id: number): s
     .join("")
 }
 
+const startZooKeeper = ({ directory, nodes }: KafkaOptions, java: ReadonlyArray<string>): ChildProcess => {
+  const data = join(directory, "zookeeper")
+  const address = `clientPortAddress=127.0.0.1\nclientPort=${nodes[0]!.controller}`
+  writeFileSync(`${data}.properties`, `${address}\ndataDir=${data}\ntickTime=1000\nadmin.enableServer=false\n`)
+  const main = "org.apache.zookeeper.server.ZooKeeperServerMain"
+  return spawnLogged("java", [...java, main, `${data}.properties`], `${data}.log`)
+}
+
 /** Formats the storage, starts the nodes and waits until they are ready. Downloads Kafka first if needed. */
 export const launchKafka = async (options: KafkaOptions): Promise<Kafka> => {
   const missing = missingForKafka(options.version)
   if (missing !== undefined) throw new Error(missing)
-  const { directory, nodes } = options
-  const java = [...JVM_OPTIONS, "-cp", (await kafkaJars(distribution(options.version))).join(delimiter)]
+  const { directory, nodes, version, jvm = JVM_OPTIONS } = options
+  // Older versions bring an SLF4J binding that would take precedence and log nothing.
+  const jars = (await kafkaJars(distribution(version))).filter((jar) => !/slf4j-(log4j12|reload4j)/.test(jar))
+  const java = [...jvm, ...JVM_PROPERTIES, "-cp", jars.join(delimiter)]
   const ids = nodes.map((_, i) => i + 1)
   const configFile = (id: number): string => join(directory, `node-${id}.properties`)
   const logFile = join(directory, "kafka.log")
@@ -110,6 +129,7 @@ export const launchKafka = async (options: KafkaOptions): Promise<Kafka> => {
   await Promise.all(
     ids.map((id) => {
       writeFileSync(configFile(id), properties(options, id))
+      if (usesZooKeeper(version)) return undefined
       const format = ["format", "-t", CLUSTER_ID, "-c", configFile(id), ...(ids.length === 1 ? ["--standalone"] : [])]
       return promisify(execFile)("java", [...java, "kafka.tools.StorageTool", ...format]).catch((cause) => {
         throw new Error(`Apache Kafka cannot format its storage:\n${cause.stdout}${cause.stderr}`)
@@ -117,7 +137,11 @@ export const launchKafka = async (options: KafkaOptions): Promise<Kafka> => {
     })
   )
   const beganMs = performance.now()
-  const children = ids.map((id) => spawnLogged("java", [...java, "kafka.Kafka", configFile(id)], logFile))
+  const start = (id: number): ChildProcess => spawnLogged("java", [...java, "kafka.Kafka", configFile(id)], logFile)
+  const children = [...ids.map(start), ...(usesZooKeeper(version) ? [startZooKeeper(options, java)] : [])]
+  const restart = (id: number): void => {
+    children[id - 1] = start(id)
+  }
   const stop = (): Promise<void> => killAll(children)
   try {
     await untilReady(
@@ -131,5 +155,11 @@ export const launchKafka = async (options: KafkaOptions): Promise<Kafka> => {
     })
   }
   const startMs = performance.now() - beganMs
-  return { pids: children.map(({ pid }) => pid!), startMs, kill: (node) => killAll([children[node - 1]!]), stop }
+  return {
+    pids: children.map(({ pid }) => pid!),
+    startMs,
+    kill: (node) => killAll([children[node - 1]!]),
+    restart,
+    stop
+  }
 }

@@ -10,7 +10,9 @@ import { createSocket } from "node:dgram"
 import { type EventEmitter, once } from "node:events"
 import { createServer } from "node:net"
 
-const RANGE = { first: 10_000, last: 20_000 }
+/** `TEST_PORTS=10700-10800` narrows the range. Its end is exclusive. */
+const [first = 10_000, last = 20_000] = process.env.TEST_PORTS?.split("-").map(Number) ?? []
+const RANGE = { first, last }
 /** Spreads the ports at which processes start to search. */
 const STRIDE = 97
 
