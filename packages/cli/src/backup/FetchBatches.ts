@@ -21,6 +21,7 @@ export interface FetchedBatches {
   /** Always greater than the offset that was requested. */
   readonly nextOffset: number
   readonly logStartOffset: number
+  readonly receivedBytes: number
   readonly connection: Connection
 }
 
@@ -55,6 +56,12 @@ export const fetchBatches = (
       const name = `${source.topic}-${source.partition}`
       if (typeof next !== "number") return yield* clientError("protocol", `Fetching ${name}: ${next.message}`)
       if (next === offset) return yield* noRecordsError(source.topic, source.partition, offset)
-      return { batches, nextOffset: Math.min(next, endOffset), logStartOffset: fetched.logStartOffset, connection }
+      return {
+        batches,
+        nextOffset: Math.min(next, endOffset),
+        logStartOffset: fetched.logStartOffset,
+        receivedBytes: fetched.records.length,
+        connection
+      }
     })
   )

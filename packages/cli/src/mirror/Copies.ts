@@ -1,0 +1,199 @@
+/** Gives the partitions their turns to copy and to verify, in bounded memory, and saves how far they are. */
+
+import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { makePace, type Pace, UNPACED } from "@chronik-effect/server/client/restore/Pacing.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
+import * as Semaphore from "effect/Semaphore"
+import { Activity, withTotal } from "./Activity.ts"
+import { type Bounds, type ByPartition, pollBounds } from "./Bounds.ts"
+import { PartitionCopy } from "./Copy.ts"
+import { Throttle } from "./LogReader.ts"
+import type { Mirror, MirroredTopic } from "./Mirror.ts"
+import { Offsets } from "./State.ts"
+
+/** A partition takes one slot for each started `SLOT_BYTES` of its largest batch. */
+const SLOTS = 16
+const SLOT_BYTES = 1100 * 1024
+/** After this time, a round gives each remaining partition only one fetch. */
+const ROUND_MS = 2_000
+
+const Checkpoint = Schema.Struct({
+  verified: Offsets,
+  deleted: Offsets,
+  largestBatch: Schema.Number,
+  activity: Schema.optional(Activity)
+})
+
+const keyOf = ({ targetId }: MirroredTopic): string => `topic/${targetId}`
+
+interface TopicCopy {
+  topic: MirroredTopic
+  readonly copies: Array<PartitionCopy>
+  pace: Pace
+  largestBatch: number
+  activity: Activity | undefined
+  observedMs: number
+}
+
+/** Decides whether one partition's failure ends the work of the others. */
+export type OnFailure = (copy: PartitionCopy, error: ClientError) => Effect.Effect<void, ClientError>
+
+export class Copies {
+  all: ReadonlyArray<PartitionCopy> = []
+  copiedBytes = 0
+  readonly #mirror: Mirror
+  readonly #throttle: Throttle
+  #topics = new Map<string, TopicCopy>()
+
+  constructor(mirror: Mirror, bytesPerSecond?: number) {
+    this.#mirror = mirror
+    this.#throttle = new Throttle(bytesPerSecond)
+  }
+
+  select(topics: ReadonlyArray<MirroredTopic>): void {
+    const { state, target, warn } = this.#mirror
+    const open = (topic: MirroredTopic): TopicCopy => {
+      const known = this.#topics.get(topic.name)
+      const same = known?.topic.targetId === topic.targetId ? known : undefined
+      const copies = same?.copies ?? []
+      const saved = copies.length < topic.partitions ? state.get(keyOf(topic), Checkpoint) : undefined
+      for (let partition = copies.length; partition < topic.partitions; partition++) {
+        const copy = new PartitionCopy(this.#mirror, topic, partition, this.#throttle)
+        copy.verified = saved?.verified[partition] ?? 0
+        copy.deleted = saved?.deleted[partition] ?? 0
+        copies.push(copy)
+      }
+      for (const copy of copies) copy.topic = topic
+      const pace = topic.isTiered ? makePace(target, copies[0]!.target, warn) : UNPACED
+      if (same !== undefined) return Object.assign(same, { topic, pace })
+      return { topic, copies, pace, largestBatch: saved?.largestBatch ?? 0, activity: saved?.activity, observedMs: 0 }
+    }
+    this.#topics = new Map(topics.map((topic) => [topic.name, open(topic)]))
+    this.all = [...this.#topics.values()].flatMap(({ copies }) => copies)
+  }
+
+  /** Undefined unless the copy is known to be healthy. */
+  readonly copiedEnd: ByPartition<number | undefined> = (topic, partition) => {
+    const copy = this.#topics.get(topic)?.copies[partition]
+    return copy?.bounds && copy.end
+  }
+
+  /** Reads the offsets of both sides. */
+  observe(onFailure: OnFailure, read: typeof pollBounds = pollBounds): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const [copies, topics] = [this.all, Array.from(this.#topics.values(), ({ topic }) => topic)]
+      const sides = [yield* read(this.#mirror.target, topics), yield* read(this.#mirror.source, topics)]
+      for (const copy of copies) {
+        copy.bounds = undefined
+        if (copy.fault !== undefined) continue
+        const [target, source] = sides.map((side) => side(copy.topic.name, copy.source.partition))
+        yield* Effect.catch(observed(copy, target!, source!), (error) => onFailure(copy, error))
+      }
+      const nowMs = yield* Clock.currentTimeMillis
+      for (const one of this.#topics.values()) {
+        const total = one.copies.reduce((sum, { bounds }) => sum + (bounds?.end ?? Number.NaN), 0)
+        if (Number.isNaN(total)) continue
+        one.activity = withTotal(one.activity, total, nowMs, one.observedMs)
+        one.observedMs = nowMs
+      }
+    })
+  }
+
+  activities(): ReadonlyArray<readonly [topic: string, Activity]> {
+    return [...this.#topics].flatMap(([name, { activity }]) =>
+      activity === undefined ? [] : [[name, activity] as const]
+    )
+  }
+
+  /** Copies toward the observed offsets for one round. Returns whether another round has work. */
+  copy(
+    onFailure: OnFailure,
+    isDue: (copy: PartitionCopy) => boolean = () => true
+  ): Effect.Effect<boolean, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const clock = yield* Clock.Clock
+      const endMs = clock.currentTimeMillisUnsafe() + ROUND_MS
+      let hasMore = false
+      const behind = this.all.filter((copy) => copy.isBehind && isDue(copy))
+      yield* this.#each(behind, onFailure, (copy, { pace }) =>
+        Effect.gen({ self: this }, function* () {
+          while (copy.isBehind) {
+            const bytes = yield* copy.copySome()
+            this.copiedBytes += bytes
+            yield* pace(bytes)
+            if (clock.currentTimeMillisUnsafe() >= endMs) break
+          }
+          hasMore ||= copy.isBehind
+        })
+      )
+      yield* this.#trim(onFailure)
+      return hasMore
+    })
+  }
+
+  #trim(onFailure: OnFailure): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const { source } = this.#mirror
+      const due = this.all.filter(({ bounds, start, end }) => start < Math.min(bounds?.start ?? 0, end))
+      if (due.length === 0) return
+      // ListOffsets goes by name, so the start offsets may be those of a recreated topic.
+      const { topics } = yield* source.atAny(() => source.metadata([...new Set(due.map(({ topic }) => topic.name))]))
+      const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]))
+      const confirmed = due.filter(({ topic }) => ids.get(topic.name) === topic.sourceId)
+      for (const copy of confirmed) copy.deleted = Math.max(copy.deleted, copy.bounds?.start ?? 0)
+      yield* this.save
+      yield* this.#each(confirmed, onFailure, (copy) => copy.trim())
+    })
+  }
+
+  verify(copies: ReadonlyArray<PartitionCopy>, onFailure: OnFailure): Effect.Effect<void, ClientError> {
+    return this.#each(copies, onFailure, (copy) => copy.verify())
+  }
+
+  readonly save: Effect.Effect<void, ClientError> = Effect.suspend(() =>
+    this.#mirror.state.set(
+      // The iterator is lazy, so a write that has to wait saves no outdated offsets.
+      this.#topics
+        .values()
+        .map(({ topic, copies, largestBatch, activity }) => [
+          keyOf(topic),
+          {
+            verified: copies.map(({ verified }) => verified),
+            deleted: copies.map(({ deleted }) => deleted),
+            largestBatch,
+            activity
+          }
+        ])
+    )
+  )
+
+  #each(
+    copies: ReadonlyArray<PartitionCopy>,
+    onFailure: OnFailure,
+    work: (copy: PartitionCopy, topic: TopicCopy) => Effect.Effect<void, ClientError>
+  ): Effect.Effect<void, ClientError> {
+    const slots = Semaphore.makeUnsafe(SLOTS)
+    const turn = (copy: PartitionCopy): Effect.Effect<void, ClientError> => {
+      const topic = this.#topics.get(copy.topic.name)
+      if (topic?.copies[copy.source.partition] !== copy || copy.fault !== undefined) return Effect.void
+      const needed = Math.min(SLOTS, Math.ceil((topic.largestBatch || copy.topic.batchBytesMax || 1) / SLOT_BYTES))
+      return Effect.suspend(() => work(copy, topic)).pipe(
+        slots.withPermits(needed),
+        Effect.catch((error) => onFailure(copy, error)),
+        Effect.map(() => {
+          topic.largestBatch = Math.max(topic.largestBatch, copy.largestBatch)
+        })
+      )
+    }
+    return Effect.forEach(copies, turn, { concurrency: SLOTS, discard: true })
+  }
+}
+
+const observed = (
+  copy: PartitionCopy,
+  target: Bounds | ClientError,
+  source: Bounds | ClientError
+): Effect.Effect<void, ClientError> =>
+  target instanceof ClientError ? target : source instanceof ClientError ? source : copy.observe(target, source)

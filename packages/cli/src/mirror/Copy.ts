@@ -1,0 +1,190 @@
+/** Copies and verifies one partition (docs/internals/mirror.md). */
+import { deleteRecords } from "@chronik-effect/client/Admin.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
+import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { baseOffset, endOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
+import { type ImportTarget, importBatches, importedEnd } from "@chronik-effect/server/client/restore/Importer.ts"
+import * as Effect from "effect/Effect"
+import type { Bounds } from "./Bounds.ts"
+import { agrees, compare, type Verdict } from "./Compare.ts"
+import { type Log, type Read, readLog, Throttle } from "./LogReader.ts"
+import type { Mirror, MirroredTopic } from "./Mirror.ts"
+
+/** The offsets at the end of a copy that show whether the source still continues it. */
+const TAIL_OFFSETS = 8
+const FETCH_BY_ID_VERSION = 13
+const UNTHROTTLED = new Throttle()
+const TRUNCATED = "The source was truncated or replaced, for example by an unclean leader election"
+
+export class PartitionCopy {
+  topic: MirroredTopic
+  /** The source's offsets in the last round, unless a leader did not respond. */
+  bounds: Bounds | undefined
+  start = 0
+  end = 0
+  verified = 0
+  /** The highest start offset that the source has had. A crash can make it forget a deletion. */
+  deleted = 0
+  /** Zero until a batch was seen. */
+  largestBatch = 0
+  /** Why the copy has stopped for good. */
+  fault: string | undefined
+  readonly source: Log
+  readonly target: Log & ImportTarget
+  readonly name: string
+  readonly #mirror: Mirror
+  /** Where the last copied batch came from. */
+  #last: { readonly connection: Connection | undefined; readonly epoch: number; readonly end: number } | undefined
+
+  constructor(mirror: Mirror, topic: MirroredTopic, partition: number, throttle: Throttle) {
+    const place = { topic: topic.name, partition }
+    const source = mirrorSource(topic.phase, mirror.clusterId, topic.sourceId)
+    this.#mirror = mirror
+    this.topic = topic
+    this.name = `${topic.name}-${partition}`
+    this.source = { ...place, topicId: topic.sourceId, client: mirror.source, throttle }
+    this.target = { ...place, topicId: topic.targetId, client: mirror.target, throttle: UNTHROTTLED, source }
+  }
+
+  get isBehind(): boolean {
+    return this.bounds !== undefined && this.end < this.bounds.stable
+  }
+
+  /** The target's offsets must be the older ones, because another command may be copying too. */
+  observe(target: Bounds, source: Bounds): Effect.Effect<void, ClientError> {
+    this.start = target.start
+    this.end = target.end
+    this.verified = Math.max(target.start, Math.min(this.verified, target.end))
+    if (source.end < target.end)
+      return this.#stop(`ends at offset ${source.end} in the source, but its copy at ${target.end}. ${TRUNCATED}`)
+    if (target.start > Math.max(source.start, this.deleted))
+      return this.#stop(
+        `starts at offset ${source.start} in the source, but a client has deleted its copy's records below ${target.start}`
+      )
+    this.bounds = source
+    return Effect.void
+  }
+
+  /** Copies the batches of one fetch, and returns their size. */
+  copySome(): Effect.Effect<number, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const { start, stable, end } = this.bounds!
+      const offset = this.end
+      let read: Read = { batches: [], bytes: 0, nextOffset: Math.max(offset, start), logStartOffset: start }
+      while (read.connection === undefined && read.nextOffset < stable)
+        read = yield* readLog(this.source, read.nextOffset, stable)
+      // A log can start inside a batch, but the copy must not end there.
+      if (read.connection === undefined && start < end) {
+        this.bounds = { start, stable: offset, end }
+        return 0
+      }
+      yield* this.#admit(read)
+      const last = read.batches.at(-1)
+      const next = Math.max(read.nextOffset, last === undefined ? 0 : endOffset(last, 0))
+      this.end = yield* importBatches(this.target.client, this.target, read.batches, { offset, endOffset: next })
+      this.#last = last && { connection: read.connection, epoch: partitionLeaderEpoch(last, 0), end: next }
+      if (offset > 0 && read.logStartOffset > offset)
+        this.#mirror.warn(
+          `The source deleted records of ${this.topic.name} before they were copied. The copy has the same gap.`
+        )
+      return read.bytes
+    })
+  }
+
+  /** Checks that the batches continue the copy. It runs after their fetch, so it also sees a truncation just before that. */
+  #admit({ batches, connection }: Read): Effect.Effect<void, ClientError> {
+    const [first] = batches
+    if (first !== undefined && baseOffset(first, 0) < this.end) return this.#differs(baseOffset(first, 0))
+    for (const batch of batches) {
+      this.largestBatch = Math.max(this.largestBatch, batch.length)
+      if (batch.length > MAX_MESSAGE_BYTES_LIMIT) return Effect.fail(tooLarge(this.name, batch))
+    }
+    const epoch = first === undefined ? -1 : partitionLeaderEpoch(first, 0)
+    const last = this.#last
+    const isSameLog = epoch >= 0 && last?.epoch === epoch && last.end === this.end && last.connection === connection
+    if (this.end === 0 || (isSameLog && Number(connection?.versionOf(FetchApi)) >= FETCH_BY_ID_VERSION))
+      return Effect.void
+    return Effect.flatMap(this.#compare(this.end, this.end), ({ hasCommon }) =>
+      hasCommon ? Effect.void : this.#confirmId()
+    )
+  }
+
+  #confirmId(): Effect.Effect<void, ClientError> {
+    const { client, topic, topicId } = this.source
+    return Effect.flatMap(client.placement(topic, true), (found) =>
+      found.topicId === topicId ? Effect.void : brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Fetching ${this.name}`)
+    )
+  }
+
+  /** Follows the source's start offset. */
+  trim(): Effect.Effect<void, ClientError> {
+    const { client, topic, partition } = this.target
+    // DeleteRecords is not fenced. If the topic is still mirrored, the source's deletion came before any cutover.
+    return importedEnd(client, this.target).pipe(
+      Effect.andThen(deleteRecords(client, topic, partition, Math.min(this.deleted, this.end))),
+      Effect.map((start) => {
+        this.start = start
+      })
+    )
+  }
+
+  /** Compares what is not verified yet, and at least the last offsets. */
+  verify(): Effect.Effect<void, ClientError> {
+    const { verified, end } = this
+    const advance = (offset: number): void => {
+      this.verified = Math.max(this.verified, offset)
+    }
+    return Effect.map(this.#compare(verified, end, advance), () => advance(end))
+  }
+
+  #compare(trusted: number, end: number, onAgreed?: (offset: number) => void): Effect.Effect<Verdict, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const { source, target, start } = this
+      const { isCompacted } = this.topic
+      const from = Math.max(start, Math.min(trusted, end - TAIL_OFFSETS))
+      const range = { source, target, from, end, isCompacted, onAgreed }
+      let verdict = yield* compare(range)
+      // Compaction may have removed all common records, or a tombstone that was never copied.
+      const isInconclusive = !verdict.hasCommon || verdict.gapEnd > trusted
+      if (isCompacted && from > start && isInconclusive && agrees(verdict)) {
+        range.from = start
+        verdict = yield* compare(range)
+      }
+      // A cleaner may have removed a record's tombstone during the comparison.
+      if (verdict.unmatchedAt !== undefined) verdict = yield* compare(range)
+      this.largestBatch = Math.max(this.largestBatch, verdict.largestBatch)
+      if (verdict.differsAt !== undefined) return yield* this.#differs(verdict.differsAt)
+      if (verdict.unmatchedAt === undefined) return verdict
+      return yield* this.#stop(
+        `has the record at offset ${verdict.unmatchedAt} on only one side. The source was truncated, or it removed a ` +
+          "tombstone before that was copied (delete.retention.ms)"
+      )
+    })
+  }
+
+  #differs(offset: number): Effect.Effect<never, ClientError> {
+    return this.#stop(`differs from its copy at offset ${offset}. ${TRUNCATED}`)
+  }
+
+  #stop(reason: string): Effect.Effect<never, ClientError> {
+    // The request fails if the topic was cut over meanwhile, which would explain the difference.
+    return Effect.flatMap(importedEnd(this.target.client, this.target), () => {
+      this.bounds = undefined
+      this.fault =
+        `Partition ${this.name} ${reason}. It is no longer mirrored. Save what you need of the copy, and delete topic ` +
+        `${this.topic.name} in the target. The mirror then copies it again.`
+      return clientError("protocol", this.fault)
+    })
+  }
+}
+
+const tooLarge = (name: string, batch: Uint8Array): ClientError =>
+  clientError(
+    "unsupported",
+    `The batch at offset ${baseOffset(batch, 0)} of ${name} has ${batch.length} bytes, but the limit is ` +
+      `${MAX_MESSAGE_BYTES_LIMIT}. The copy continues when the source has deleted it. To leave the topic out, pass --skip-topic.`
+  )

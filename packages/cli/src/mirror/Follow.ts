@@ -1,0 +1,134 @@
+/** `mirror`: independent loops that copy records, verify them, and follow everything else. No failure ends a loop. */
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import { pollBounds } from "./Bounds.ts"
+import { Copies } from "./Copies.ts"
+import type { PartitionCopy } from "./Copy.ts"
+import { makeGroupSync } from "./Groups.ts"
+import { lateWrites } from "./LateWrites.ts"
+import type { Follower, Mirror, MirroredTopic, Progress, Topics } from "./Mirror.ts"
+import { syncTopics } from "./Topics.ts"
+import { Troubles } from "./Troubles.ts"
+
+export interface FollowOptions {
+  readonly followers: ReadonlyArray<Follower>
+  readonly bytesPerSecond?: number | undefined
+  readonly report: (progress: Progress) => void
+  /** The time between two reports. All other pauses are multiples of it. */
+  readonly tickMs?: number | undefined
+}
+
+/** In ticks. */
+const PAUSES = { copy: 0.2, verify: 1, groups: 1, topics: 3, settings: 5, save: 10 }
+/** Polling costs time for each partition, so each thousand of them lengthens the pauses by this part. */
+const PAUSE_GROWTH = 0.5
+
+type Step = Effect.Effect<ReadonlyArray<string>, ClientError>
+
+class Following {
+  readonly copies: Copies
+  readonly problems = new Map<Troubles, ReadonlyArray<string>>()
+  topics: Topics = { mirrored: [], moved: [], problems: [] }
+  /** The topics that no cutover has taken. */
+  active: ReadonlyArray<MirroredTopic> = []
+  hasBacklog = true
+  readonly #mirror: Mirror
+
+  constructor(mirror: Mirror, bytesPerSecond: number | undefined) {
+    this.#mirror = mirror
+    this.copies = new Copies(mirror, bytesPerSecond)
+  }
+
+  readonly followTopics = (troubles: Troubles): Step =>
+    Effect.gen({ self: this }, function* () {
+      this.topics = yield* syncTopics(this.#mirror)
+      const { mirrored, moved, problems } = this.topics
+      this.active = mirrored.filter(({ phase }) => phase === "mirror")
+      this.copies.select(this.active)
+      const taken = mirrored.find(({ phase }) => phase === "cutover")
+      if (taken !== undefined) {
+        const message = `Topic ${taken.name} waits for a cutover. If none is running, run "mirror cutover" again.`
+        troubles.add("cutover", clientError("timeout", message))
+      }
+      return [...problems, ...(yield* lateWrites(this.#mirror, moved, pollBounds))]
+    })
+
+  readonly copy = (troubles: Troubles): Step =>
+    Effect.gen({ self: this }, function* () {
+      const { copies } = this
+      yield* copies.observe(troubles.note)
+      this.hasBacklog = yield* copies.copy(troubles.note, troubles.isDue)
+      for (const { name, bounds } of copies.all) {
+        if (bounds === undefined || bounds.stable === bounds.end) continue
+        const message = `The copy of ${name} waits for the source's open transaction at offset ${bounds.stable}.`
+        troubles.add(message, clientError("timeout", message))
+      }
+      return []
+    }).pipe(
+      Effect.tapError(() =>
+        Effect.sync(() => {
+          this.hasBacklog = false
+          for (const copy of this.copies.all) copy.bounds = undefined
+        })
+      )
+    )
+
+  readonly verify = (troubles: Troubles): Step => {
+    const isDue = (copy: PartitionCopy) => copy.bounds !== undefined && copy.verified < copy.end && troubles.isDue(copy)
+    return Effect.as(this.copies.verify(this.hasBacklog ? [] : this.copies.all.filter(isDue), troubles.note), [])
+  }
+
+  progress(): Progress {
+    const { all, copiedBytes } = this.copies
+    const { mirrored, moved } = this.topics
+    const sum = (count: (copy: PartitionCopy) => number) => all.reduce((total, copy) => total + count(copy), 0)
+    const partitions = mirrored.reduce((total, topic) => total + topic.partitions, 0)
+    const faults = new Map(all.flatMap(({ topic, fault }) => (fault === undefined ? [] : [[topic.name, fault]])))
+    return {
+      topics: mirrored.length,
+      movedTopics: moved.length,
+      partitions,
+      unavailable: partitions - sum(({ bounds }) => (bounds === undefined ? 0 : 1)),
+      copiedBytes,
+      lag: sum(({ bounds, end }) => (bounds === undefined ? 0 : Math.max(0, bounds.end - Math.max(bounds.start, end)))),
+      unverified: sum(({ verified, start, end }) => Math.max(0, end - Math.max(start, verified))),
+      problems: [...new Set([...faults.values(), ...[...this.problems.values()].flat()])]
+    }
+  }
+}
+
+export const follow = Effect.fnUntraced(function* (
+  mirror: Mirror,
+  { followers, bytesPerSecond, report, tickMs = 1_000 }: FollowOptions
+): Effect.fn.Return<never> {
+  const clock = yield* Clock.Clock
+  const following = new Following(mirror, bytesPerSecond)
+  const { copies } = following
+  const round = (step: (troubles: Troubles) => Step): Effect.Effect<void> => {
+    const troubles = new Troubles(() => clock.currentTimeMillisUnsafe() / tickMs)
+    return Effect.suspend(() => step(troubles)).pipe(
+      Effect.catch((error) => Effect.succeed([error.message])),
+      Effect.map((problems) => void following.problems.set(troubles, [...problems, ...troubles.settle()]))
+    )
+  }
+  const pause = (ticks: number) =>
+    Effect.suspend(() => Effect.sleep(tickMs * ticks * (1 + (PAUSE_GROWTH * copies.all.length) / 1_000)))
+  const every = (ticks: number, step: (troubles: Troubles) => Step) => Effect.andThen(round(step), pause(ticks))
+  const syncGroups = makeGroupSync(mirror)
+  const followTopics = round(following.followTopics)
+  yield* followTopics
+  const loops = [
+    Effect.andThen(pause(PAUSES.topics), followTopics),
+    Effect.andThen(round(following.copy), () => pause(following.hasBacklog ? 0 : PAUSES.copy)),
+    every(PAUSES.verify, (troubles) => Effect.tap(following.verify(troubles), copies.save)),
+    // A long verification must not start over after a restart.
+    every(PAUSES.save, () => Effect.as(copies.save, [])),
+    every(PAUSES.groups, () => Effect.as(syncGroups(following.active, copies.copiedEnd), [])),
+    ...followers.map(({ sync }) =>
+      every(PAUSES.settings, () => (following.active.length === 0 ? Effect.succeed([]) : sync(following.topics)))
+    ),
+    Effect.map(Effect.sleep(tickMs), () => report(following.progress()))
+  ]
+  return yield* Effect.raceAllFirst(loops.map((loop) => Effect.forever(loop)))
+})

@@ -1,0 +1,27 @@
+/** Finds records that have reached the source after their topic's cutover. */
+import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import * as Effect from "effect/Effect"
+import type { pollBounds } from "./Bounds.ts"
+import type { Mirror, Topics } from "./Mirror.ts"
+import { cutoverEnds } from "./State.ts"
+
+/** Returns one problem for each such topic. */
+export const lateWrites = (
+  { source, state }: Mirror,
+  moved: Topics["moved"],
+  read: typeof pollBounds
+): Effect.Effect<ReadonlyArray<string>, ClientError> =>
+  Effect.map(read(source, moved), (boundsOf) =>
+    moved.flatMap(({ name, targetId, partitions }) => {
+      const ends = cutoverEnds(state, targetId) ?? []
+      const late = Array.from({ length: partitions }, (_, partition) => {
+        const [bounds, end = 0] = [boundsOf(name, partition), ends[partition]]
+        return bounds instanceof ClientError || bounds.end <= end ? [] : `partition ${partition} from offset ${end}`
+      }).flat()
+      if (late.length === 0) return []
+      return (
+        `A producer wrote to topic ${name} in the source after its cutover. Move that producer, and produce these ` +
+        `records again, because they are not copied: ${late.join(", ")}.`
+      )
+    })
+  )

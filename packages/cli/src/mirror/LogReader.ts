@@ -1,0 +1,75 @@
+/** Reads a partition of either cluster in the form in which it is imported, so that a batch and its copy are equal. */
+import { EARLIEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { partitionLeaderEpoch, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
+import { placeholderFor, withoutProducer } from "@chronik-effect/server/client/restore/Importer.ts"
+import { countDownloaded } from "@chronik-effect/server/io/HeapGarbage.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import { type FetchedBatches, fetchBatches } from "../backup/FetchBatches.ts"
+
+const FETCH_BYTES = 1024 * 1024
+/** A read of a few offsets should not download a megabyte of what follows them. */
+const BYTES_PER_OFFSET = 16 * 1024
+
+/** Limits the rate of reads. */
+export class Throttle {
+  readonly fetchBytes: number
+  readonly #bytesPerMs: number
+  #freeAtMs = 0
+
+  constructor(bytesPerSecond: number = Number.POSITIVE_INFINITY) {
+    this.#bytesPerMs = bytesPerSecond / 1_000
+    this.fetchBytes = Math.min(FETCH_BYTES, Math.ceil(bytesPerSecond / 16))
+  }
+
+  pay(bytes: number): Effect.Effect<void> {
+    if (this.#bytesPerMs === Number.POSITIVE_INFINITY) return Effect.void
+    return Effect.flatMap(Clock.currentTimeMillis, (nowMs) => {
+      // The credit of 100 ms covers the time between two reads.
+      this.#freeAtMs = Math.max(this.#freeAtMs, nowMs - 100) + bytes / this.#bytesPerMs
+      return Effect.sleep(Math.max(0, this.#freeAtMs - nowMs))
+    })
+  }
+}
+
+export interface Log extends ProduceTarget {
+  readonly client: KafkaClient
+  readonly throttle: Throttle
+}
+
+export interface Read
+  extends Omit<FetchedBatches, "connection" | "receivedBytes">,
+    Partial<Pick<FetchedBatches, "connection">> {
+  readonly bytes: number
+}
+
+const replace = (batch: Uint8Array): Uint8Array => {
+  const placeholder = placeholderFor(batch)
+  setPartitionLeaderEpoch(placeholder, 0, partitionLeaderEpoch(batch, 0))
+  return placeholder
+}
+
+/** If the log no longer has `offset`, the result is empty, and its next offset is the log's start. */
+export const readLog = Effect.fnUntraced(function* (
+  log: Log,
+  offset: number,
+  endOffset: number
+): Effect.fn.Return<Read, ClientError> {
+  const { client, throttle, topic, partition } = log
+  const maxBytes = Math.min(throttle.fetchBytes, (endOffset - offset) * BYTES_PER_OFFSET)
+  const result = yield* Effect.result(fetchBatches(client, log, offset, endOffset, { maxBytes, replace }))
+  if (result._tag === "Failure") {
+    if (result.failure.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return yield* result.failure
+    const start = yield* listOffset(client, topic, partition, EARLIEST)
+    return start > offset ? { batches: [], bytes: 0, nextOffset: start, logStartOffset: start } : yield* result.failure
+  }
+  let bytes = 0
+  for (const batch of result.success.batches) bytes += withoutProducer(batch).length
+  countDownloaded(result.success.receivedBytes)
+  yield* throttle.pay(result.success.receivedBytes)
+  return { ...result.success, bytes }
+})

@@ -1,0 +1,50 @@
+/** Decides which errors of a loop are reported. An error is forgotten after a round without it. */
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Effect from "effect/Effect"
+import type { OnFailure } from "./Copies.ts"
+import type { PartitionCopy } from "./Copy.ts"
+
+const RETRY_TICKS = 10
+/** A failover or a cutover ends sooner, and is not worth a report. */
+const PATIENCE_TICKS = 20
+
+export class Troubles {
+  #earlier = new Map<unknown, { readonly since: number; readonly at: number; readonly error: ClientError }>()
+  #current = new Map(this.#earlier)
+  readonly #ticks: () => number
+
+  constructor(ticks: () => number) {
+    this.#ticks = ticks
+  }
+
+  add(key: unknown, error: ClientError): void {
+    const at = this.#ticks()
+    this.#current.set(key, { since: this.#earlier.get(key)?.since ?? at, at, error })
+  }
+
+  readonly note: OnFailure = (copy, error) => Effect.sync(() => this.add(copy, error))
+
+  /** Whether to try again now. If not, the error stays. */
+  readonly isDue = (copy: PartitionCopy): boolean => {
+    const trouble = this.#earlier.get(copy)
+    if (trouble === undefined || isPassing(trouble.error) || this.#ticks() >= trouble.at + RETRY_TICKS) return true
+    this.#current.set(copy, trouble)
+    return false
+  }
+
+  /** Ends a round, and returns one lasting error of each kind. */
+  settle(): ReadonlyArray<string> {
+    this.#earlier = this.#current
+    this.#current = new Map()
+    const lasting = this.#earlier
+      .values()
+      .filter(({ error, since }) => !isPassing(error) || this.#ticks() >= since + PATIENCE_TICKS)
+    const kinds = Map.groupBy(lasting, ({ error }) => error.code || error.kind)
+    return Array.from(kinds.values(), (troubles) => troubles.map(({ error }) => error.message).sort()[0]!)
+  }
+}
+
+/** A cutover causes the first of these codes, and a truncation the second. The next rounds find out about both. */
+const isPassing = ({ retriable, code }: ClientError): boolean =>
+  retriable || code === ErrorCode.INVALID_TOPIC_EXCEPTION || code === ErrorCode.OFFSET_OUT_OF_RANGE
