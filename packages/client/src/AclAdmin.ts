@@ -13,7 +13,12 @@ import {
   type Operation,
   type ResourceType
 } from "@chronik-effect/core/security/Acl.ts"
-import { Authorizer, type Requester, type Rule } from "@chronik-effect/core/security/Authorizer.ts"
+import {
+  Authorizer,
+  type AuthorizerOptions,
+  type Requester,
+  type Rule
+} from "@chronik-effect/core/security/Authorizer.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import { describeConfigs } from "./ConfigAdmin.ts"
@@ -94,19 +99,14 @@ export const deleteAcls = (
     })
   )
 
-/** The broker configs that the authorizer uses in addition to the ACLs. */
-interface AuthorizerSettings {
-  readonly superUsers: string
-  readonly allowUnlisted: boolean
-}
-
-const authorizerSettings = (client: KafkaClient): Effect.Effect<AuthorizerSettings, ClientError> =>
+/** Reads the broker configs that the authorizer uses in addition to the ACLs. Apache Kafka hides their values. */
+export const authorizerOptions = (client: KafkaClient): Effect.Effect<AuthorizerOptions, ClientError> =>
   Effect.gen(function* () {
     const { brokers } = yield* client.atController((connection) => connection.request(DescribeClusterApi, {}))
     const configs = yield* describeConfigs(client, { kind: "broker", name: String(brokers[0]?.brokerId ?? 0) })
     const config = (name: string) => configs.find(({ name: known }) => known === name)?.value ?? ""
     return {
-      superUsers: config("super.users"),
+      superUsers: new Set(superUsersOf(config("super.users"))),
       allowUnlisted: config("allow.everyone.if.no.acl.found").toLowerCase() === "true"
     }
   })
@@ -118,8 +118,8 @@ export const explainAccess = Effect.fnUntraced(function* (
   operation: Operation,
   { resourceType, resourceName }: { readonly resourceType: ResourceType; readonly resourceName: string }
 ): Effect.fn.Return<Rule, ClientError> {
-  const { superUsers, allowUnlisted } = yield* authorizerSettings(client)
+  const options = yield* authorizerOptions(client)
   const acls = yield* listAcls(client, { ...EVERY_ACL, resourceType })
-  const authorizer = new Authorizer({ superUsers: new Set(superUsersOf(superUsers)), allowUnlisted }, acls)
+  const authorizer = new Authorizer(options, acls)
   return authorizer.explain(requester, operation, resourceType, resourceName)
 })

@@ -48,7 +48,7 @@ export async function authorizationOf(
   return basicAuthorization(`${user}:${password}`)
 }
 
-function authorizationIn(properties: ReadonlyMap<string, string>): string | undefined {
+export function authorizationIn(properties: ReadonlyMap<string, string>): string | undefined {
   const property = (name: string) => properties.get(name) || properties.get(`schema.registry.${name}`)
   const [userInfo, token] = [property("basic.auth.user.info"), property("bearer.auth.token")]
   return userInfo ? basicAuthorization(userInfo) : token ? bearerAuthorization(token) : undefined

@@ -32,10 +32,11 @@ function sourceTls(parsed: Parsed, urls: ReadonlyArray<URL>): ClientTls | undefi
   return tls
 }
 
-const isSameUrl = (a: URL, b: URL): boolean => isOnHost(a, b.hostname) && a.port === b.port && a.pathname === b.pathname
+export const isSameUrl = (a: URL, b: URL): boolean =>
+  isOnHost(a, b.hostname) && a.port === b.port && a.pathname === b.pathname
 
 /** Makes the errors say which registry and which request have failed. */
-const labeled =
+export const labeled =
   (role: string, call: Call, explain: Registry["explain"]): Call =>
   (method, url, ...rest) =>
     Effect.mapError(call(method, url, ...rest), (error) => {

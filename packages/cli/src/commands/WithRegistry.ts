@@ -25,7 +25,7 @@ const NO_REGISTRY =
 const CREDENTIAL_FLAGS = "--schema-registry-user or --schema-registry-token-file"
 
 /** A registry that is not part of the broker may have a public certificate, and its hostname is always verified. */
-const tlsElsewhere = (tls: ClientTls | undefined): ClientTls | undefined => {
+export const tlsElsewhere = (tls: ClientTls | undefined): ClientTls | undefined => {
   if (tls?.authorities === undefined) return tls && { ...tls, anyName: false }
   const known = process.getBuiltinModule("node:tls").getCACertificates("default")
   return { ...tls, anyName: false, authorities: [...known, tls.authorities].join("\n") }

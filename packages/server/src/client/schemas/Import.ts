@@ -80,16 +80,18 @@ const warningsOf = (source: Inventory, target: Inventory, kept: ReadonlyArray<Ve
   ].filter((warning) => warning !== false)
 }
 
+/** With `only`, it may skip other subjects, but still finds their conflicts. */
 export const importRegistry = Effect.fnUntraced(function* (
   from: Call,
   to: Call,
-  progress: (line: string) => void
+  progress: (line: string) => void,
+  only?: ReadonlyArray<Step["scope"]>
 ): Effect.fn.Return<ImportReport, RegistryError> {
   const changed = new Set<Step["scope"]>()
   for (let round = 1; ; round++) {
     progress(round === 1 ? "Reading both registries." : "Verifying the copy.")
-    const source = yield* readSource(from)
-    const target = yield* readInventory(to, source.settings.keys())
+    const source = yield* readSource(from, only)
+    const target = yield* readInventory(to, source.settings.keys(), only !== undefined)
     const { steps, conflicts, omissions, kept } = planImport(source, target)
     const report = (problems: ReadonlyArray<string>, warnings: ReadonlyArray<string> = []): ImportReport => {
       const subjects = new Set(source.versions.map(({ subject }) => subject)).size
@@ -97,7 +99,8 @@ export const importRegistry = Effect.fnUntraced(function* (
     }
     if (conflicts.length > 0) return report(conflicts)
     if (steps.length === 0) {
-      const problems = yield* Effect.forEach(source.versions, (one) => lookupProblems(to, one), CONCURRENTLY)
+      const copied = source.versions.filter(({ subject }) => source.settings.has(subject))
+      const problems = yield* Effect.forEach(copied, (one) => lookupProblems(to, one), CONCURRENTLY)
       return report([...problems.flat(), ...omissions], warningsOf(source, target, kept))
     }
     if (round === ROUNDS_MAX) {

@@ -110,9 +110,32 @@ const versionsBehindAlias = Effect.fnUntraced(function* (call: Call, subject: st
   return (yield* search(true)).map((found) => versionFrom(found, !live.has(found.version)))
 })
 
+/** Reads all versions with a few searches. Returns undefined if the registry cannot search all its subjects. */
+export const searchVersions = Effect.fnUntraced(
+  function* (call: Call): Effect.fn.Return<ReadonlyArray<Version> | undefined, RegistryError> {
+    const search = <A>(deleted: boolean, item: Schema.Codec<A, unknown>) =>
+      allPages(call, `/schemas?subjectPrefix=:*:&deleted=${deleted}&limit=500`, item)
+    const subjects = yield* allPages(call, "/subjects?deleted=true", Schema.String)
+    const all = yield* search(true, Listed)
+    const found = new Set(all.map(({ subject }) => subject))
+    if (!subjects.every((subject) => found.has(subject))) return undefined
+    const live = new Set((yield* search(false, Place)).map(({ subject, version }) => `${version} ${subject}`))
+    return all.map((one) => versionFrom(one, !live.has(`${one.version} ${one.subject}`)))
+  },
+  (read) =>
+    Effect.catchIf(
+      optional(read),
+      ({ kind }) => kind === "rejected",
+      () => Effect.succeed(undefined)
+    )
+)
+
+export const configOf = (call: Call, scope: Scope): Read<JsonObject | undefined> =>
+  optional(call("GET", pathOf("config", scope), Fields))
+
 const settingsOf = (call: Call, scope: Scope): Read<readonly [Scope, Settings]> =>
   Effect.zipWith(
-    optional(call("GET", pathOf("config", scope), Fields)),
+    configOf(call, scope),
     optional(call("GET", pathOf("mode", scope), Mode)),
     (config = {}, found) => [scope, { config, mode: found?.mode ?? undefined }] as const
   )
@@ -139,18 +162,25 @@ const maxIdsOf = Effect.fnUntraced(function* (call: Call, versions: ReadonlyArra
   return maxIds
 })
 
-/** No route lists settings, so this reads those of the registry, its subjects, their contexts and `scopes`. */
+/**
+ * No route lists settings, so this reads those of the registry, its subjects, their contexts and `scopes`. A quick read
+ * has all versions too, but reads only one subject's settings per context: the subject that reserves the context's ids.
+ */
 export const readInventory = Effect.fnUntraced(function* (
   call: Call,
-  scopes: Iterable<Scope>
+  scopes: Iterable<Scope>,
+  isQuick = false
 ): Effect.fn.Return<Inventory, RegistryError> {
-  const subjects = yield* allPages(call, "/subjects?deleted=true", Schema.String)
+  const found = isQuick ? yield* searchVersions(call) : undefined
+  const subjects = found
+    ? [...Map.groupBy(found, ({ subject }) => contextOf(subject)).values()].map(([first]) => first!.subject)
+    : yield* allPages(call, "/subjects?deleted=true", Schema.String)
   const contexts = subjects.map((subject) => qualify("", contextOf(subject)) || null)
   const allScopes = new Set([null, ...contexts, ...subjects, ...scopes])
   const settings = new Map(yield* Effect.forEach(allScopes, (scope) => settingsOf(call, scope), CONCURRENTLY))
   const read = (subject: string) =>
     (settings.get(subject)!.config.alias ? versionsBehindAlias : versionsOf)(call, subject)
-  const versions = (yield* Effect.forEach(subjects, read, CONCURRENTLY)).flat()
+  const versions = found ?? (yield* Effect.forEach(subjects, read, CONCURRENTLY)).flat()
   return { versions, settings, maxIds: yield* maxIdsOf(call, versions) }
 })
 
@@ -181,7 +211,7 @@ const portableSettings = Effect.fnUntraced(function* (call: Call, { settings, ve
   // Some registries return the global mode for a subject that has none.
   const echoes =
     global.mode !== "READONLY" &&
-    versions.every(({ subject, deleted }) => deleted || settings.get(subject)!.mode === global.mode)
+    versions.every(({ subject, deleted }) => deleted || (settings.get(subject) ?? global).mode === global.mode)
   const portable = new Map<Scope, Settings>()
   for (const [scope, own] of settings) {
     // In Confluent's registry, a context does not inherit the default context's config.
@@ -196,17 +226,22 @@ const portableSettings = Effect.fnUntraced(function* (call: Call, { settings, ve
   return portable
 })
 
-/** Like `readInventory`, but also finds aliases and unlisted schemas. */
-export const readSource = Effect.fnUntraced(function* (call: Call): Effect.fn.Return<Inventory, RegistryError> {
+/** Like `readInventory`, but also finds aliases and unlisted schemas. With `only`, the read is quick. */
+export const readSource = Effect.fnUntraced(function* (
+  call: Call,
+  only?: ReadonlyArray<Scope>
+): Effect.fn.Return<Inventory, RegistryError> {
   const aliased = yield* listOrNone(call, "/schemas?subjectPrefix=:*:&aliases=true&latestOnly=true&limit=100", Aliased)
   const contexts = (yield* optional(call("GET", "/contexts", Schema.Array(Schema.String)))) ?? []
   const scopes = [
+    ...(only ?? []),
     ...contexts.map((one) => qualify("", one) || null),
     ...aliased.flatMap(({ aliases }) => aliases ?? [])
   ]
   const listed = yield* readInventory(
     call,
-    scopes.filter((scope) => scope !== GLOBAL_SCOPE)
+    scopes.filter((scope) => scope !== GLOBAL_SCOPE),
+    only !== undefined
   )
   const versions = [...listed.versions, ...(yield* unlistedVersions(call, listed.versions))]
   const settings = yield* portableSettings(call, listed)

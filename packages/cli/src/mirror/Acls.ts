@@ -1,0 +1,170 @@
+/** Makes the target's ACLs follow the source's. */
+import { authorizerOptions, createAcls, deleteAcls, listAcls } from "@chronik-effect/client/AclAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import {
+  type Acl,
+  aclKey,
+  aclWithNames,
+  covers,
+  EVERY_ACL,
+  Operation,
+  operationsOf,
+  PatternType,
+  Permission,
+  ResourceType,
+  WILDCARD,
+  WILDCARD_PRINCIPAL
+} from "@chronik-effect/core/security/Acl.ts"
+import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
+import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
+import { changeEntries, type Entry, isCopy, naming, orRefusal, type Review, readEntries, reviewing } from "./Entries.ts"
+import { lostPermissions } from "./Lockout.ts"
+import type { Follower, Mirror, Topics } from "./Mirror.ts"
+import { cutoverEnds, STATE_TOPIC } from "./State.ts"
+
+type Acls = ReadonlyArray<Acl & Entry>
+
+/** The state's key for the last permissions that were revoked, which a cutover names again. */
+const REVOKED = "revoked-acls"
+const REVOKED_MAX = 100
+
+const list = (client: KafkaClient): Effect.Effect<Acls, ClientError> =>
+  Effect.map(listAcls(client, EVERY_ACL), (acls) => acls.map((acl) => ({ ...acl, id: `acl:${aclKey(acl)}`, value: 1 })))
+
+const textOf = (acl: Acl): string => {
+  const { permission, principal, operation, resourceType, resourceName, patternType, host } = aclWithNames(acl)
+  const suffix = `${patternType === "prefixed" ? "*" : ""}${host === WILDCARD ? "" : ` from ${host}`}`
+  return `${permission} ${principal} ${operation} on ${resourceType} ${resourceName}${suffix}`
+}
+
+const isDeny = (acl: Acl): boolean => acl.permission === Permission.DENY
+const isAllow = (acl: Acl): boolean => !isDeny(acl)
+const isForTopics = (acl: Acl): boolean =>
+  acl.resourceType === ResourceType.TOPIC && !acl.resourceName.startsWith(SUBJECT_PREFIX)
+const isForClients = (acl: Acl): boolean =>
+  [Operation.ALL, Operation.READ, Operation.WRITE].some((one) => one === acl.operation)
+
+/** Whether the ACL stops all producers, as an operator does before a cutover. */
+const isFence = (acl: Acl): boolean =>
+  isDeny(acl) &&
+  isForTopics(acl) &&
+  acl.operation === Operation.WRITE &&
+  acl.principal === WILDCARD_PRINCIPAL &&
+  acl.host === WILDCARD
+
+const isSupported = (acl: Acl): boolean =>
+  /^User:./.test(acl.principal) &&
+  operationsOf(acl.resourceType).length > 0 &&
+  acl.operation >= Operation.ALL &&
+  acl.operation <= Operation.TWO_PHASE_COMMIT &&
+  (acl.patternType === PatternType.LITERAL || acl.patternType === PatternType.PREFIXED)
+
+const coversAny = (acl: Acl, names: ReadonlySet<string>): boolean =>
+  acl.patternType === PatternType.LITERAL && acl.resourceName !== WILDCARD
+    ? names.has(acl.resourceName)
+    : [...names].some((name) => covers(acl, name))
+
+/** Returns the mirrored topics, or those that the plan expects, and all topics of the target. */
+const topicNames = Effect.fnUntraced(function* (mirror: Mirror, topics: Topics | undefined) {
+  const read = (client: KafkaClient) =>
+    Effect.map(
+      client.atAny(() => client.metadata(null)),
+      (all) => all.topics
+    )
+  const present = yield* read(mirror.target)
+  const moved = new Set(present.filter(({ topicId }) => cutoverEnds(mirror.state, topicId)).map(({ name }) => name))
+  const mirrored =
+    topics?.mirrored ??
+    (yield* read(mirror.source)).filter(({ name }) => !moved.has(name) && mirror.wantsTopic(name!, false))
+  return { mirrored: new Set(mirrored.map(({ name }) => name!)), present: new Set(present.map(({ name }) => name!)) }
+})
+
+const lockout = Effect.fnUntraced(function* (
+  mirror: Mirror,
+  user: string | undefined,
+  present: Acls,
+  added: Acls,
+  topics: Iterable<string>
+): Effect.fn.Return<Review, ClientError> {
+  if (added.length === 0) return {}
+  const options = yield* orRefusal(authorizerOptions(mirror.target))
+  if ("code" in options)
+    return { problems: [`Copying ACLs needs describe-configs on the target cluster. ${options.message}`] }
+  const advice = "Add the user to the target's super.users, or pass --skip acls."
+  if (user === undefined) {
+    const isRisky = options.allowUnlisted || added.some((acl) => isDeny(acl) && acl.principal === WILDCARD_PRINCIPAL)
+    return { differences: isRisky ? [`The source's ACLs may lock the mirror's user out of the target. ${advice}`] : [] }
+  }
+  const lost = lostPermissions(user, options, present, added, [STATE_TOPIC, ...topics])
+  return {
+    problems: naming(`The source's ACLs would take these permissions from the mirror's User:${user}`, lost, advice)
+  }
+})
+
+const review = Effect.fnUntraced(function* (
+  mirror: Mirror,
+  user: string | undefined,
+  topics: Topics | undefined
+): Effect.fn.Return<Review, ClientError> {
+  const sides = yield* readEntries(mirror, "ACLs", list)
+  if (!("source" in sides)) return sides
+  const { source, target } = sides
+  const { mirrored, present } = yield* topicNames(mirror, topics)
+  const isMirrored = (acl: Acl) => !isForTopics(acl) || coversAny(acl, mirrored)
+  // The target's other topics are cut over, or are its own. An ACL may also precede its topic.
+  const follows = (acl: Acl) => isMirrored(acl) || !coversAny(acl, present)
+  const selected = [...source.values()].filter(
+    (acl) => isMirrored(acl) || (follows(acl) && mirror.wantsTopic(acl.resourceName, false))
+  )
+  const wanted = selected.filter((acl) => isSupported(acl) && !isFence(acl))
+  const added = wanted.filter(({ id }) => !target.has(id))
+  const removed = [...target.values()].filter((acl) => !source.has(acl.id) && isCopy(mirror, acl) && follows(acl))
+  const { differences = [], problems = [] } = yield* lockout(mirror, user, [...target.values()], added, mirrored)
+  const granted = new Set(wanted.map(textOf))
+  const earlier = mirror.state.get(REVOKED, Schema.Array(Schema.String)) ?? []
+  const revoked = [...new Set([...earlier, ...removed.filter(isAllow).filter(isForClients).map(textOf)])].filter(
+    (text) => !granted.has(text)
+  )
+  const create = (acls: Acls) => changeEntries(mirror, target, "set", acls, (some) => createAcls(mirror.target, some))
+  const remove = (acls: Acls) =>
+    changeEntries(mirror, target, "remove", acls, (some) => deleteAcls(mirror.target, some))
+  const undo = (command: string) =>
+    `If that only stops the source's clients, undo it after the cutover with "acl ${command}".`
+  return {
+    counts: { acls: wanted.length },
+    problems,
+    differences: [
+      ...differences,
+      ...naming(
+        "These ACLs are not supported, and are not copied",
+        selected.filter((acl) => !isSupported(acl)).map(textOf)
+      ),
+      ...naming(
+        "These ACLs would stop all producers, and are not copied",
+        selected.filter(isFence).map(textOf),
+        'To keep one, run "acl add --deny" after the cutover.'
+      ),
+      ...naming(
+        "These ACLs deny access in the target too",
+        wanted.filter(isDeny).filter(isForClients).map(textOf),
+        undo("remove")
+      ),
+      ...naming("These permissions are revoked in the target too", revoked, undo("add"))
+    ],
+    // Access is narrowed before it is widened.
+    apply: Effect.gen(function* () {
+      yield* mirror.state.set([[REVOKED, revoked.length > 0 ? revoked.slice(-REVOKED_MAX) : undefined]])
+      yield* remove(removed.filter(isAllow))
+      if (problems.length > 0) return
+      yield* create(added.filter(isDeny))
+      yield* create(added.filter(isAllow))
+      yield* remove(removed.filter(isDeny))
+    })
+  }
+})
+
+/** `user` is the mirror's user in the target, if it is known. */
+export const aclFollower = (mirror: Mirror, user?: string): Follower =>
+  reviewing(mirror, (topics) => review(mirror, user, topics))
