@@ -152,7 +152,7 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
 })
 
 /** Returns why the cluster rejects every tiered topic, if it does. */
-const tierObstacle = (
+export const tierObstacle = (
   check: (configs: Configs) => Effect.Effect<unknown, ClientError>
 ): Effect.Effect<string | undefined, ClientError> =>
   check({ [TIERED]: "true", "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1" }).pipe(

@@ -1,0 +1,90 @@
+/** Finds out what the target can do. It changes nothing. */
+import { validateTopic } from "@chronik-effect/client/Admin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { nodeCount } from "@chronik-effect/client/ClusterAdmin.ts"
+import { describeConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
+import { IMPORT_SOURCE, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import * as Effect from "effect/Effect"
+import type { Configs } from "../backup/RestoreConfigs.ts"
+import { destinationOf, tierObstacle } from "../backup/RestorePlan.ts"
+import { STATE_TOPIC } from "./State.ts"
+import type { TargetRules } from "./TopicConfigs.ts"
+
+export interface Target extends TargetRules {
+  /** Including those that are down. */
+  readonly nodes: number
+  readonly factorFor: (sourceFactor: number) => number
+}
+
+/** A topic that is never created. */
+export const CHECK_TOPIC = `${STATE_TOPIC}-check`
+const UNSUPPORTED =
+  "The target cannot have mirrored topics. Every node must run this release of chronik-effect or a later one."
+const DENIED = `The target's user needs Alter on the cluster, and all operations on the copies and on the topic prefix ${STATE_TOPIC}.`
+const DENIALS: ReadonlyArray<number> = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.CLUSTER_AUTHORIZATION_FAILED]
+
+/** Distinct clusters can have the same id, and one cluster can have several listeners. */
+export function isSameCluster(a: MetadataResponse, b: MetadataResponse): boolean {
+  if (a.clusterId !== b.clusterId) return false
+  const ids = new Set(a.topics.map(({ topicId }) => topicId))
+  return (
+    b.topics.some(({ topicId }) => topicId !== ZERO_UUID && ids.has(topicId)) ||
+    a.brokers.some(({ host, port }) => b.brokers.some((other) => other.host === host && other.port === port))
+  )
+}
+
+/** Fails if the target cannot have mirrored topics. */
+export const describeTarget = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { brokers }: MetadataResponse
+): Effect.fn.Return<Target, ClientError> {
+  const check = (configs: Configs): Effect.Effect<TargetRules["defaults"], ClientError> =>
+    validateTopic(client, {
+      name: CHECK_TOPIC,
+      partitions: 1,
+      replicationFactor: 1,
+      configs: new Map(Object.entries(configs))
+    })
+  const accepts = (configs: Configs): Effect.Effect<boolean, ClientError> =>
+    Effect.catch(Effect.as(check(configs), true), (error) =>
+      error.code === ErrorCode.INVALID_CONFIG ? Effect.succeed(false) : error
+    )
+  const defaults = yield* Effect.mapError(check({ [IMPORT_SOURCE]: mirrorSource("mirror", "check", "") }), (error) => {
+    if (error.code === ErrorCode.INVALID_CONFIG) return clientError("unsupported", `${UNSUPPORTED} ${error.message}`)
+    return DENIALS.includes(error.code) ? clientError("unsupported", DENIED) : error
+  })
+  // A broker that does not know mirrors may accept any value.
+  if (yield* accepts({ [IMPORT_SOURCE]: "in>valid" })) return yield* clientError("unsupported", UNSUPPORTED)
+  if (defaults.size === 0) return yield* clientError("unsupported", DENIED)
+  const canTier = (yield* tierObstacle(check)) === undefined
+  const canValidate = yield* accepts({ [VALIDATION_CONFIGS[0]]: "true" })
+  const nodes = yield* nodeCount(client)
+  const { replicasMin } = yield* destinationOf(client, brokers)
+  // Two replicas tolerate a failure in Kafka, which takes three here.
+  const factorFor = (factor: number): number =>
+    Math.min(nodes, Math.max(replicasMin, factor === 2 ? SAFE_REPLICAS : factor))
+  return { defaults, canTier, canValidate, nodes, factorFor }
+})
+
+/** Returns undefined if the cluster lacks or denies the request. */
+export const ifOffered = <A>(request: Effect.Effect<A, ClientError>): Effect.Effect<A | undefined, ClientError> =>
+  Effect.catch(request, (error) => (error.kind === "broker" || error.kind === "unsupported" ? Effect.undefined : error))
+
+export const brokerConfigs = (client: KafkaClient, node: number): Effect.Effect<Configs | undefined, ClientError> =>
+  describeConfigs(client, { kind: "broker", name: `${node}` }).pipe(
+    Effect.map((all) => Object.fromEntries(all.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])))),
+    ifOffered
+  )
+
+export const hasRegistry = (client: KafkaClient, { brokers }: MetadataResponse): Effect.Effect<boolean, ClientError> =>
+  Effect.map(
+    Effect.forEach(brokers, ({ nodeId }) => brokerConfigs(client, nodeId)),
+    (all) => all.some((configs) => booleanOf(configs?.["schema.registry.enable"] ?? "false"))
+  )
