@@ -6,7 +6,7 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
-import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
+import { OffsetFetchApi, type OffsetFetchRequest } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { ListGroupsApi, type ListGroupsResponse } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
@@ -60,7 +60,8 @@ export interface CommittedOffset extends TopicPartition {
 }
 
 /** The last version that identifies topics by name. Later versions need topic ids. */
-const BY_NAME_MAX = 9
+export const BY_NAME_MAX = 9
+const STABLE_FROM = 7
 const MANY_GROUPS_FROM = 8
 const CONSUMER_PROTOCOL = "consumer"
 
@@ -135,7 +136,8 @@ const describeConsumer = Effect.fnUntraced(function* (
   const response = yield* connection.request(ConsumerGroupDescribeApi, { groupIds: [groupId] })
   const group = response.groups[0]
   const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-  if (code === ErrorCode.GROUP_ID_NOT_FOUND) return undefined
+  // Kafka 3.9 offers the API even if the consumer protocol is disabled.
+  if (code === ErrorCode.GROUP_ID_NOT_FOUND || code === ErrorCode.UNSUPPORTED_VERSION) return undefined
   if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, group?.errorMessage)
   return assignedByBroker("consumer", group)
 })
@@ -222,29 +224,40 @@ export const groupOffsets = (
   client: KafkaClient,
   groupId: string
 ): Effect.Effect<ReadonlyArray<CommittedOffset>, ClientError> =>
-  client.atCoordinator(groupId, (connection) =>
-    Effect.gen(function* () {
-      const offered = connection.versionOf(OffsetFetchApi)
-      if (typeof offered !== "number") return yield* offered
-      const version = Math.min(offered, BY_NAME_MAX)
-      const many = version >= MANY_GROUPS_FROM
-      const request = many ? { groups: [{ groupId, topics: null }] } : { groupId, topics: null }
-      const response = yield* connection.requestIn(OffsetFetchApi, version, request)
-      const group = many ? response.groups[0] : response
-      const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, null)
-      const offsets: Array<CommittedOffset> = []
-      for (const { name, partitions } of group.topics) {
-        for (const { partitionIndex, committedOffset, metadata, errorCode } of partitions) {
-          if (errorCode !== ErrorCode.NONE)
-            return yield* brokerError(errorCode, `Fetching the committed offset of ${name}-${partitionIndex}`)
-          if (committedOffset < 0) continue
-          offsets.push({ topic: name, partition: partitionIndex, offset: committedOffset, metadata: metadata ?? "" })
-        }
-      }
-      return offsets.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
-    })
-  )
+  client.atCoordinator(groupId, (connection) => groupOffsetsAt(connection, groupId, false))
+
+/** Stands for an offset that an open transaction has written. */
+export const PENDING_OFFSET = -2
+
+/** Like `groupOffsets`, at the coordinator. Only with `wantsStable` can an offset be `PENDING_OFFSET`. */
+export const groupOffsetsAt = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupId: string,
+  wantsStable: boolean,
+  topics: OffsetFetchRequest["topics"] = null
+): Effect.fn.Return<ReadonlyArray<CommittedOffset>, ClientError> {
+  const offered = connection.versionOf(OffsetFetchApi)
+  if (typeof offered !== "number") return yield* offered
+  const version = Math.min(offered, BY_NAME_MAX)
+  const many = version >= MANY_GROUPS_FROM
+  const requireStable = wantsStable && version >= STABLE_FROM
+  const request = many ? { groups: [{ groupId, topics }], requireStable } : { groupId, topics, requireStable }
+  const response = yield* connection.requestIn(OffsetFetchApi, version, request)
+  const group = many ? response.groups[0] : response
+  const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, null)
+  const offsets: Array<CommittedOffset> = []
+  for (const { name: topic, partitions } of group.topics) {
+    for (const { partitionIndex: partition, committedOffset: offset, metadata, errorCode } of partitions) {
+      if (errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT)
+        offsets.push({ topic, partition, offset: PENDING_OFFSET, metadata: "" })
+      else if (errorCode !== ErrorCode.NONE)
+        return yield* brokerError(errorCode, `Fetching the committed offset of ${topic}-${partition}`)
+      else if (offset >= 0) offsets.push({ topic, partition, offset, metadata: metadata ?? "" })
+    }
+  }
+  return offsets.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
+})
 
 /** Commits offsets from outside the group. The broker accepts them only while the group has no members. */
 export const setGroupOffsets = (

@@ -9,10 +9,13 @@ import type { SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 
 /** Kafka's `ConfigSource` of a config that is set on the group. */
-const SET_ON_GROUP = 8
+export const SET_ON_GROUP = 8
 const DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
 
-const ownConfigs = (client: KafkaClient, group: string): Effect.Effect<SavedShareGroup["configs"], ClientError> =>
+export const ownConfigs = (
+  client: KafkaClient,
+  group: string
+): Effect.Effect<SavedShareGroup["configs"], ClientError> =>
   Effect.map(describeConfigs(client, { kind: "group", name: group }), (configs) =>
     Object.fromEntries(
       configs.flatMap(({ name, value, configSource }) =>

@@ -54,6 +54,7 @@ import type { Group, GroupEntry } from "./GroupTable.ts"
 import { planCommit, validateCommit } from "./offsets/CommitOffsets.ts"
 import { planGroupDeletion, planOffsetDeletion } from "./offsets/Deletion.ts"
 import { planExpiry } from "./offsets/Expiry.ts"
+import { isMirrorCommit, planMirrorCommit } from "./offsets/MirrorCommit.ts"
 import { OffsetTransactions } from "./offsets/OffsetTransactions.ts"
 import { deleteShareGroup } from "./share/Administration.ts"
 import { decideShare, rejectOtherProtocol } from "./share/ShareDispatch.ts"
@@ -326,11 +327,12 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   #commit(builder: GroupDecisionBuilder, ticket: Ticket, command: CommitCommand): void {
     const entry = this.#groups.get(command.groupId)
     const group = entry?.group
+    const isMirror = isMirrorCommit(command.generationId, command.memberId) && command.producer === undefined
     const allowed =
       group?.type === "consumer"
         ? validateConsumerCommit(group, this.environment.topics(), command)
         : validateCommit(group, command)
-    if (typeof allowed === "number" && allowed !== ErrorCode.NONE) {
+    if (typeof allowed === "number" && allowed !== ErrorCode.NONE && !isMirror) {
       builder.respond(ticket, rejection(command, allowed))
       return
     }
@@ -342,7 +344,9 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     // gets here is alive.
     if (group?.type === "classic") recordHeartbeat(this.#context, builder, group, command.memberId)
     const check = typeof allowed === "number" ? undefined : allowed
-    const { records, errorCodes } = planCommit(this.#config, command, builder.now, check)
+    const { records, errorCodes } = isMirror
+      ? planMirrorCommit(this.#config, command, builder.now, entry, this.environment.topics())
+      : planCommit(this.#config, command, builder.now, check)
     for (const record of records) builder.append(record)
     if (entry === undefined && records.length > 0) this.#creating.add(command.groupId)
     builder.respond(ticket, { _tag: "Commit", errorCodes })

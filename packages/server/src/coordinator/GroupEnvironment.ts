@@ -6,6 +6,7 @@
 
 import { type ConsumerGroupSettings, consumerGroupSettings } from "@chronik-effect/core/config/GroupConfig.ts"
 import { shareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type {
   AssignorName,
   ConsumerEnvironment,
@@ -88,4 +89,11 @@ const topicsOf = (image: MetadataImage): TopicsView => ({
 })
 
 const viewOf = (topic: TopicImage | undefined): TopicView | undefined =>
-  topic === undefined ? undefined : { name: topic.name, topicId: topic.topicId, partitions: topic.partitions.length }
+  topic === undefined
+    ? undefined
+    : {
+        name: topic.name,
+        topicId: topic.topicId,
+        partitions: topic.partitions.length,
+        importSource: topic.configs.get(IMPORT_SOURCE)
+      }

@@ -15,6 +15,7 @@ export interface TopicView {
   readonly topicId: string
   /** The partition count. */
   readonly partitions: number
+  readonly importSource?: string | undefined
 }
 
 export interface TopicsView {

@@ -60,5 +60,5 @@ export const planOffsetDeletion = (
   return { records, result: { _tag: "DeleteOffsets", errorCode: ErrorCode.NONE, topics: results } }
 }
 
-const subscribedTo = (group: Group): ReadonlySet<string> | undefined =>
+export const subscribedTo = (group: Group): ReadonlySet<string> | undefined =>
   group.type === "consumer" ? group.subscribedTopics() : subscribedTopics(group)

@@ -2,8 +2,8 @@
  * Offset expiration for classic groups, as a pure function of the group, its offsets and the time.
  *
  * A non-empty group keeps the offsets of the topics that it subscribes to. For an empty group, retention starts when
- * the group became empty. For a simple group (no protocol type), it starts at each offset's commit. An offset in an
- * open transaction never expires. An empty group without offsets is deleted too.
+ * the group became empty, or at a later commit. For a simple group (no protocol type), it starts at each offset's
+ * commit. An offset in an open transaction never expires. An empty group without offsets is deleted too.
  */
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import type { CommittedOffset, GroupRecord } from "../GroupRecord.ts"
@@ -50,7 +50,7 @@ const retentionStartOf = (
 ): ((topic: string, value: CommittedOffset) => number | undefined) => {
   if (group.protocolType === null || group.protocolType === "") return (_, value) => value.commitTimestamp
   if (group.state === "Empty") {
-    return (_, value) => (group.stateTimestamp < 0 ? value.commitTimestamp : group.stateTimestamp)
+    return (_, value) => Math.max(value.commitTimestamp, group.stateTimestamp)
   }
   if (group.state !== "Stable" || subscribed === undefined) return () => undefined
   return (topic, value) => (subscribed.has(topic) ? undefined : value.commitTimestamp)

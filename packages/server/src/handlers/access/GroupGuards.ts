@@ -1,6 +1,7 @@
 /** Authorization guards for the group APIs. */
 
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { isMirrorCommit } from "@chronik-effect/core/group/offsets/MirrorCommit.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -57,6 +58,9 @@ export const commitErrors = (
   }))
 
 const offsetCommit = guard(OffsetCommitApi, (request, access) => {
+  if (isMirrorCommit(request.generationIdOrMemberEpoch, request.memberId) && !access.mayCluster(Operation.ALTER)) {
+    return { response: { topics: commitErrors(request.topics, ErrorCode.CLUSTER_AUTHORIZATION_FAILED) } }
+  }
   if (!access.mayGroup(Operation.READ, request.groupId)) {
     return { response: { topics: commitErrors(request.topics, GROUP_AUTHORIZATION_FAILED) } }
   }

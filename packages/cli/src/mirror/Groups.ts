@@ -1,0 +1,214 @@
+/** Makes the groups follow the source, and checks at a cutover that their consumers have stopped there. */
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { groupOffsetsAt, lookUpGroup, PENDING_OFFSET } from "@chronik-effect/client/GroupAdmin.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import { copyGroupConfigs } from "./GroupConfigs.ts"
+import { atGroup, type Group, isRefusal, isShare, listAt, listCompletely, PIPELINED, withOffsets } from "./GroupList.ts"
+import { type CopiedEnd, cannotCopy, copyOffsets, placeOf, type Round } from "./GroupOffsets.ts"
+import type { Mirror, MirroredTopic, PlanPart } from "./Mirror.ts"
+
+export interface SourceGroups {
+  /** They have only their offsets of the selected topics. */
+  readonly groups: ReadonlyArray<Group>
+  /** The groups whose configs are copied. */
+  readonly configured: ReadonlyArray<Group>
+  readonly problems: ReadonlyArray<string>
+}
+
+const RENEW_MS = 3_600_000
+const NAMED_MEMBERS = 5
+/** Up to this product of groups and partitions, every pair is checked for a pending first offset. */
+const CHECKED_PAIRS = 20_000
+const MOVE_ROUNDS = 3
+
+const byName = (topics: ReadonlyArray<MirroredTopic>): Round["topics"] => new Map(topics.map((one) => [one.name, one]))
+
+const narrow = (groups: ReadonlyArray<Group>, wants: (topic: string) => boolean): ReadonlyArray<Group> =>
+  groups.map((group) => ({ ...group, offsets: group.offsets.filter(({ topic }) => wants(topic)) }))
+
+const unreadable = (groups: ReadonlyArray<Group>): ReadonlyArray<string> =>
+  groups.flatMap(({ groupId, error }) => (error === undefined ? [] : [cannotCopy(groupId, error)]))
+
+/** Drops the groups that use only other topics. A share group without offsets still needs its configs. */
+const concerned = (groups: ReadonlyArray<Group>, wants: (topic: string) => boolean): ReadonlyArray<Group> =>
+  groups.filter((group) =>
+    group.offsets.length === 0 ? isShare(group) : group.offsets.some(({ topic }) => wants(topic))
+  )
+
+export const planGroups = Effect.fnUntraced(function* (mirror: Mirror): Effect.fn.Return<PlanPart, ClientError> {
+  const listed = yield* listCompletely(mirror.source)
+  const all = yield* withOffsets(
+    mirror.source,
+    listed.groups.filter(({ groupId }) => mirror.wantsGroup(groupId))
+  )
+  const groups = concerned(all, (topic) => mirror.wantsTopic(topic, false))
+  const configs = yield* copyGroupConfigs(mirror, groups, true)
+  const differences = [...listed.doubts, ...unreadable(all), ...configs.differences, ...configs.problems]
+  for (const { groupId, protocolType } of groups) {
+    if (protocolType === "streams")
+      differences.push(
+        `Group ${groupId} uses the streams protocol, which is not supported here. Its offsets are copied. ` +
+          "Start the application here with group.protocol=classic."
+      )
+    if (protocolType === "share")
+      differences.push(
+        `Share group ${groupId} gets its start offsets and configs only at the cutover. Records that it has ` +
+          "finished beyond a start offset are delivered again."
+      )
+  }
+  return { counts: { groups: groups.length }, differences, problems: [] }
+})
+
+/** Leaves out share groups, because the broker cannot fence a change of their offsets. */
+export const makeGroupSync = (
+  mirror: Mirror
+): ((topics: ReadonlyArray<MirroredTopic>, copiedEnd: CopiedEnd) => Effect.Effect<void, ClientError>) => {
+  let renewAtMs = 0
+  return Effect.fnUntraced(function* (topics, copiedEnd) {
+    if (topics.length === 0) return
+    const nowMs = yield* Clock.currentTimeMillis
+    const listed = (yield* mirror.source.atEach(listAt)).flat()
+    const groups = yield* withOffsets(
+      mirror.source,
+      listed.filter((one) => mirror.wantsGroup(one.groupId) && !isShare(one))
+    )
+    const round: Round = { mirror, phase: "mirror", topics: byName(topics), copiedEnd, renews: nowMs >= renewAtMs }
+    for (const problem of (yield* copyOffsets(round, groups)).problems) mirror.warn(problem)
+    if (round.renews) renewAtMs = nowMs + RENEW_MS
+  })
+}
+
+const activeMembers = Effect.fnUntraced(function* (
+  { source }: Mirror,
+  { groupId, groupState, protocolType, offsets }: Group,
+  topics: Round["topics"]
+): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+  if (groupState === "Empty" || groupState === "Dead") return []
+  const group = yield* Effect.catchIf(lookUpGroup(source, groupId), isRefusal, () => Effect.undefined)
+  if (group?.members.length === 0) return []
+  const { members = [], subscribed = [] } = group ?? {}
+  const used = [...subscribed, ...members.flatMap(({ assignment }) => assignment.map(({ topic }) => topic))]
+  // A rebalance, a missing permission and the streams protocol hide the subscriptions. The offsets then stand for them.
+  if (used.length === 0) for (const { topic } of offsets) used.push(topic)
+  const topic = used.find((name) => topics.has(name))
+  const isUnknown =
+    used.length === 0 && group?.state !== "Stable" && ["consumer", "share", "streams"].includes(protocolType)
+  if (topic === undefined && !isUnknown) return []
+  const names = members
+    .slice(0, NAMED_MEMBERS)
+    .map(({ clientId, clientHost }) => `${clientId} at ${clientHost.replace(/^\//, "")}`)
+  if (members.length > names.length) names.push(`and ${members.length - names.length} more`)
+  return [
+    `Group ${groupId} still consumes ${topic === undefined ? "unknown topics" : `topic ${topic}`} on the source` +
+      `${names.length > 0 ? ` (${names.join(", ")})` : ""}. Stop its consumers. Static members and Kafka Streams ` +
+      "instances stay in the group until their session times out."
+  ]
+})
+
+/** A request for all offsets omits a partition whose first offset is pending, so this also asks by name. */
+const pendingOffsets = Effect.fnUntraced(function* (
+  { source }: Mirror,
+  group: Group,
+  topics: Round["topics"],
+  checksAll: boolean
+): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+  if (isShare(group)) return []
+  const known = Map.groupBy(group.offsets, ({ topic }) => topic)
+  const asked = [...topics.values()]
+    .filter(({ name, partitions }) =>
+      known.has(name) ? known.get(name)!.length < partitions : checksAll || known.size === 0
+    )
+    .map(({ name, partitions }) => ({ name, partitionIndexes: Array.from({ length: partitions }, (_, i) => i) }))
+  const more =
+    asked.length === 0 ? [] : yield* atGroup(source, group, (at) => groupOffsetsAt(at, group.groupId, true, asked))
+  const pending = [...group.offsets, ...more].find(
+    ({ topic, offset }) => offset === PENDING_OFFSET && topics.has(topic)
+  )
+  if (pending === undefined) return []
+  return [
+    `Group ${group.groupId} has an offset of ${placeOf(pending)} in an open transaction on the source. Stop the ` +
+      "application, and wait until the transaction ends or times out."
+  ]
+})
+
+export const readGroups = Effect.fnUntraced(function* (
+  mirror: Mirror,
+  selected: ReadonlyArray<MirroredTopic>
+): Effect.fn.Return<SourceGroups, ClientError> {
+  const topics = byName(selected)
+  const listed = yield* listCompletely(mirror.source)
+  for (const doubt of listed.doubts) mirror.warn(doubt)
+  const all = yield* withOffsets(
+    mirror.source,
+    listed.groups.filter(({ groupId }) => mirror.wantsGroup(groupId)),
+    true
+  )
+  const checksAll = all.length * selected.reduce((sum, { partitions }) => sum + partitions, 0) <= CHECKED_PAIRS
+  const active = yield* Effect.forEach(
+    all.filter(({ error }) => error === undefined),
+    (group) => Effect.all([activeMembers(mirror, group, topics), pendingOffsets(mirror, group, topics, checksAll)]),
+    PIPELINED
+  )
+  const wants = (topic: string): boolean => topics.has(topic)
+  return {
+    groups: narrow(all, wants),
+    configured: concerned(all, wants),
+    problems: [...unreadable(all), ...active.flat(2)]
+  }
+})
+
+/** Finds consumers that commit without being members. */
+export const groupChanges = (before: SourceGroups, after: SourceGroups): ReadonlyArray<string> => {
+  const texts = ({ groups }: SourceGroups): Map<string, string> =>
+    new Map(
+      groups.map(({ groupId, offsets }) => [
+        groupId,
+        offsets
+          .map((one) => `${placeOf(one)} ${one.offset} ${one.metadata}`)
+          .sort()
+          .join()
+      ])
+    )
+  const [old, now] = [texts(before), texts(after)]
+  return [...new Set([...old.keys(), ...now.keys()])]
+    .filter((id) => (old.get(id) ?? "") !== (now.get(id) ?? ""))
+    .map((id) => `The offsets of group ${id} changed on the source during the cutover. Stop its consumers.`)
+}
+
+const warnOfInexact = ({ warn }: Mirror, group: Group, copiedEnd: CopiedEnd): void => {
+  const left = ({ topic, partition, offset }: Group["offsets"][number]): number =>
+    (copiedEnd(topic, partition) ?? offset) - offset
+  const beyond = group.offsets.find((one) => left(one) < 0)
+  if (beyond)
+    warn(`Group ${group.groupId} is beyond the end of ${placeOf(beyond)} on the source. Here, it starts at the end.`)
+  const partial = isShare(group) && group.offsets.find((one) => (one.lag ?? 0) < left(one))
+  if (partial)
+    warn(
+      `Share group ${group.groupId} may have finished records beyond its start offsets, such as in ` +
+        `${placeOf(partial)}. They are delivered again here.`
+    )
+}
+
+/** The topics must be in the phase `cutover`. It succeeds only after a later round has read back the offsets. */
+export const moveGroups = Effect.fnUntraced(function* (
+  mirror: Mirror,
+  topics: ReadonlyArray<MirroredTopic>,
+  { groups, configured, problems }: SourceGroups,
+  copiedEnd: CopiedEnd
+): Effect.fn.Return<{ groups: number; problems: ReadonlyArray<string> }, ClientError> {
+  if (problems.length > 0) return { groups: 0, problems }
+  const configs = yield* copyGroupConfigs(mirror, configured, false)
+  for (const difference of configs.differences) mirror.warn(difference)
+  for (let count = 1; ; count++) {
+    const round: Round = { mirror, phase: "cutover", topics: byName(topics), copiedEnd, renews: count === 1 }
+    const { changed, problems } = yield* copyOffsets(round, groups)
+    if (problems.length + configs.problems.length > 0)
+      return { groups: 0, problems: [...configs.problems, ...problems] }
+    if (count > 1 && changed.length === 0) break
+    if (count === MOVE_ROUNDS)
+      return { groups: 0, problems: changed.map((id) => cannotCopy(id, "A client keeps changing them here")) }
+  }
+  for (const group of groups) warnOfInexact(mirror, group, copiedEnd)
+  return { groups: groups.filter(({ offsets }) => offsets.length > 0).length, problems: [] }
+})
