@@ -155,17 +155,15 @@ export class Copies {
   readonly save: Effect.Effect<void, ClientError> = Effect.suspend(() =>
     this.#mirror.state.set(
       // The iterator is lazy, so a write that has to wait saves no outdated offsets.
-      this.#topics
-        .values()
-        .map(({ topic, copies, largestBatch, activity }) => [
-          keyOf(topic),
-          {
-            verified: copies.map(({ verified }) => verified),
-            deleted: copies.map(({ deleted }) => deleted),
-            largestBatch,
-            activity
-          }
-        ])
+      this.#topics.values().map(({ topic, copies, largestBatch, activity }) => [
+        keyOf(topic),
+        {
+          verified: copies.map(({ verified }) => verified),
+          deleted: copies.map(({ deleted }) => deleted),
+          largestBatch,
+          activity
+        }
+      ])
     )
   )
 
@@ -179,12 +177,12 @@ export class Copies {
       const topic = this.#topics.get(copy.topic.name)
       if (topic?.copies[copy.source.partition] !== copy || copy.fault !== undefined) return Effect.void
       const needed = Math.min(SLOTS, Math.ceil((topic.largestBatch || copy.topic.batchBytesMax || 1) / SLOT_BYTES))
-      return Effect.suspend(() => work(copy, topic)).pipe(
-        slots.withPermits(needed),
-        Effect.catch((error) => onFailure(copy, error)),
-        Effect.map(() => {
+      const done = slots.withPermits(needed)(Effect.suspend(() => work(copy, topic)))
+      return Effect.map(
+        Effect.catch(done, (error) => onFailure(copy, error)),
+        () => {
           topic.largestBatch = Math.max(topic.largestBatch, copy.largestBatch)
-        })
+        }
       )
     }
     return Effect.forEach(copies, turn, { concurrency: SLOTS, discard: true })
@@ -196,4 +194,16 @@ const observed = (
   target: Bounds | ClientError,
   source: Bounds | ClientError
 ): Effect.Effect<void, ClientError> =>
-  target instanceof ClientError ? target : source instanceof ClientError ? source : copy.observe(target, source)
+  target instanceof ClientError
+    ? from("Target", target)
+    : source instanceof ClientError
+      ? from("Source", source)
+      : copy.observe(target, source)
+
+const from = (side: string, { kind, code, retriable, message }: ClientError): ClientError =>
+  new ClientError({
+    kind,
+    code,
+    retriable,
+    message: message.startsWith(side) ? message : `${side} cluster: ${message}`
+  })

@@ -124,12 +124,10 @@ export class PartitionCopy {
   trim(): Effect.Effect<void, ClientError> {
     const { client, topic, partition } = this.target
     // DeleteRecords is not fenced. If the topic is still mirrored, the source's deletion came before any cutover.
-    return importedEnd(client, this.target).pipe(
-      Effect.andThen(deleteRecords(client, topic, partition, Math.min(this.deleted, this.end))),
-      Effect.map((start) => {
-        this.start = start
-      })
-    )
+    return Effect.gen({ self: this }, function* () {
+      yield* importedEnd(client, this.target)
+      this.start = yield* deleteRecords(client, topic, partition, Math.min(this.deleted, this.end))
+    })
   }
 
   /** Compares what is not verified yet, and at least the last offsets. */

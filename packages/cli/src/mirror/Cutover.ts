@@ -94,13 +94,11 @@ const copyAndVerify = (copies: Copies, inform: CutoverOptions["inform"]): Effect
     while (yield* copies.copy(abort));
     yield* copies.verify(copies.all, abort)
   })
-  const progress = Effect.sleep(INFORM_MS).pipe(
-    Effect.map(() => {
-      const left = copies.all.reduce((sum, { bounds, verified }) => sum + Math.max(0, (bounds?.end ?? 0) - verified), 0)
-      inform(`Copying and verifying. Offsets left: ${left}.`)
-    }),
-    Effect.andThen(copies.save)
-  )
+  const progress = Effect.andThen(Effect.sleep(INFORM_MS), () => {
+    const left = copies.all.reduce((sum, { bounds, verified }) => sum + Math.max(0, (bounds?.end ?? 0) - verified), 0)
+    inform(`Copying and verifying. Offsets left: ${left}.`)
+    return copies.save
+  })
   return Effect.raceFirst(work, Effect.forever(progress))
 }
 

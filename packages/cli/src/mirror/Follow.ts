@@ -109,7 +109,7 @@ export const follow = Effect.fnUntraced(function* (
     const troubles = new Troubles(() => clock.currentTimeMillisUnsafe() / tickMs)
     return Effect.suspend(() => step(troubles)).pipe(
       Effect.catch((error) => Effect.succeed([error.message])),
-      Effect.map((problems) => void following.problems.set(troubles, [...problems, ...troubles.settle()]))
+      Effect.map((problems) => following.problems.set(troubles, [...problems, ...troubles.settle()]))
     )
   }
   const pause = (ticks: number) =>
