@@ -11,6 +11,7 @@ import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 import { cluster } from "./ClusterCommands.ts"
 import { group, transaction } from "./GroupCommands.ts"
 import { insight } from "./InsightCommands.ts"
+import { mirror } from "./MirrorCommands.ts"
 import { quota } from "./QuotaCommands.ts"
 import { run } from "./RunCommand.ts"
 import { schema } from "./SchemaCommands.ts"
@@ -247,6 +248,7 @@ export const ROOT: Command = {
     archive,
     backup,
     restore,
+    mirror,
     salvage,
     user,
     cert,

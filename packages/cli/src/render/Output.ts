@@ -27,6 +27,10 @@ export class Output {
     return this.#stream().isTTY === true
   }
 
+  get columns(): number {
+    return this.#stream().columns || 80
+  }
+
   get paint(): Paint {
     return paintFor(this.#stream(), process.env)
   }

@@ -1,0 +1,163 @@
+/** `mirror` and `mirror cutover`. The implementation is in `../mirror`. */
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure, usage } from "../CliFailure.ts"
+import { BOTH_CLUSTERS } from "../MirrorCommands.ts"
+import { cutover } from "../mirror/Cutover.ts"
+import { follow } from "../mirror/Follow.ts"
+import type { Mirror, Progress } from "../mirror/Mirror.ts"
+import { openState } from "../mirror/State.ts"
+import { print, stderr } from "../render/Output.ts"
+import { plural } from "../render/plural.ts"
+import { readInt } from "../settings/Setting.ts"
+import { clientConfigOf } from "./ClientAccess.ts"
+import { isSet } from "./Flags.ts"
+import { withClusters } from "./MirrorClients.ts"
+import { followersOf } from "./MirrorFollowers.ts"
+import { makePlan, renderPlan, tryPlan } from "./MirrorPlan.ts"
+import { MirrorProgress } from "./MirrorProgress.ts"
+import { cutoverWants, mirrorWants, SELECTION_KEY, Selection, selectionOf, unmatched } from "./MirrorSelection.ts"
+import { bootstrapOf } from "./WithClient.ts"
+
+const SOURCE_TOPIC = "topic that this user can see on the source"
+
+function quantity(
+  parsed: Parsed,
+  flag: string,
+  unit: "bytes" | "seconds",
+  min: number,
+  max: number
+): number | undefined {
+  const text = parsed.flags.get(flag)?.[0]
+  return text === undefined
+    ? undefined
+    : readInt(toConfigUnit(`.${unit}`, text), `--${flag}`, min, max, `a number of ${unit}`)
+}
+
+const quoted = (word: string): string => (/^[\w.,:=/@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)
+
+const flagsText = (flags: ReadonlyArray<readonly [string, ReadonlyArray<string>]>): string =>
+  flags.flatMap(([name, values]) => values.map((value) => `--${name} ${quoted(value)}`)).join(" ")
+
+const namesOf = (topics: ReadonlyArray<TopicMetadata>): ReadonlyArray<string> =>
+  topics.flatMap(({ name, isInternal }) => (name === null || isInternal ? [] : [name]))
+
+const open = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClient, warn: Mirror["warn"]) {
+  const describe = (client: KafkaClient) => client.atAny(() => client.metadata(null))
+  const [from, to] = yield* Effect.all([describe(source), describe(target)], { concurrency: 2 })
+  const { clusterId } = from
+  if (!clusterId)
+    return yield* Effect.fail(new CliFailure("The source reports no cluster id, so it cannot be mirrored."))
+  const state = yield* openState(target, clusterId)
+  return {
+    clusters: { source, target, clusterId, state, warn },
+    saved: state.get(SELECTION_KEY, Selection),
+    names: namesOf(from.topics),
+    targetNames: new Set(namesOf(to.topics))
+  }
+})
+
+export function mirror(parsed: Parsed): Promise<number> {
+  const [isJson, isDryRun, selection] = [isSet(parsed, "json"), isSet(parsed, "dry-run"), selectionOf(parsed)]
+  const bytesPerSecond = quantity(parsed, "throttle", "bytes", 1_024, 2 ** 40)
+  const output = new MirrorProgress(stderr)
+  const connection = flagsText(BOTH_CLUSTERS.map(({ name }) => [name, parsed.flags.get(name) ?? []]))
+  const report = (progress: Progress): void =>
+    isJson
+      ? print(JSON.stringify({ type: "progress", ...progress }))
+      : output.report(progress, `chronik-effect mirror cutover ${connection}`)
+  let hasStarted = false
+  const program = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClient) {
+    const { clusters, saved, names } = yield* open(source, target, output.warn)
+    for (const flag of ["topic", "skip-topic"] as const) {
+      // A topic that was deleted since the last start must not stop the others.
+      const mistakes = unmatched(
+        flag,
+        selection[flag].filter((pattern) => !saved?.[flag].includes(pattern)),
+        names,
+        SOURCE_TOPIC
+      )
+      if (mistakes.length > 0) return yield* Effect.fail(usage(mistakes))
+      unmatched(flag, selection[flag], names, SOURCE_TOPIC).forEach(output.warn)
+    }
+    const before = flagsText(Object.entries(saved ?? selection))
+    if (before !== flagsText(Object.entries(selection)))
+      output.warn(`This selection replaces that of the last start: ${before || "all topics and groups"}.`)
+    const mirror: Mirror = { ...clusters, ...mirrorWants(selection) }
+    const followers = yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), false)
+    const isRestart = saved !== undefined && !isDryRun
+    const plan = yield* (isRestart ? tryPlan : makePlan)(mirror, followers)
+    if (plan !== undefined) {
+      const title = `Mirror from ${parsed.flags.get("from")![0]} to ${bootstrapOf(parsed)}`
+      print(isJson ? JSON.stringify({ type: "plan", ...plan }) : [title, ...renderPlan(plan), ""])
+      plan.differences.forEach(output.remember)
+      if (plan.problems.length > 0 && !isRestart)
+        return yield* Effect.fail(
+          new CliFailure(`The plan has ${plural(plan.problems.length, "problem")}. Nothing was written.`)
+        )
+      const leftOut = unmatched(
+        "topic",
+        selection.topic,
+        plan.topics.map(({ name }) => name),
+        "topic of the plan"
+      )
+      if (leftOut.length > 0 && !isRestart) return yield* Effect.fail(usage(leftOut))
+    }
+    if (isDryRun) {
+      if (!isJson) print("Nothing was written. To start, run the command without --dry-run.")
+      return 0
+    }
+    yield* mirror.state.set([[SELECTION_KEY, selection]])
+    hasStarted = true
+    return yield* follow(mirror, { followers, bytesPerSecond, report })
+  })
+  return withClusters(parsed, output.inform, program).catch((error: unknown) => {
+    output.clear()
+    if (!(error instanceof CliFailure) || !hasStarted) throw error
+    const advice = "Run the same command again to resume. Mirrored topics stay read-only until their cutover."
+    throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
+  })
+}
+
+export async function cutOver(parsed: Parsed): Promise<number> {
+  const selection = selectionOf(parsed)
+  const idleSeconds = quantity(parsed, "idle", "seconds", 0, 3_600)
+  const { inform, warn } = new MirrorProgress(stderr)
+  const program = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClient) {
+    const { clusters, saved, names, targetNames } = yield* open(source, target, warn)
+    if (saved === undefined) {
+      return yield* Effect.fail(
+        new CliFailure([
+          `The cluster at ${bootstrapOf(parsed)} has no mirror of the cluster at ${parsed.flags.get("from")![0]} (id ${clusters.clusterId}).`,
+          'Check that --from is the old cluster and --bootstrap-server the new one, and run "mirror" first.'
+        ])
+      )
+    }
+    const { wantsTopic } = mirrorWants(saved)
+    const mirrored = names.filter((name) => targetNames.has(name) || wantsTopic(name, false))
+    const mistakes = [
+      ...unmatched("topic", selection.topic, mirrored, `mirrored ${SOURCE_TOPIC}`),
+      ...unmatched("skip-topic", selection["skip-topic"], [...names, ...targetNames], "topic")
+    ]
+    if (mistakes.length > 0) return yield* Effect.fail(usage(mistakes))
+    const mirror: Mirror = { ...clusters, ...cutoverWants(selection, saved) }
+    const followers = yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), true)
+    return yield* cutover(mirror, { followers, idleMs: idleSeconds && 1_000 * idleSeconds, inform }).pipe(
+      Effect.onInterrupt(() =>
+        Effect.sync(() => inform("The cutover is incomplete. Run it again before you start any client."))
+      )
+    )
+  })
+  const report = await withClusters(parsed, inform, program)
+  const { topics, earlierTopics, partitions, groups } = report
+  const lines = [
+    topics.length > 0 &&
+      `Cut over ${plural(topics.length, "topic")} (${plural(partitions, "partition")}) and the offsets of ${plural(groups, "group")}.`,
+    earlierTopics.length > 0 && `An earlier run has cut over ${plural(earlierTopics.length, "topic")}.`,
+    `Start the clients with the address ${bootstrapOf(parsed)}.`
+  ]
+  print(isSet(parsed, "json") ? JSON.stringify(report) : lines.filter((line) => line !== false))
+  return 0
+}

@@ -1,0 +1,62 @@
+/** The two clients of `mirror`, whose errors name their cluster and its flags. */
+import { ClientError, type ClientErrorKind } from "@chronik-effect/client/ClientError.ts"
+import { KafkaClient, type KafkaClientOptions, parseBootstrap } from "@chronik-effect/client/KafkaClient.ts"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import type { Parsed } from "../args/Command.ts"
+import { type CliFailure, usage } from "../CliFailure.ts"
+import { bootstrapOf, clientOptionsOf, readBootstrap, runUntilSignal } from "./WithClient.ts"
+
+const SOURCE = "Source cluster: "
+const TARGET = "Target cluster: "
+
+function named(name: string, error: ClientError): ClientError {
+  const { kind, code, retriable, message } = error
+  if (message.includes(SOURCE) || message.includes(TARGET)) return error
+  const text =
+    name === TARGET
+      ? message
+      : message.replace("--command-config", "--from-command-config").replace("--advertised-addr", "advertised listener")
+  return new ClientError({ kind, code, retriable, message: name + text })
+}
+
+function namedClient(name: string, options: KafkaClientOptions, scope: Scope.Scope): KafkaClient {
+  const withName = Effect.mapError((error: ClientError) => named(name, error))
+  class NamedClient extends KafkaClient {
+    override retry: KafkaClient["retry"] = (attempt) => super.retry((tries) => withName(attempt(tries)))
+    override metadata: KafkaClient["metadata"] = (...all) => withName(super.metadata(...all))
+    override leaderAddress: KafkaClient["leaderAddress"] = (...all) => withName(super.leaderAddress(...all))
+    override dedicated: KafkaClient["dedicated"] = (...all) => withName(super.dedicated(...all))
+  }
+  return new NamedClient(options, parseBootstrap(options.bootstrap)!, scope)
+}
+
+function withAdvice({ kind, message }: ClientError): string {
+  const sentence = message.replace(/\.?$/, ".")
+  if (!message.includes(SOURCE) && !message.includes(TARGET)) return sentence
+  const [address, prefix] = message.includes(SOURCE) ? ["--from", "--from-"] : ["--bootstrap-server", "--"]
+  const security = ` If the listener needs TLS or a login, pass ${prefix}tls-ca, ${prefix}user or ${prefix}command-config.`
+  const advice: Partial<Record<ClientErrorKind, string>> = {
+    connect: ` Check ${address}, and that the cluster is running.`,
+    certificate: ` Check ${prefix}tls-ca or ${prefix}command-config.`,
+    login: ` Check ${prefix}user and ${prefix}password-file, or ${prefix}command-config.`,
+    closed: security
+  }
+  return sentence + (advice[kind] ?? "")
+}
+
+export async function withClusters<A>(
+  parsed: Parsed,
+  inform: (line: string) => void,
+  program: (source: KafkaClient, target: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>
+): Promise<A> {
+  const address = parsed.flags.get("from")?.[0]
+  if (address === undefined) throw usage("Pass the address of the source cluster with --from HOST:PORT.")
+  const from = await clientOptionsOf(parsed, readBootstrap(address, "--from"), "from-")
+  const to = await clientOptionsOf(parsed, bootstrapOf(parsed))
+  const onWaiting = (error: ClientError): void => inform(`Retrying. ${withAdvice(error)}`)
+  const run = Effect.flatMap(Effect.scope, (scope) =>
+    program(namedClient(SOURCE, { ...from, onWaiting }, scope), namedClient(TARGET, { ...to, onWaiting }, scope))
+  )
+  return runUntilSignal(run, withAdvice)
+}
