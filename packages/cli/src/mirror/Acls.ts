@@ -61,6 +61,29 @@ const isSupported = (acl: Acl): boolean =>
   acl.operation <= Operation.TWO_PHASE_COMMIT &&
   (acl.patternType === PatternType.LITERAL || acl.patternType === PatternType.PREFIXED)
 
+const isPortable = (acl: Acl): boolean => isSupported(acl) && !isFence(acl)
+
+const undo = (command: string): string =>
+  `If that only stops the source's clients, undo it after the cutover with "acl ${command}".`
+
+const differencesOf = (selected: Acls, revoked: ReadonlyArray<string>): ReadonlyArray<string> => [
+  ...naming(
+    "These ACLs are not supported, and are not copied",
+    selected.filter((acl) => !isSupported(acl)).map(textOf)
+  ),
+  ...naming(
+    "These ACLs would stop all producers, and are not copied",
+    selected.filter(isFence).map(textOf),
+    'To keep one, run "acl add --deny" after the cutover.'
+  ),
+  ...naming(
+    "These ACLs deny access in the target too",
+    selected.filter(isPortable).filter(isDeny).filter(isForClients).map(textOf),
+    undo("remove")
+  ),
+  ...naming("These permissions are revoked in the target too", revoked, undo("add"))
+]
+
 const coversAny = (acl: Acl, names: ReadonlySet<string>): boolean =>
   acl.patternType === PatternType.LITERAL && acl.resourceName !== WILDCARD
     ? names.has(acl.resourceName)
@@ -118,7 +141,7 @@ const review = Effect.fnUntraced(function* (
   const selected = [...source.values()].filter(
     (acl) => isMirrored(acl) || (follows(acl) && mirror.wantsTopic(acl.resourceName, false))
   )
-  const wanted = selected.filter((acl) => isSupported(acl) && !isFence(acl))
+  const wanted = selected.filter(isPortable)
   const added = wanted.filter(({ id }) => !target.has(id))
   const removed = [...target.values()].filter((acl) => !source.has(acl.id) && isCopy(mirror, acl) && follows(acl))
   const { differences = [], problems = [] } = yield* lockout(mirror, user, [...target.values()], added, mirrored)
@@ -130,28 +153,15 @@ const review = Effect.fnUntraced(function* (
   const create = (acls: Acls) => changeEntries(mirror, target, "set", acls, (some) => createAcls(mirror.target, some))
   const remove = (acls: Acls) =>
     changeEntries(mirror, target, "remove", acls, (some) => deleteAcls(mirror.target, some))
-  const undo = (command: string) =>
-    `If that only stops the source's clients, undo it after the cutover with "acl ${command}".`
+  const others = new Set([...present].filter((name) => !mirrored.has(name) && !name.startsWith("_")))
+  const wide = [...added, ...removed].filter((acl) => isForTopics(acl) && coversAny(acl, others))
   return {
     counts: { acls: wanted.length },
     problems,
     differences: [
       ...differences,
-      ...naming(
-        "These ACLs are not supported, and are not copied",
-        selected.filter((acl) => !isSupported(acl)).map(textOf)
-      ),
-      ...naming(
-        "These ACLs would stop all producers, and are not copied",
-        selected.filter(isFence).map(textOf),
-        'To keep one, run "acl add --deny" after the cutover.'
-      ),
-      ...naming(
-        "These ACLs deny access in the target too",
-        wanted.filter(isDeny).filter(isForClients).map(textOf),
-        undo("remove")
-      ),
-      ...naming("These permissions are revoked in the target too", revoked, undo("add"))
+      ...differencesOf(selected, revoked),
+      ...naming("Copying or removing these ACLs also affects topics that are not mirrored", wide.map(textOf))
     ],
     // Access is narrowed before it is widened.
     apply: Effect.gen(function* () {
