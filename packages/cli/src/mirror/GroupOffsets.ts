@@ -43,7 +43,7 @@ const NONE = -1
 const Marks = Schema.Array(Schema.String)
 const markOf = ({ partition, offset }: CommittedOffset): string => `${partition}:${offset}`
 const keyOf = ({ topics }: Round, { groupId }: Group, topic: string): string =>
-  `offsets:${topics.get(topic)!.targetId}:${groupId}`
+  `offsets/${topics.get(topic)!.targetId}/${groupId}`
 
 export const placeOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
 const byPlace = (offsets: ReadonlyArray<CommittedOffset>): Map<string, CommittedOffset> =>
@@ -55,13 +55,16 @@ export const cannotCopy = (groupId: string, reason: string): string =>
   `The offsets of group ${groupId} cannot be copied. ${reason.replace(/\.$/, "")}. Correct that, or leave the group ` +
   `out with --skip-group ${groupId}.`
 
+const savedMarks = (round: Round, here: Group, topic: string): ReadonlyArray<string> | undefined =>
+  round.topics.has(topic) ? round.mirror.state.get(keyOf(round, here, topic), Marks) : undefined
+
 const ownOffsets = (round: Round, here: Group): ReadonlyArray<CommittedOffset> =>
   [...byTopic(here.offsets)].flatMap(([topic, offsets]) => {
-    const marks = new Set(round.topics.has(topic) ? round.mirror.state.get(keyOf(round, here, topic), Marks) : [])
+    const marks = new Set(savedMarks(round, here, topic))
     return offsets.filter((one) => marks.has(markOf(one)))
   })
 
-const planChange = (round: Round, source: Group, here: Group, isListed: boolean): Change => {
+const planChange = (round: Round, source: Group, here: Group): Change => {
   const { groupId } = here
   const own = ownOffsets(round, here)
   const isCopied = ({ topic, partition }: TopicPartition): boolean =>
@@ -83,16 +86,19 @@ const planChange = (round: Round, source: Group, here: Group, isListed: boolean)
     const now = current.get(place)
     const old = now?.offset ?? NONE
     const offset = Math.min(committed, round.copiedEnd(topic, partition)!)
-    const mayLower = conflict === undefined && owned.has(now!) && !(hadMembers && offset === NONE)
+    const mayLower =
+      conflict === undefined && (owned.has(now!) || round.phase === "cutover") && !(hadMembers && offset === NONE)
     if (offset < old ? mayLower : offset > old || metadata !== now?.metadata || round.renews)
       writes.push({ topic, partition, offset, metadata, old })
   }
-  if (conflict === undefined || (!isListed && wanted.size === 0)) return { here, own, writes }
+  if (conflict === undefined) return { here, own, writes }
   const { topic } = conflict[1]
   const problem =
     `Group ${groupId} has been used here, and is ahead of the source in topic ${topic}. If its consumers have moved, ` +
     `keep the offsets here with --skip-group ${groupId}. After a trial run, take the source's: ` +
-    (here.offsets.every(isCopied) ? "delete the group here." : "delete the group's offsets of that topic here.")
+    (here.offsets.every(isCopied)
+      ? "delete the group here."
+      : "delete only that topic's offsets here, with kafka-consumer-groups.sh --delete-offsets.")
   return { here, own, writes, problem }
 }
 
@@ -161,7 +167,10 @@ export const copyOffsets = Effect.fnUntraced(function* (
   const groups = new Map((yield* withOffsets(target, local)).map((group) => [group.groupId, group]))
   yield* state.refresh
   // Only its coordinator can confirm that a group is deleted.
-  const missing = [...groups.values()].filter((here) => !ids.has(here.groupId) && ownOffsets(round, here).length > 0)
+  const missing = [...groups.values()].filter(
+    (here) =>
+      !ids.has(here.groupId) && [...byTopic(here.offsets).keys()].some((topic) => savedMarks(round, here, topic))
+  )
   const unlisted = yield* withOffsets(
     source,
     missing.map(({ connection: _, ...group }) => group)
@@ -177,7 +186,7 @@ export const copyOffsets = Effect.fnUntraced(function* (
     }
     const here = groups.get(groupId) ?? empty
     const error = "A group of another type has its id here"
-    return planChange(round, group, isShare(here) === isShare(group) ? here : { ...empty, error }, ids.has(groupId))
+    return planChange(round, group, isShare(here) === isShare(group) ? here : { ...empty, error })
   })
   yield* state.set(changes.flatMap((change) => marksOf(round, change)))
   const due = changes.filter(({ writes }) => writes.length > 0)

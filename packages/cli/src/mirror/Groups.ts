@@ -165,7 +165,7 @@ export const groupChanges = (before: SourceGroups, after: SourceGroups): Readonl
       groups.map(({ groupId, offsets }) => [
         groupId,
         offsets
-          .map((one) => `${placeOf(one)} ${one.offset} ${one.metadata}`)
+          .map((one) => `${placeOf(one)} ${one.offset} ${one.lag} ${one.metadata}`)
           .sort()
           .join()
       ])
@@ -175,6 +175,14 @@ export const groupChanges = (before: SourceGroups, after: SourceGroups): Readonl
     .filter((id) => (old.get(id) ?? "") !== (now.get(id) ?? ""))
     .map((id) => `The offsets of group ${id} changed on the source during the cutover. Stop its consumers.`)
 }
+
+/** Kafka reports a share group's start offset from before its last acknowledgement, but the exact lag. */
+const skipFinished = (group: Group, copiedEnd: CopiedEnd): Group => ({
+  ...group,
+  offsets: group.offsets.map((one) =>
+    one.lag === 0 ? { ...one, offset: copiedEnd(one.topic, one.partition) ?? one.offset } : one
+  )
+})
 
 const warnOfInexact = ({ warn }: Mirror, group: Group, copiedEnd: CopiedEnd): void => {
   const left = ({ topic, partition, offset }: Group["offsets"][number]): number =>
@@ -194,10 +202,11 @@ const warnOfInexact = ({ warn }: Mirror, group: Group, copiedEnd: CopiedEnd): vo
 export const moveGroups = Effect.fnUntraced(function* (
   mirror: Mirror,
   topics: ReadonlyArray<MirroredTopic>,
-  { groups, configured, problems }: SourceGroups,
+  { groups: read, configured, problems }: SourceGroups,
   copiedEnd: CopiedEnd
 ): Effect.fn.Return<{ groups: number; problems: ReadonlyArray<string> }, ClientError> {
   if (problems.length > 0) return { groups: 0, problems }
+  const groups = read.map((group) => skipFinished(group, copiedEnd))
   const configs = yield* copyGroupConfigs(mirror, configured, false)
   for (const difference of configs.differences) mirror.warn(difference)
   for (let count = 1; ; count++) {
