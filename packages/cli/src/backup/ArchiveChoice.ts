@@ -1,4 +1,5 @@
 /** Chooses the point and the topics that `restore` takes from an archive. */
+import { isRestoreSource, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { ArchiveError } from "@chronik-effect/server/client/archive/Documents.ts"
 import { choosePoint, type PointRequest } from "@chronik-effect/server/client/archive/Points.ts"
@@ -26,7 +27,7 @@ export const chooseTopics = Effect.fnUntraced(function* (
   sources: ReadonlyMap<string, string>,
   progress: Progress
 ): Effect.fn.Return<Choice, ArchiveError | StoreError | CliFailure> {
-  const [[unfinished, source] = []] = sources
+  const [[unfinished, source] = []] = [...sources].filter(([, one]) => isRestoreSource(one))
   const begun = options.atMs === undefined && source !== undefined ? pointOfSource(source) : undefined
   const request = begun ? { atMs: begun.name.timeMs, timeline: options.timeline ?? begun.timeline } : options
   if (begun !== undefined)
@@ -34,14 +35,24 @@ export const chooseTopics = Effect.fnUntraced(function* (
   const point = yield* choosePoint(store, request)
   for (const warning of point.warnings) progress.warn(warning)
   const all = point.catalog.state.topics.filter(({ internal }) => !internal)
-  const complete = new Map(all.filter(({ configs }) => !configs[IMPORT_SOURCE]).map((topic) => [topic.name, topic]))
+  const complete = new Map(
+    all.filter(({ configs }) => !isRestoreSource(configs[IMPORT_SOURCE])).map((topic) => [topic.name, topic])
+  )
   const lacks = (name: string): string =>
     all.some((topic) => topic.name === name)
       ? `The archive has only part of topic ${name} as of ${timeOf(point)}, because the topic was being restored.`
       : `The archive has no topic ${name} as of ${timeOf(point)}.`
+  const targetOf = (topic: Target["topic"], name: string): Target => {
+    const { [IMPORT_SOURCE]: mark, ...configs } = topic.configs
+    if (mirrorPhase(mark))
+      progress.warn(
+        `Topic ${topic.name} was mirrored as of ${timeOf(point)}, and may lack records of its source. It is restored as a writable topic.`
+      )
+    return { topic: { ...topic, configs }, name }
+  }
   if (options.topics.size === 0) {
     for (const { name } of all) if (!complete.has(name)) progress.warn(`${lacks(name)} It is left out.`)
-    return { point, targets: Array.from(complete, ([name, topic]) => ({ topic, name })) }
+    return { point, targets: Array.from(complete, ([name, topic]) => targetOf(topic, name)) }
   }
   const deleted = yield* findDeletedTopics(store, point, [...options.topics.keys()])
   const targets: Array<Target> = []
@@ -61,7 +72,7 @@ export const chooseTopics = Effect.fnUntraced(function* (
     const logs = point.catalog.logs.filter(({ topicId }) => topicId === topic.topicId)
     if (logs.every(({ extents }) => extents.length === 0))
       progress.warn(`Topic ${saved} has no records as of ${timeOf(point)}. For deleted records, use an earlier --at.`)
-    targets.push({ topic, name })
+    targets.push(targetOf(topic, name))
   }
   return { point, targets }
 })

@@ -2,6 +2,7 @@
  * Restores topics from an archive into a running cluster, with their offsets (docs/internals/restore.md). A topic's
  * `import.source` says how far a run got, so every step can be repeated.
  */
+
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
@@ -9,6 +10,7 @@ import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaCli
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -137,6 +139,7 @@ const checkExisting = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, Failure> {
   const { name, topic, current } = plan
   const conflict = (reason: string) => Effect.fail(topicConflict(topic.name, name, reason))
+  if (mirrorPhase(current)) return yield* conflict("is mirrored")
   if (current !== undefined && !isBegun(plan) && current !== preparing(plan)) {
     const other = pointOfSource(current)
     const problem = `Topic ${name} has an unfinished restore of another topic or time (${other ? timeOf(other) : current}).`

@@ -1,11 +1,14 @@
 /** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
+
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import { retryTopicOf, WAIT_PREFIX, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/config/RestoredTier.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { importSources } from "@chronik-effect/server/client/restore/ImportState.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
@@ -31,13 +34,17 @@ export const planBackup = Effect.fnUntraced(function* (
   const selected = all.filter(
     ({ name, isInternal }) => !isInternal && (selection.length === 0 || selection.includes(name!))
   )
-  const unfinished = yield* importSources(client, selected)
-  for (const name of unfinished.keys()) {
+  const sources = yield* importSources(client, selected)
+  for (const [name, source] of sources) {
+    if (!isRestoreSource(source)) {
+      progress.warn(`Topic ${name} is mirrored. The backup has only the records that were copied so far.`)
+      continue
+    }
     const problem = `Topic ${name} cannot be backed up, because its restore is unfinished.`
     if (selection.length > 0) return yield* Effect.fail(new CliFailure(problem))
     progress.warn(problem)
   }
-  const chosen = selected.filter(({ name }) => !unfinished.has(name!))
+  const chosen = selected.filter(({ name }) => !isRestoreSource(sources.get(name!)))
   // Wait topics are copied first, because the queue deletes a job there soon after moving it.
   chosen.sort((a, b) => Number(b.name!.startsWith(WAIT_PREFIX)) - Number(a.name!.startsWith(WAIT_PREFIX)))
   const names = new Set(chosen.map(({ name }) => name!))
@@ -115,6 +122,7 @@ const planTopic = Effect.fnUntraced(function* (
   for (const config of yield* Admin.topicConfigs(client, name)) {
     // Skip replication throttles, because their broker ids apply only to this cluster.
     if (config.value === null || config.name.endsWith(".throttled.replicas")) continue
+    if (config.name === IMPORT_SOURCE) continue
     if (config.source === SET_ON_TOPIC) configs[config.name] = config.value
     else if (INHERITED.includes(config.name) && !isUnsetDefault(config.name, config.value))
       inherited[config.name] = config.value

@@ -8,8 +8,10 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { fencedNodes } from "@chronik-effect/client/ClusterAdmin.ts"
 import { defaultFactorOf } from "@chronik-effect/client/ClusterGrowth.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -118,7 +120,8 @@ export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape
   if (existing === undefined && options.replicationFactor === undefined && hasFewReplicas(replicationFactor, brokers))
     progress.warn(fewReplicasWarning([name], replicationFactor, brokers))
   const kept = (all: Configs) => Object.fromEntries(Object.entries(all).filter(([key]) => !options.unset.includes(key)))
-  const configs = kept(saved.configs)
+  // An older release saves the mark of a mirrored topic.
+  const { [IMPORT_SOURCE]: _, ...configs } = kept(saved.configs)
   if (Number(configs["min.insync.replicas"]) > replicationFactor && !("min.insync.replicas" in options.configs)) {
     configs["min.insync.replicas"] = String(replicationFactor)
     progress.warn(`Topic ${name} gets min.insync.replicas=${replicationFactor} to match its replication factor.`)
@@ -228,7 +231,9 @@ const checkExistingTopic = Effect.fnUntraced(function* (
   const restored = yield* each((partition) => Admin.listOffset(client, topic, partition, Admin.LATEST))
   const total = restored.reduce((sum, count) => sum + count, 0)
   if (total === 0) return { state: "unfinished", restored }
-  const isUnfinished = isBeingRestored(yield* Admin.topicConfigs(client, topic))
+  const configs = yield* Admin.topicConfigs(client, topic)
+  if (mirrorPhase(configs.find(({ name }) => name === IMPORT_SOURCE)?.value)) return yield* conflict("is mirrored")
+  const isUnfinished = isBeingRestored(configs)
   progress.start(`Comparing ${topic}`, total)
   yield* each((partition) =>
     Effect.gen(function* () {

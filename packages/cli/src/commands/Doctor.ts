@@ -11,6 +11,8 @@ import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/Cluste
 import { readPartition } from "@chronik-effect/client/Fetch.ts"
 import { type KafkaClient, parseBootstrap } from "@chronik-effect/client/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { IS_MIRRORED, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
+import { subjectOf } from "@chronik-effect/core/config/RetentionChange.ts"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { importSources } from "@chronik-effect/server/client/restore/ImportState.ts"
@@ -144,6 +146,14 @@ const unfinishedRestore = (topic: string): Finding =>
       "again, or delete the topic."
   )
 
+const importFindings = (sources: ReadonlyMap<string, string>): ReadonlyArray<Finding> =>
+  [...Map.groupBy(sources.keys(), (topic) => mirrorPhase(sources.get(topic)))].flatMap(([phase, topics]) => {
+    if (phase === undefined) return topics.map(unfinishedRestore)
+    return phase === "mirror"
+      ? ok(`${subjectOf(topics)} ${IS_MIRRORED} It follows its source only while "mirror" runs.`)
+      : problem(`${subjectOf(topics)} has an unfinished cutover. If "mirror cutover" is not running, run it again.`)
+  })
+
 const gigabytes = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 
 const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect<ReadonlyArray<Finding>, ClientError> =>
@@ -232,7 +242,7 @@ export async function doctor(parsed: Parsed): Promise<number> {
         ...health(cluster),
         ...replicaFindings(cluster),
         ...archiveFindings(cluster),
-        ...Array.from((yield* importSources(client, yield* Admin.listTopics(client))).keys(), unfinishedRestore),
+        ...importFindings(yield* importSources(client, yield* Admin.listTopics(client))),
         ...(yield* disks(client, reachable)),
         ...(bootstrapAddresses.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
         ...(isSet(parsed, "write") ? yield* roundTrip(client) : [])

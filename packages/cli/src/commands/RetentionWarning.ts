@@ -5,6 +5,7 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { LEFT_MIRROR, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import {
   durationInWords,
   newlyDeleted,
@@ -12,6 +13,7 @@ import {
   retentionWarning
 } from "@chronik-effect/core/config/RetentionChange.ts"
 import { type EffectiveConfigs, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as Effect from "effect/Effect"
 import { warn } from "../render/Output.ts"
 
@@ -69,7 +71,7 @@ export const alterAndWarn = Effect.fnUntraced(function* (
   effective: Effect.Effect<ConfigAdmin.ConfigResource, ClientError> = Effect.succeed(resource)
 ): Effect.fn.Return<void, ClientError> {
   const alter = ConfigAdmin.alterConfigs(client, resource, changes)
-  if (!changes.some(({ name }) => RETENTION_CONFIG.test(name))) return yield* alter
+  if (!changes.some(({ name }) => name === IMPORT_SOURCE || RETENTION_CONFIG.test(name))) return yield* alter
   const configs = Effect.flatMap(effective, (shown) => ConfigAdmin.describeConfigs(client, shown))
   const subject = resource.kind === "topic" ? `Topic ${resource.name}` : "Every topic that inherits this config"
   // The change must not depend on the check: a user may be allowed to alter configs but not to describe them.
@@ -79,6 +81,8 @@ export const alterAndWarn = Effect.fnUntraced(function* (
     onFailure: ({ message }) => `The config has changed, but it is unknown whether records will be deleted. ${message}`,
     onSuccess: ([old, now]) => {
       if (resource.kind === "topic") warnAboutTier(resource.name, now, old)
+      if (mirrorPhase(effectiveOf(old).text(IMPORT_SOURCE)) && effectiveOf(now).text(IMPORT_SOURCE) === "")
+        warn(`${subject} ${LEFT_MIRROR}`)
       const deleted = newlyDeleted(rulesOf(old), rulesOf(now))
       return deleted && retentionWarning(subject, deleted)
     }

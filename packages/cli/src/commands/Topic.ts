@@ -7,9 +7,11 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { nodeCount } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { deletionWarning } from "@chronik-effect/core/config/RetentionChange.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
@@ -201,6 +203,7 @@ function renderTopic(name: string, { topic, offsets, isTiered, configs }: Descri
   return [
     `Topic ${name}  id ${topic.topicId}${topic.isInternal ? "  internal" : ""}`,
     ...own.map((config) => `  ${config.name} = ${config.value ?? ""}`),
+    ...own.flatMap(({ name, value }) => (name === IMPORT_SOURCE && value ? importingMessage(value) : [])),
     ...renderTable(columns, rows)
   ]
 }

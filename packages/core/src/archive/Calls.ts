@@ -15,7 +15,7 @@ export const LogCut = Struct({
   endOffset: Int,
   /** The leader epoch of the last offset. */
   epoch: Int,
-  /** Whether the log was still being restored when the cut began. */
+  /** Whether the log was still mirrored or being restored when the cut began. */
   isImporting: Flag,
   /** Set for a compacted log. `source` changes whenever compaction rewrites a file. */
   compacted: optionalKey(Struct({ source: Text, bytes: Int })),

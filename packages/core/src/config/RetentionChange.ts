@@ -39,6 +39,13 @@ export const newlyDeleted = (before: RetentionRules, after: RetentionRules): str
   return kinds.length === 0 ? undefined : kinds.join(", and ")
 }
 
+const NAMED_MAX = 10
+
+export const subjectOf = (topics: ReadonlyArray<string>): string => {
+  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more` : ""
+  return `${topics.length === 1 ? "Topic" : "Each of the topics"} ${topics.slice(0, NAMED_MAX).join(", ")}${more}`
+}
+
 /** Returns the warning for `newlyDeleted` records. `subject` is singular, such as "Topic orders". */
 export const retentionWarning = (subject: string, deleted: string): string =>
   `${subject} now deletes ${deleted}. If that is a mistake, change the config back immediately.`

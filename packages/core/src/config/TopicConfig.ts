@@ -375,8 +375,8 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTa
     "string",
     "",
     [],
-    "Set by a restore from an archive until the topic is complete. Meanwhile, producers get an error, consumers wait, " +
-      "and nothing is deleted or compacted. Apache Kafka does not have this config."
+    "Set by a mirror until its cutover, and by a restore from an archive until the topic is complete. Meanwhile, " +
+      "producers get an error, and retention does not run. Changing it needs Alter on the cluster. Apache Kafka does not have this config."
   ),
   topic(
     "errors.deadletterqueue.group.enable",

@@ -7,7 +7,7 @@
 
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { booleanOf, integerOf, listElements } from "./ConfigDefinition.ts"
-import { mirrorPhase } from "./MirrorSource.ts"
+import { isRestoreSource } from "./MirrorSource.ts"
 import { topicConfigValue } from "./TopicConfig.ts"
 
 export type CompressionType = "uncompressed" | "zstd" | "lz4" | "snappy" | "gzip" | "producer"
@@ -69,6 +69,10 @@ export const topicSettings = (topic: ConfiguredTopic, broker: BrokerConfig): Top
   return configs.size === 0 ? inheritedSettings(broker) : settingsOf(configs, broker)
 }
 
+/** Returns the settings that a topic has once its import, if any, has ended. */
+export const settingsAfterImport = (topic: ConfiguredTopic, broker: BrokerConfig): TopicSettings =>
+  topicSettings({ ...topic, configs: new Map([...topic.configs].filter(([name]) => name !== "import.source")) }, broker)
+
 export interface ConfiguredTopic {
   readonly configs: ReadonlyMap<string, string>
   readonly internal?: boolean
@@ -100,7 +104,7 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
   const text = (name: string): string => topicConfigValue(overrides, broker, name) ?? ""
   const integer = (name: string): number => integerOf(text(name))
   const importSource = text("import.source")
-  const isRestoring = importSource !== "" && mirrorPhase(importSource) === undefined
+  const isRestoring = isRestoreSource(importSource)
   const policy = isRestoring ? [] : listElements(text("cleanup.policy"))
   const isTiered = booleanOf(text("remote.storage.enable"))
   const local = (name: string): number =>

@@ -80,7 +80,8 @@ export const planCleaning = (
       continue
     }
     if (limits.minCompactionLagMs > 0 && file.maxTimestamp > nowMillis - limits.minCompactionLagMs) break
-    if (dirtyBytes === 0) oldest = file.firstTimestamp
+    // An imported file may start with a filler, which has no timestamp.
+    if (oldest < 0) oldest = file.firstTimestamp < 0 ? file.maxTimestamp : file.firstTimestamp
     isPartlyClean ||= file.baseOffset < dirtyFrom
     dirtyBytes += file.bytes
     filesEndOffset = endOffset = file.endOffset

@@ -8,7 +8,7 @@ import { booleanOf } from "../config/ConfigDefinition.ts"
 import { newlyDeleted } from "../config/RetentionChange.ts"
 import { compactsTier, DELETE_ON_DISABLE, type EffectiveConfigs, TIERED, tierConflicts } from "../config/TierConfigs.ts"
 import { topicConfigValue } from "../config/TopicConfig.ts"
-import { topicSettings } from "../config/TopicSettings.ts"
+import { settingsAfterImport } from "../config/TopicSettings.ts"
 import { nodesWithoutSupport } from "./KnownCommands.ts"
 import type { EndpointImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "./RegistryNodes.ts"
@@ -83,7 +83,7 @@ export const omissionProblem = (
   broker: BrokerConfig
 ): string | undefined => {
   const rest = new Map([...configs].filter(([name]) => !omitted.includes(name)))
-  const deleted = newlyDeleted(topicSettings({ configs }, broker), topicSettings({ configs: rest }, broker))
+  const deleted = newlyDeleted(settingsAfterImport({ configs }, broker), settingsAfterImport({ configs: rest }, broker))
   return (
     deleted &&
     `The request omits ${omitted.join(", ")}, so this tiered topic would delete ${deleted}. List all configs that should stay, or use IncrementalAlterConfigs.`

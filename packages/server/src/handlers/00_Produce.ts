@@ -21,6 +21,7 @@
  * version 6.
  */
 
+import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -65,7 +66,6 @@ import { type CatchUp, isUnknownTopic, makeCatchUp } from "./MetadataCatchUp.ts"
 import { handleImport } from "./ProduceImport.ts"
 import {
   addLeaders,
-  BEING_RESTORED,
   describeRejection,
   isPending,
   type PartitionResponse,
@@ -270,7 +270,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     } else {
       this.#reject(response, errorCode)
       if (errorCode === ErrorCode.POLICY_VIOLATION) response.errorMessage = TOO_MANY_PRODUCERS
-      if (errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION) response.errorMessage = BEING_RESTORED
+      if (errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION) response.errorMessage = importingMessage(append.importSource)
       if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID) response.errorMessage = SEQUENCE_OF_ENDED_TRANSACTION
     }
     this.#outstanding--

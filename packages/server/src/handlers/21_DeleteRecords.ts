@@ -7,7 +7,7 @@
  * Edge cases:
  * - Offset -1 means the high watermark.
  * - An offset at or below the log start offset changes nothing and is not an error.
- * - A topic whose `cleanup.policy` is only `compact` gets POLICY_VIOLATION, unless it is being restored.
+ * - A topic whose `cleanup.policy` is only `compact` gets POLICY_VIOLATION, unless it is mirrored or being restored.
  * - Internal topics get INVALID_TOPIC_EXCEPTION.
  * - Every error comes with a low watermark of -1.
  * @see KIP-107

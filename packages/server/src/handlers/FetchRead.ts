@@ -120,9 +120,7 @@ const readPartition = (
   const { closest } = options
   const partition = partitionOf(options, target)
   if (typeof partition === "number") return failed(target, undefined, partition)
-  // A consumer of a half-restored topic keeps its position and retries. The error waits like an empty response.
-  if (partition.settings.isRestoring)
-    return { ...failed(target, undefined, ErrorCode.OFFSET_NOT_AVAILABLE), countedBytes: 0 }
+  if (partition.settings.isRestoring) return notImported(target)
   const errorCode = rejection(target, partition, closest !== undefined)
   if (!partition.leads && options.hasArchive && target.fetchOffset < partition.localStartOffset) {
     // A follower can adopt its leader's local start before it learns that the topic is tiered.
@@ -139,7 +137,10 @@ const readPartition = (
   const diverging = divergence(target, partition)
   if (diverging !== undefined) return found(target, partition, undefined, diverging, Number.POSITIVE_INFINITY)
   const { fetchOffset } = target
-  if (fetchOffset > partition.logEndOffset) return failed(target, partition, beyondEnd(partition))
+  if (fetchOffset > partition.logEndOffset)
+    return partition.settings.importSource === ""
+      ? failed(target, partition, beyondEnd(partition))
+      : notImported(target)
   const readable = options.committedOnly ? partition.lastStableOffset : partition.highWatermark
   // On a follower, read no further than the local log. A follower may know of committed records that are still waiting
   // for space in its log.
@@ -158,6 +159,12 @@ const readPartition = (
     return failed(target, partition, readErrorCode(partition, Cause.fail(error)))
   }
 }
+
+/** A consumer that is ahead of an import keeps its position and retries. The error waits like an empty response. */
+const notImported = (target: FetchTarget): PartitionRead => ({
+  ...failed(target, undefined, ErrorCode.OFFSET_NOT_AVAILABLE),
+  countedBytes: 0
+})
 
 /** Names the leader as the preferred replica, because librdkafka and KafkaJS keep theirs for minutes after an error. */
 const toLeader = ({ closest }: ReadOptions, target: FetchTarget, partition: Partition): PartitionRead => {

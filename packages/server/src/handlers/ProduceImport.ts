@@ -48,6 +48,8 @@ type Outcome = Effect.Effect<PartitionResponse>
 /** As in a Produce request, uncompressed batches are validated without the codec thread, which needs another copy. */
 const NO_CODECS = { decompress: () => new CompressionFault("corrupt", "It is compressed."), decompressedBytesMax: 0 }
 
+const OTHER_SOURCE = `The topic's ${IMPORT_SOURCE} does not name this mirror or restore.`
+
 const rejected = (errorCode: ErrorCode, errorMessage: string | null = null): Outcome =>
   Effect.succeed({ errorCode, errorMessage, baseOffset: -1 })
 
@@ -92,7 +94,7 @@ const start = (
   if (typeof partition === "number") return rejected(partition)
   const source = body.transactionalId
   if (!source || source !== partition.settings.importSource || partition.internal)
-    return rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, `The topic's ${IMPORT_SOURCE} does not name this restore.`)
+    return rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, OTHER_SOURCE)
   if (records === null || records.length === 0) {
     const isSettled = partition.isEpochCommitted && partition.isFullyCommitted
     return isSettled ? committedEnd(partition) : rejected(ErrorCode.OFFSET_NOT_AVAILABLE)
@@ -128,7 +130,8 @@ const appendAll = (partition: Partition, source: string, bytes: Uint8Array): Out
     const waiter: AppendWaiter = {
       copied: () => {},
       appended: (append, errorCode) => {
-        if (errorCode !== ErrorCode.NONE) resume(rejected(errorCode))
+        if (errorCode !== ErrorCode.NONE)
+          resume(rejected(errorCode, errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION ? OTHER_SOURCE : null))
         else if (append.end === bytes.length) resume(committedEnd(partition))
       }
     }

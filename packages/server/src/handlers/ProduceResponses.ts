@@ -81,8 +81,6 @@ export function addLeaders(
   return leaders.endpoints
 }
 
-export const BEING_RESTORED = "The topic is being restored, and accepts no records until the restore has finished."
-
 /** The messages for failed transaction verifications. */
 export const VERIFICATION_MESSAGES: ReadonlyMap<ErrorCode, string> = new Map([
   [ErrorCode.INVALID_TXN_STATE, "The partition was not added to the producer's transaction."],

@@ -5,25 +5,25 @@
  * It compares effective settings, so it also covers a changed broker default, and an AlterConfigs request that drops the
  * configs that it does not list. It must start after the node has caught up, or it would warn about past changes.
  */
+
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
-import { deletionWarning, newlyDeleted, retentionWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { isRestoreSource, LEFT_MIRROR, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
+import {
+  deletionWarning,
+  newlyDeleted,
+  retentionWarning,
+  subjectOf
+} from "@chronik-effect/core/config/RetentionChange.ts"
 import { tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { settingsAfterImport } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { configsOn } from "@chronik-effect/core/metadata/TieredTopics.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect, Layer } from "effect"
 import { Retention } from "../storage/cleaning/Retention.ts"
 import { MetadataStore } from "./MetadataStore.ts"
-
-const NAMED_MAX = 10
-
-export const subjectOf = (topics: ReadonlyArray<string>): string => {
-  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more` : ""
-  return `${topics.length === 1 ? "Topic" : "Each of the topics"} ${topics.slice(0, NAMED_MAX).join(", ")}${more}`
-}
 
 /** Kafka throttles and tunes its tiered storage with the dynamic broker configs `remote.*`. */
 const remoteConfigWarnings = (before: BrokerConfig, after: BrokerConfig): ReadonlyArray<string> =>
@@ -54,10 +54,16 @@ export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retent
       warnAboutTiers([...new Set([...delta.topicsCreated, ...changed])], before)
       const affected = changed.flatMap((topic) => {
         const old = before.image.topicById(topic.topicId)
-        if (old?.configs.get(IMPORT_SOURCE)) return []
-        const deleted = old && newlyDeleted(topicSettings(old, before.broker), topicSettings(topic, broker))
+        if (isRestoreSource(old?.configs.get(IMPORT_SOURCE))) return []
+        const deleted = old && newlyDeleted(settingsAfterImport(old, before.broker), settingsAfterImport(topic, broker))
         return deleted === undefined ? [] : [{ topic, deleted }]
       })
+      for (const { name, topicId, configs } of delta.topicConfigsChanged) {
+        const phase = mirrorPhase(before.image.topicById(topicId)?.configs.get(IMPORT_SOURCE))
+        if (phase !== "mirror" || configs.get(IMPORT_SOURCE)) continue
+        retention.postpone(topicId)
+        run(Effect.logWarning(`Topic ${name} ${LEFT_MIRROR}`))
+      }
       if (delta.brokerConfigsChanged)
         for (const warning of remoteConfigWarnings(before.broker, broker)) run(Effect.logWarning(warning))
       before = { image, broker }

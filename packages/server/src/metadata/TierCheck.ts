@@ -1,9 +1,10 @@
 /** Fails the startup of a node that could not serve its cluster's tiered topics. Its metadata must be current. */
+
+import { subjectOf } from "@chronik-effect/core/config/RetentionChange.ts"
 import { DELETE_ON_DISABLE, TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect, Layer } from "effect"
 import { InvalidNodeConfig, NodeConfig } from "../config/NodeConfig.ts"
-import { subjectOf } from "./LossWarnings.ts"
 import { MetadataStore } from "./MetadataStore.ts"
 
 export const layerTierCheck: Layer.Layer<never, InvalidNodeConfig, NodeConfig | MetadataStore> = Layer.effectDiscard(

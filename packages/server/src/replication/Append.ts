@@ -88,7 +88,7 @@ export class Append {
   coordinatorVersion = -1
   /** If not -1, the batch is rejected unless it would get this base offset. */
   expectedOffset = -1
-  /** The batch is rejected unless this is the topic's `import.source`, which is normally empty. */
+  /** The batch is rejected unless this is the topic's `import.source`, which is normally empty. It then has the topic's. */
   importSource = ""
   /** The id of the log that the batch was appended to. */
   logId = 0

@@ -45,7 +45,10 @@ export class Appender {
     if (admission !== ErrorCode.NONE) return void append.complete(admission)
     const producer = producerId(bytes, start)
     if (append.importSource !== state.config.settings.importSource) {
-      if (append.coordinatorVersion < 0) return void append.complete(ErrorCode.INVALID_TOPIC_EXCEPTION)
+      if (append.coordinatorVersion < 0) {
+        append.importSource = state.config.settings.importSource
+        return void append.complete(ErrorCode.INVALID_TOPIC_EXCEPTION)
+      }
       // A transaction whose batches were all rejected must still end, but its marker must not take an offset.
       if (!state.transactions.isOpen(producer)) return void append.complete(ErrorCode.NONE)
     }

@@ -1,4 +1,5 @@
 /** Carries out the plan of a cluster's restore. Every step can be repeated, and skips what an earlier run has done. */
+
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ArchivedTopic, ClusterState } from "@chronik-effect/core/archive/ClusterState.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
@@ -11,6 +12,7 @@ import {
   restoredConfigs,
   restoredFactor
 } from "@chronik-effect/core/archive/StateCommands.ts"
+import { IS_MIRRORED, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
@@ -104,6 +106,8 @@ const createTopic = Effect.fnUntraced(function* (
   const { configs, warning } = restoredConfigs(point.catalog, kept, broker, age)
   const space = spaceWarning(name, topic.configs, configs, bytesOfTopic(point, topic))
   if (space !== undefined) yield* Effect.logWarning(losesTier ? `${space} ${TIER_ADVICE}` : space)
+  if (mirrorPhase(configs[IMPORT_SOURCE]))
+    yield* Effect.logWarning(`Topic ${name} ${IS_MIRRORED} Start "mirror" again after the restore.`)
   const all = internal ? topic.configs : { ...configs, [IMPORT_SOURCE]: sourceOf(point, topic) }
   const decision = decide(metadata, {
     name,

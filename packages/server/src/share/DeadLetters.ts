@@ -5,6 +5,7 @@
 
 import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import type { ShareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
 import { type TopicSettings, topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -97,6 +98,7 @@ const findTopic = Effect.fnUntraced(function* ({ metadata }: ShareServices, name
 
 const topicProblem = (topic: TopicImage, settings: TopicSettings): string | undefined => {
   if (topic.internal) return "It is an internal topic. Choose another."
+  if (settings.importSource !== "") return importingMessage(settings.importSource)
   if (!settings.acceptsDeadLetters) return `Set the topic's config ${ENABLE} to true.`
   if (settings.compacts) return "Compaction would remove dead letters. Set the topic's cleanup.policy to delete."
   if (settings.validatesKeys || settings.validatesValues)

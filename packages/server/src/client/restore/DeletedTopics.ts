@@ -1,6 +1,8 @@
 /** Finds the last point before a topic was deleted, without reading the whole journal. */
+
 import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
+import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { Effect } from "effect"
 import { listEntries, loadCatalog } from "../archive/Journal.ts"
@@ -37,7 +39,9 @@ export const findDeletedTopics = Effect.fnUntraced(function* (
   const entries = yield* listEntries(store, point.timeline, "journal", 0, point.name.sequence - 1)
   const points = entries.filter(({ kind }) => kind !== "progress")
   const idsIn = (topics: ReadonlyArray<ArchivedTopic>): ReadonlyMap<string, string> =>
-    new Map(topics.flatMap(({ name, topicId, configs }) => (configs[IMPORT_SOURCE] ? [] : [[name, topicId]])))
+    new Map(
+      topics.flatMap(({ name, topicId, configs }) => (isRestoreSource(configs[IMPORT_SOURCE]) ? [] : [[name, topicId]]))
+    )
   const known = new Map<number, ReadonlyMap<string, string>>()
   const idAt = Effect.fnUntraced(function* (index: number, name: string) {
     if (!known.has(index)) {

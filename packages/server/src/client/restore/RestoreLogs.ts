@@ -143,7 +143,7 @@ export const restoreLogs = Effect.fnUntraced(function* (
     )
   })
   yield* Effect.forEach(copies, (copy) => finish(client, copy), CONCURRENT)
-  // A topic that was archived in the middle of its own restore stays unfinished.
+  // A topic that was archived in the middle of its own restore stays unfinished, and a mirrored one stays mirrored.
   yield* setImportSources(
     client,
     targets.map(({ topic, name }) => [name, topic.configs[IMPORT_SOURCE]])

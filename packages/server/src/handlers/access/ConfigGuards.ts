@@ -1,4 +1,6 @@
 /** Authorization guards for the config and quota APIs. */
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
@@ -15,6 +17,11 @@ const { CLUSTER_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZ
 interface Resource {
   readonly resourceType: number
   readonly resourceName: string
+  readonly configs?: ReadonlyArray<{
+    readonly name: string
+    readonly value: string | null
+    readonly configOperation?: number
+  }>
 }
 
 const TOPIC = 2
@@ -22,13 +29,28 @@ const GROUP = 32
 /** The resource types that are authorized on the cluster: brokers, broker loggers and client metrics subscriptions. */
 const CLUSTER_RESOURCE_TYPES: ReadonlySet<number> = new Set([4, 8, 16])
 
+/** Otherwise, a topic's owner could open a mirrored topic, write to it, and pass the records off as the source's. */
+const importRejection = ({ resourceName, configs = [] }: Resource, access: Access) => {
+  const current = access.image.topic(resourceName)?.configs.get(IMPORT_SOURCE)
+  const isChanged = configs.some(
+    ({ name, value, configOperation }) =>
+      name === IMPORT_SOURCE && (configOperation === ConfigOp.DELETE ? undefined : value) !== current
+  )
+  return !isChanged || access.mayCluster(Operation.ALTER)
+    ? undefined
+    : { errorCode: CLUSTER_AUTHORIZATION_FAILED, errorMessage: `Changing ${IMPORT_SOURCE} needs Alter on the cluster.` }
+}
+
 /**
  * Returns the error for a denied resource. Returns undefined for an allowed resource, and for a resource of an unknown
  * type, which the handler rejects.
  */
-const rejection = (operation: Operation, { resourceType, resourceName }: Resource, access: Access) => {
+const rejection = (operation: Operation, resource: Resource, access: Access) => {
+  const { resourceType, resourceName } = resource
   if (resourceType === TOPIC) {
-    return access.mayTopic(operation, resourceName) ? undefined : failure(TOPIC_AUTHORIZATION_FAILED)
+    return access.mayTopic(operation, resourceName)
+      ? importRejection(resource, access)
+      : failure(TOPIC_AUTHORIZATION_FAILED)
   }
   if (resourceType === GROUP) {
     return access.mayGroup(operation, resourceName) ? undefined : failure(GROUP_AUTHORIZATION_FAILED)
