@@ -7,6 +7,7 @@ import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import * as Effect from "effect/Effect"
+import { toRecordBatches } from "./OldFormats.ts"
 
 /**
  * The number of partitions copied concurrently. Together with the fetch size and the batch size, it bounds memory use.
@@ -52,7 +53,11 @@ export const fetchBatches = (
           if (RecordBatch.baseOffset(bytes, pos) >= endOffset || RecordBatch.recordsCount(bytes, pos) === 0) return
           batches.push(change(bytes.subarray(pos, pos + RecordBatch.sizeInBytes(bytes, pos))))
         }
-      const next = visitBatches(fetched, offset, take(), replace && take(replace))
+      const records = toRecordBatches(fetched.records)
+      const next =
+        records instanceof Uint8Array
+          ? visitBatches({ ...fetched, records }, offset, take(), replace && take(replace))
+          : records
       const name = `${source.topic}-${source.partition}`
       if (typeof next !== "number") return yield* clientError("protocol", `Fetching ${name}: ${next.message}`)
       if (next === offset) return yield* noRecordsError(source.topic, source.partition, offset)
