@@ -134,6 +134,9 @@ export function residentMb(pid: number): number | undefined {
   }
 }
 
+/** Returns the most resident memory that a process has had in MiB, or NaN if the kernel does not report it. */
+export const peakResidentMb = (pid: number): number => counter(`/proc/${pid}/status`, /VmHWM:\s+(\d+)/) / 1_024
+
 /** Returns the counters of the device that holds `folder`. They are NaN if the kernel does not report them. */
 export function diskWork(folder: string): { readonly writtenMb: number; readonly busyMs: number } {
   const { dev } = statSync(folder)

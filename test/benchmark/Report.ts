@@ -32,6 +32,7 @@ const HEADINGS: Readonly<Record<string, string>> = {
   [KAFKA]: `Kafka ${KAFKA_VERSION}`,
   [KAFKA_FSYNC]: "Kafka with fsync",
   [BASELINE]: "Baseline",
+  mirrormaker: "MirrorMaker 2",
   bullmq: "BullMQ",
   "pg-boss": "pg-boss"
 }

@@ -11,6 +11,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["cleaning", "cleaning.ts"],
   ["cost", "cost/cost.ts"],
   ["memory", "memory.ts"],
+  ["mirror", "mirror/mirror.ts"],
   ["moves", "moves.ts"],
   ["peers", "peers.ts"],
   ["queue", "queue.ts"],
