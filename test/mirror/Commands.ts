@@ -19,17 +19,15 @@ export const startMirror = (mirror: Mirror, options: Partial<FollowOptions> = {}
     stop,
     [Symbol.asyncDispose]: stop,
     until,
-    caughtUp: () => until({ unavailable: 0, lag: 0, unverified: 0, problems: [] }),
+    caughtUp: () => until({ isCaughtUp: true, lag: 0, unverified: 0, problems: [] }),
     reported: (problem: RegExp) => until({ problems: expect.arrayContaining([expect.stringMatching(problem)]) })
   }
 }
 
 /** Runs a mirror until it has saved that everything is verified. */
 export const mirrorOnce = async (pair: Pair) => {
-  const mirror = await pair.open()
-  await using running = startMirror(mirror)
+  await using running = startMirror(await pair.open())
   await running.caughtUp()
-  await run(mirror.state.refresh)
 }
 
 export const cutOver = (mirror: Mirror, options: Partial<CutoverOptions> = {}) =>

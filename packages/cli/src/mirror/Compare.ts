@@ -93,7 +93,7 @@ const pass = Effect.fnUntraced(function* (
     hasCommon,
     gapEnd,
     largestBatch,
-    unmatchedAt: unmatched.values().find((offset) => offset >= start())
+    unmatchedAt: [...unmatched.values()].find((offset) => offset >= start())
   }
 })
 

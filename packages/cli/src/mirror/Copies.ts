@@ -152,20 +152,15 @@ export class Copies {
     return this.#each(copies, onFailure, (copy) => copy.verify())
   }
 
-  readonly save: Effect.Effect<void, ClientError> = Effect.suspend(() =>
-    this.#mirror.state.set(
-      // The iterator is lazy, so a write that has to wait saves no outdated offsets.
-      this.#topics.values().map(({ topic, copies, largestBatch, activity }) => [
-        keyOf(topic),
-        {
-          verified: copies.map(({ verified }) => verified),
-          deleted: copies.map(({ deleted }) => deleted),
-          largestBatch,
-          activity
-        }
-      ])
-    )
-  )
+  readonly save: Effect.Effect<void, ClientError> = Effect.suspend(() => this.#mirror.state.set(this.#checkpoints()));
+
+  /** It is lazy, so a write that has to wait saves no outdated offsets. */
+  *#checkpoints(): Iterable<readonly [string, typeof Checkpoint.Type]> {
+    for (const { topic, copies, largestBatch, activity } of this.#topics.values()) {
+      const [verified, deleted] = [copies.map((one) => one.verified), copies.map((one) => one.deleted)]
+      yield [keyOf(topic), { verified, deleted, largestBatch, activity }]
+    }
+  }
 
   #each(
     copies: ReadonlyArray<PartitionCopy>,

@@ -8,7 +8,7 @@ import type { PartitionCopy } from "./Copy.ts"
 import { makeGroupSync } from "./Groups.ts"
 import { lateWrites } from "./LateWrites.ts"
 import type { Follower, Mirror, MirroredTopic, Progress, Topics } from "./Mirror.ts"
-import { syncTopics } from "./Topics.ts"
+import { makeTopicSync } from "./Topics.ts"
 import { Troubles } from "./Troubles.ts"
 
 export interface FollowOptions {
@@ -23,6 +23,7 @@ export interface FollowOptions {
 const PAUSES = { copy: 0.2, verify: 1, groups: 1, topics: 3, settings: 5, save: 10 }
 /** Polling costs time for each partition, so each thousand of them lengthens the pauses by this part. */
 const PAUSE_GROWTH = 0.5
+const CAUGHT_UP_TICKS = 8
 
 type Step = Effect.Effect<ReadonlyArray<string>, ClientError>
 
@@ -33,16 +34,22 @@ class Following {
   /** The topics that no cutover has taken. */
   active: ReadonlyArray<MirroredTopic> = []
   hasBacklog = true
+  /** When the last complete verification began. */
+  #verifiedAt = Number.NEGATIVE_INFINITY
   readonly #mirror: Mirror
+  readonly #syncTopics: Effect.Effect<Topics, ClientError>
+  readonly #ticks: () => number
 
-  constructor(mirror: Mirror, bytesPerSecond: number | undefined) {
+  constructor(mirror: Mirror, bytesPerSecond: number | undefined, ticks: () => number) {
     this.#mirror = mirror
+    this.#syncTopics = makeTopicSync(mirror)
+    this.#ticks = ticks
     this.copies = new Copies(mirror, bytesPerSecond)
   }
 
   readonly followTopics = (troubles: Troubles): Step =>
     Effect.gen({ self: this }, function* () {
-      this.topics = yield* syncTopics(this.#mirror)
+      this.topics = yield* this.#syncTopics
       const { mirrored, moved, problems } = this.topics
       this.active = mirrored.filter(({ phase }) => phase === "mirror")
       this.copies.select(this.active)
@@ -74,9 +81,20 @@ class Following {
       )
     )
 
-  readonly verify = (troubles: Troubles): Step => {
-    const isDue = (copy: PartitionCopy) => copy.bounds !== undefined && copy.verified < copy.end && troubles.isDue(copy)
-    return Effect.as(this.copies.verify(this.hasBacklog ? [] : this.copies.all.filter(isDue), troubles.note), [])
+  readonly verify = (troubles: Troubles): Step =>
+    Effect.gen({ self: this }, function* () {
+      if (this.hasBacklog) return []
+      const beganAt = this.#ticks()
+      const open = this.copies.all.filter(({ bounds, verified, end }) => bounds !== undefined && verified < end)
+      const ends = open.map(({ end }) => end)
+      yield* this.copies.verify(open.filter(troubles.isDue), troubles.note)
+      yield* this.copies.save
+      if (open.every(({ verified }, index) => verified >= ends[index]!)) this.#verifiedAt = beganAt
+      return []
+    })
+
+  get slowdown(): number {
+    return 1 + (PAUSE_GROWTH * this.copies.all.length) / 1_000
   }
 
   progress(): Progress {
@@ -85,15 +103,19 @@ class Following {
     const sum = (count: (copy: PartitionCopy) => number) => all.reduce((total, copy) => total + count(copy), 0)
     const partitions = mirrored.reduce((total, topic) => total + topic.partitions, 0)
     const faults = new Map(all.flatMap(({ topic, fault }) => (fault === undefined ? [] : [[topic.name, fault]])))
+    const unavailable = partitions - sum(({ bounds }) => (bounds === undefined ? 0 : 1))
+    const problems = [...new Set([...faults.values(), ...[...this.problems.values()].flat()])]
+    const isVerified = this.#ticks() < this.#verifiedAt + CAUGHT_UP_TICKS * this.slowdown
     return {
+      isCaughtUp: isVerified && !this.hasBacklog && unavailable === 0 && problems.length === 0,
       topics: mirrored.length,
       movedTopics: moved.length,
       partitions,
-      unavailable: partitions - sum(({ bounds }) => (bounds === undefined ? 0 : 1)),
+      unavailable,
       copiedBytes,
       lag: sum(({ bounds, end }) => (bounds === undefined ? 0 : Math.max(0, bounds.end - Math.max(bounds.start, end)))),
       unverified: sum(({ verified, start, end }) => Math.max(0, end - Math.max(start, verified))),
-      problems: [...new Set([...faults.values(), ...[...this.problems.values()].flat()])]
+      problems
     }
   }
 }
@@ -103,17 +125,17 @@ export const follow = Effect.fnUntraced(function* (
   { followers, bytesPerSecond, report, tickMs = 1_000 }: FollowOptions
 ): Effect.fn.Return<never> {
   const clock = yield* Clock.Clock
-  const following = new Following(mirror, bytesPerSecond)
+  const now = (): number => clock.currentTimeMillisUnsafe() / tickMs
+  const following = new Following(mirror, bytesPerSecond, now)
   const { copies } = following
   const round = (step: (troubles: Troubles) => Step): Effect.Effect<void> => {
-    const troubles = new Troubles(() => clock.currentTimeMillisUnsafe() / tickMs)
+    const troubles = new Troubles(now)
     return Effect.suspend(() => step(troubles)).pipe(
       Effect.catch((error) => Effect.succeed([error.message])),
       Effect.map((problems) => following.problems.set(troubles, [...problems, ...troubles.settle()]))
     )
   }
-  const pause = (ticks: number) =>
-    Effect.suspend(() => Effect.sleep(tickMs * ticks * (1 + (PAUSE_GROWTH * copies.all.length) / 1_000)))
+  const pause = (ticks: number) => Effect.suspend(() => Effect.sleep(tickMs * ticks * following.slowdown))
   const every = (ticks: number, step: (troubles: Troubles) => Step) => Effect.andThen(round(step), pause(ticks))
   const syncGroups = makeGroupSync(mirror)
   const followTopics = round(following.followTopics)
@@ -121,7 +143,7 @@ export const follow = Effect.fnUntraced(function* (
   const loops = [
     Effect.andThen(pause(PAUSES.topics), followTopics),
     Effect.andThen(round(following.copy), () => pause(following.hasBacklog ? 0 : PAUSES.copy)),
-    every(PAUSES.verify, (troubles) => Effect.tap(following.verify(troubles), copies.save)),
+    every(PAUSES.verify, following.verify),
     // A long verification must not start over after a restart.
     every(PAUSES.save, () => Effect.as(copies.save, [])),
     every(PAUSES.groups, () => Effect.as(syncGroups(following.active, copies.copiedEnd), [])),

@@ -58,6 +58,8 @@ export interface Follower {
 }
 
 export interface Progress {
+  /** Whether there is no problem, and all that the source had a few seconds ago is copied and verified. */
+  readonly isCaughtUp: boolean
   readonly topics: number
   readonly movedTopics: number
   readonly partitions: number

@@ -37,9 +37,9 @@ export class Troubles {
   settle(): ReadonlyArray<string> {
     this.#earlier = this.#current
     this.#current = new Map()
-    const lasting = this.#earlier
-      .values()
-      .filter(({ error, since }) => !isPassing(error) || this.#ticks() >= since + PATIENCE_TICKS)
+    const lasting = [...this.#earlier.values()].filter(
+      ({ error, since }) => !isPassing(error) || this.#ticks() >= since + PATIENCE_TICKS
+    )
     const kinds = Map.groupBy(lasting, ({ error }) => error.code || error.kind)
     return Array.from(kinds.values(), (troubles) => troubles.map(({ error }) => error.message).sort()[0]!)
   }

@@ -62,7 +62,7 @@ export const requestImport = Effect.fnUntraced(function* (
   const response = (yield* connection.request(ProduceApi, request)).responses[0]?.partitionResponses[0]
   if (response?.errorCode === ErrorCode.NONE) return response.baseOffset
   const code = response?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-  const { message, retriable } = brokerError(code, `Restoring ${topic}-${partition}`, response?.errorMessage)
+  const { message, retriable } = brokerError(code, `Writing to ${topic}-${partition}`, response?.errorMessage)
   const isOvertaken = code === ErrorCode.OFFSET_OUT_OF_RANGE
   return yield* new ClientError({ kind: "broker", code, message, retriable: retriable || isOvertaken })
 })
@@ -109,7 +109,7 @@ export const importBatches = Effect.fnUntraced(function* (
   const attempt = Effect.fnUntraced(function* (connection: Connection): Effect.fn.Return<number, ClientError> {
     const from = end ?? (yield* requestImport(connection, target, [], client.timeoutMs))
     if (from < offset)
-      return yield* clientError("protocol", `${topic}-${partition} has lost the restored records from offset ${from}.`)
+      return yield* clientError("protocol", `${topic}-${partition} has lost the imported records from offset ${from}.`)
     end = undefined
     return yield* requestImport(connection, target, nextRequest(batches, from, endOffset), client.timeoutMs)
   })
