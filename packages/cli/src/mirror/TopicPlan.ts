@@ -1,13 +1,11 @@
 /** The topics' part of the plan: their sizes, what will differ, and what is in the way. It changes nothing. */
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
-import { requestImport } from "@chronik-effect/server/client/restore/Importer.ts"
 import * as Effect from "effect/Effect"
 import type { Configs } from "../backup/RestoreConfigs.ts"
 import { fewReplicasWarning, hasFewReplicas } from "../render/fewReplicas.ts"
@@ -44,15 +42,10 @@ const BROKER_DEFAULTS = [
   "log.cleaner.enable",
   "transaction.max.timeout.ms"
 ]
-const { READ, WRITE, DELETE, ALTER, DESCRIBE_CONFIGS, ALTER_CONFIGS } = Operation
-const ON_COPY = {
-  Read: READ,
-  Write: WRITE,
-  Delete: DELETE,
-  Alter: ALTER,
-  DescribeConfigs: DESCRIBE_CONFIGS,
-  AlterConfigs: ALTER_CONFIGS
-}
+const ON_COPY = ["Read", "Write", "Delete", "Alter", "DescribeConfigs", "AlterConfigs"]
+
+const bitOf = (operation: string): number =>
+  1 << Operation[operation.replace("Configs", "_Configs").toUpperCase() as keyof typeof Operation]
 
 const sum = <A>(all: ReadonlyArray<A>, of: (one: A) => number): number => all.reduce((total, one) => total + of(one), 0)
 
@@ -101,17 +94,18 @@ export const planTopics = Effect.fnUntraced(function* (
   })
   const names = wanted.map(({ name }) => name)
   const fresh = wanted.filter(({ state }) => state === "new")
-  const obstacles = [
+  const problems = [
     ...survey.problems,
-    ...(yield* lackedPermissions(source, "source", names, { Read: READ })),
+    ...(yield* lackedPermissions(source, "source", names, ["Read"])),
     ...(yield* lackedPermissions(target, "target", names, ON_COPY)),
+    ...(yield* lackedPermissions(target, "target", [STATE_TOPIC], ["Read", "Write"])),
     ...(yield* createCopies(target, fresh, true)).map(([, message]) => message)
   ]
   const needed = sum(wanted, (one) =>
     one.isTiered ? 0 : Math.max(0, (there.bytes(one) ?? 0) - (here.bytes(one) ?? 0)) * one.replicationFactor
   )
   if (here.free !== null && needed > here.free)
-    obstacles.push(
+    problems.push(
       `The copies need ${sizeText(needed)}, but the target's disks have ${sizeText(here.free)} free. Add space, or leave out topics with --skip-topic.`
     )
   const differences = [...surveyDifferences(survey), ...(yield* clusterDifferences(mirror))]
@@ -119,25 +113,15 @@ export const planTopics = Effect.fnUntraced(function* (
     differences.push(
       `The ${here.free === null ? "target" : "source"} does not report its disk usage, so check that the copies fit the target's disks.`
     )
-  const problems = [
-    ...(yield* importProblems(target)),
-    ...(yield* lackedPermissions(target, "target", [STATE_TOPIC], { Read: READ, Write: WRITE }))
-  ]
-  // After a restart, one bad topic must not stop the copies of the others.
-  const isResumed = wanted.some(({ state }) => state === "mirror" || state === "cutover")
-  return {
-    topics,
-    counts: { topics: wanted.length, partitions: sum(wanted, ({ partitions }) => partitions) },
-    differences: isResumed ? [...obstacles, ...differences] : differences,
-    problems: isResumed ? problems : [...problems, ...obstacles]
-  }
+  const counts = { topics: wanted.length, partitions: sum(wanted, ({ partitions }) => partitions) }
+  return { topics, counts, differences, problems }
 })
 
 function surveyDifferences({ wanted, leftOut, target }: Survey): ReadonlyArray<string> {
   const notes = leftOut.map((name): [string, string] => [
     name,
     name === SCHEMAS_TOPIC
-      ? "Left out, because the target's schema registry owns this topic. --from-registry copies the schemas."
+      ? "Left out, because the target's schema registry owns this topic. --from-schema-registry copies the schemas."
       : "Left out as internal to the source."
   ])
   for (const { name, state, isSourceTiered } of wanted) {
@@ -173,37 +157,19 @@ const lackedPermissions = Effect.fnUntraced(function* (
   client: KafkaClient,
   side: string,
   names: ReadonlyArray<string>,
-  needed: Readonly<Record<string, number>>
+  needed: ReadonlyArray<string>
 ): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
   const topics = yield* client.atAny((connection) => describeAt(connection, names))
   return grouped(
     topics.flatMap(({ name, errorCode, topicAuthorizedOperations: bits }) => {
       // A topic that the user can see allows at least Describe, so no bits mean that the broker does not report them.
-      const lacked = Object.keys(needed).filter(
-        (key) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED || (bits > 0 && !(bits & (1 << needed[key]!)))
+      const lacked = needed.filter(
+        (key) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED || (bits > 0 && !(bits & bitOf(key)))
       )
       return lacked.length === 0 ? [] : [[name!, `The ${side}'s user needs ${lacked.join(", ")}.`] as const]
     })
   )
 })
-
-/** Sends an import request for no topic, which fails either way. */
-const importProblems = (client: KafkaClient): Effect.Effect<ReadonlyArray<string>, ClientError> =>
-  client.atAny((connection) =>
-    requestImport(
-      connection,
-      { topic: CHECK_TOPIC, topicId: ZERO_UUID, partition: 0, source: "" },
-      [],
-      client.timeoutMs
-    ).pipe(
-      Effect.as([]),
-      Effect.catch((error) => {
-        if (error.kind !== "broker") return error
-        const isDenied = error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-        return Effect.succeed(isDenied ? ["The target's user needs Alter on the cluster to keep the offsets."] : [])
-      })
-    )
-  )
 
 /** Returns the broker configs that applications rely on, each under its most precise name. */
 const defaultsOf = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.Return<Configs, ClientError> {

@@ -11,6 +11,7 @@ import { IMPORT_SOURCE, VALIDATION_CONFIGS } from "@chronik-effect/core/config/T
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { requestImport } from "@chronik-effect/server/client/restore/Importer.ts"
 import * as Effect from "effect/Effect"
 import type { Configs } from "../backup/RestoreConfigs.ts"
 import { destinationOf, tierObstacle } from "../backup/RestorePlan.ts"
@@ -28,7 +29,6 @@ export const CHECK_TOPIC = `${STATE_TOPIC}-check`
 const UNSUPPORTED =
   "The target cannot have mirrored topics. Every node must run this release of chronik-effect or a later one."
 const DENIED = `The target's user needs Alter on the cluster, and all operations on the copies and on the topic prefix ${STATE_TOPIC}.`
-const DENIALS: ReadonlyArray<number> = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.CLUSTER_AUTHORIZATION_FAILED]
 
 /** Distinct clusters can have the same id, and one cluster can have several listeners. */
 export function isSameCluster(a: MetadataResponse, b: MetadataResponse): boolean {
@@ -58,11 +58,11 @@ export const describeTarget = Effect.fnUntraced(function* (
     )
   const defaults = yield* Effect.mapError(check({ [IMPORT_SOURCE]: mirrorSource("mirror", "check", "") }), (error) => {
     if (error.code === ErrorCode.INVALID_CONFIG) return clientError("unsupported", `${UNSUPPORTED} ${error.message}`)
-    return DENIALS.includes(error.code) ? clientError("unsupported", DENIED) : error
+    return error.code === ErrorCode.TOPIC_AUTHORIZATION_FAILED ? clientError("unsupported", DENIED) : error
   })
   // A broker that does not know mirrors may accept any value.
   if (yield* accepts({ [IMPORT_SOURCE]: "in>valid" })) return yield* clientError("unsupported", UNSUPPORTED)
-  if (defaults.size === 0) return yield* clientError("unsupported", DENIED)
+  if (defaults.size === 0 || !(yield* mayImport(client))) return yield* clientError("unsupported", DENIED)
   const canTier = (yield* tierObstacle(check)) === undefined
   const canValidate = yield* accepts({ [VALIDATION_CONFIGS[0]]: "true" })
   const nodes = yield* nodeCount(client)
@@ -72,6 +72,16 @@ export const describeTarget = Effect.fnUntraced(function* (
     Math.min(nodes, Math.max(replicasMin, factor === 2 ? SAFE_REPLICAS : factor))
   return { defaults, canTier, canValidate, nodes, factorFor }
 })
+
+/** Sends an import request for no topic, which fails either way. */
+function mayImport(client: KafkaClient): Effect.Effect<boolean, ClientError> {
+  const target = { topic: CHECK_TOPIC, topicId: ZERO_UUID, partition: 0, source: "" }
+  return client.atAny((connection) =>
+    Effect.catch(Effect.as(requestImport(connection, target, [], client.timeoutMs), true), (error) =>
+      error.kind === "broker" ? Effect.succeed(error.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) : error
+    )
+  )
+}
 
 /** Returns undefined if the cluster lacks or denies the request. */
 export const ifOffered = <A>(request: Effect.Effect<A, ClientError>): Effect.Effect<A | undefined, ClientError> =>
