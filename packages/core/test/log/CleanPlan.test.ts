@@ -109,10 +109,12 @@ describe("groupFiles", () => {
   })
 })
 
-it("measures max.compaction.lag.ms from the first dirty record, if it has a timestamp", () => {
+it("measures max.compaction.lag.ms from the first dirty file that has a timestamp", () => {
   const limits = { ...LIMITS, maxCompactionLagMs: NOW - 1, minCleanableDirtyRatio: 1 }
   expect(plan([10, 10], {}, limits)?.reason).toBe("maxLag")
-  expect(planCleaning([{ ...files(10)[0]!, firstTimestamp: -1 }], STATE, limits, NOW)).toBe(undefined)
+  const afterFiller = { ...files(10)[0]!, firstTimestamp: -1 }
+  expect(planCleaning([afterFiller], STATE, limits, NOW)?.reason).toBe("maxLag")
+  expect(planCleaning([{ ...afterFiller, maxTimestamp: -1 }], STATE, limits, NOW)).toBe(undefined)
 })
 
 it("plans no pass for tombstones if their files are gone", () => {
