@@ -1,0 +1,98 @@
+/** Moves running clients to the target, while processes on both sides are killed. */
+import assert from "node:assert/strict"
+import { setTimeout as pause } from "node:timers/promises"
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { type Command, type Run, say } from "./Run.ts"
+
+export interface MoveOptions {
+  readonly random: Prng
+  readonly partitions: number
+  /** The newest group protocol of the source. */
+  readonly protocol: "classic" | "consumer"
+}
+
+const following = (mirror: Command): Promise<void> =>
+  mirror.reported("a copy of every partition", ({ copiedBytes, unavailable }) => copiedBytes > 0 && unavailable === 0)
+
+/** Nothing in this scenario needs the operator, so every reported problem is false. */
+const killMirror = async (mirror: Command): Promise<void> => {
+  say("kill -9 of the mirror")
+  await mirror.kill()
+  assert.deepEqual([...new Set(mirror.reports.flatMap(({ problems }) => problems))], [])
+}
+
+const killNode = async (run: Run, side: "source" | "target", node: number, delayMs: number): Promise<void> => {
+  await pause(delayMs)
+  say(`kill -9 of ${side} node ${node}`)
+  await run[side].kill(node)
+  await run.java(`${side} await-failover`)
+  await run[side].restart(node)
+}
+
+/** Kills every node once, and returns the mirror that still runs. */
+const followWithKills = async (run: Run, random: Prng): Promise<Command> => {
+  let mirror = run.mirror()
+  const restartMirror = async (delayMs: number): Promise<void> => {
+    await pause(delayMs)
+    await killMirror(mirror)
+    mirror = run.mirror()
+  }
+  await following(mirror)
+  const first = { source: random.below(3), target: random.below(3) }
+  const sides = ["source", "target"] as const
+  for (let round = 0; round < 3; round++) {
+    await Promise.all([
+      ...sides.map((side) => killNode(run, side, ((first[side] + round) % 3) + 1, random.below(3_000))),
+      // One process has to outlive a whole failover.
+      ...(round === 1 ? [] : [restartMirror(random.below(10_000))])
+    ])
+    for (const side of sides) await run.java(`${side} await-replicas`)
+    await run.java(round === 0 ? "source change" : "source trim")
+    await following(mirror)
+  }
+  for (const side of sides) await run.java(`${side} await-compaction`)
+  await run.java("target await-commits")
+  say("both sides compact, and the group offsets follow")
+  return mirror
+}
+
+const rejectedCutover = async ({ mirror, java }: Run, reason: RegExp): Promise<void> => {
+  assert.match(await mirror("cutover").exits(1), reason)
+  assert.equal(await java("target phases"), "mirror")
+  assert.match(await java("target write events x 1"), /InvalidTopicException/)
+}
+
+export const move = async (run: Run, { random, partitions, protocol }: MoveOptions): Promise<void> => {
+  const { java } = run
+  // The mirror starts on logs that already have gaps.
+  for (const step of [`prepare ${partitions}`, `start ${protocol}`, "await-commits", "trim", "await-compaction"]) {
+    await java(`source ${step}`)
+  }
+  say("the clients run on the source")
+  const mirror = await followWithKills(run, random)
+  await rejectedCutover(run, /group/i)
+  await java("source stop-consumers")
+  await rejectedCutover(run, /producer|transaction/i)
+  say("a cutover is rejected while consumers or producers run")
+  const keepsMirror = random.below(2) === 0
+  if (!keepsMirror) await killMirror(mirror)
+  await java("source trim")
+  await java("source stop-producers")
+
+  const killed = run.mirror("cutover", "--idle", "60")
+  await java("target await-phase cutover")
+  await pause(random.below(500))
+  say("kill -9 of a cutover")
+  await killed.kill()
+  assert.doesNotMatch(await java("target phases"), /open/)
+  const beganMs = performance.now()
+  await run.mirror("cutover").exits(0)
+  say(`the cutover took ${Math.round(performance.now() - beganMs)} ms`)
+  assert.equal(await java("target phases"), "open")
+  say(await java("target compare"))
+
+  for (const step of [`start ${protocol}`, "await-commits", "await-compaction", "stop-producers"])
+    await java(`target ${step}`)
+  say(await java("target audit"))
+  if (keepsMirror) await killMirror(mirror)
+}

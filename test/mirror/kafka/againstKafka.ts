@@ -1,0 +1,48 @@
+/** `npm run test:mirror:kafka`: mirrors three nodes to three nodes, and lets Apache's Java client judge the result. */
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { parseArgs } from "node:util"
+import { exitOnSignals } from "../../kafka/Children.ts"
+import { streamOf } from "../../simulation/kernel/Streams.ts"
+import bundle from "../../support/bundleSetup.ts"
+import { type Cluster, startChronik, startKafka } from "./Clusters.ts"
+import { divergence } from "./Divergence.ts"
+import { move } from "./Move.ts"
+import { makeRun, say } from "./Run.ts"
+
+const SOURCES = ["4.3.1", "3.9.2", "2.8.2", "chronik"] as const
+
+const { values } = parseArgs({
+  options: {
+    kafka: { type: "string", default: SOURCES[0] },
+    seed: { type: "string", default: "1" },
+    partitions: { type: "string", default: "3" },
+    only: { type: "string" }
+  }
+})
+const version = SOURCES.find((one) => [one, one.replace(/\d+$/, "x")].includes(values.kafka))
+const [seed, partitions] = [Number(values.seed), Number(values.partitions)]
+if (version === undefined) throw new Error(`--kafka must be one of ${SOURCES.join(", ")}.`)
+if (![seed, partitions].every(Number.isInteger)) throw new Error("--seed and --partitions must be integers.")
+if (![undefined, "move", "divergence"].includes(values.only)) throw new Error("--only must be move or divergence.")
+
+exitOnSignals()
+process.on("exit", bundle())
+const directory = mkdtempSync(join(tmpdir(), "chronik-mirror-"))
+const clusters: Array<Cluster> = []
+say(`from ${version} with seed ${seed}. A failed run leaves its logs in ${directory}`)
+try {
+  clusters.push(await (version === "chronik" ? startChronik(directory, "source") : startKafka(directory, version)))
+  clusters.push(await startChronik(directory, "target"))
+  const run = await makeRun(directory, clusters[0]!, clusters[1]!, seed)
+  const protocol = version === "2.8.2" || version === "3.9.2" ? "classic" : "consumer"
+  if (values.only !== "divergence") await move(run, { random: streamOf(seed, "move"), partitions, protocol })
+  if (values.only !== "move") await divergence(run, version !== "chronik")
+} finally {
+  await Promise.all(clusters.map((cluster) => cluster.stop()))
+}
+rmSync(directory, { recursive: true, force: true })
+say("passed")
+// The exit ends the clients' JVM.
+process.exit(0)
