@@ -146,7 +146,7 @@ export async function cutOver(parsed: Parsed): Promise<number> {
     const followers = yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), true)
     return yield* cutover(mirror, { followers, idleMs: idleSeconds && 1_000 * idleSeconds, inform }).pipe(
       Effect.onInterrupt(() =>
-        Effect.sync(() => inform("The cutover is incomplete. Run it again before you start any client."))
+        Effect.sync(() => inform("The cutover may be incomplete. Run it again before you start any client."))
       )
     )
   })

@@ -14,11 +14,11 @@ type Target = Pick<Output, "isTerminal" | "columns" | "print">
 const WATCHING =
   "All topics are cut over. The mirror now only watches the source for late writes and new topics. Stop it when all clients have moved."
 
-function stageOf({ topics, movedTopics, lag, unverified, unavailable, problems }: Progress): string {
+function stageOf({ topics, movedTopics, isCaughtUp, unavailable, problems }: Progress): string {
   if (problems.length > 0) return plural(problems.length, "problem")
   if (topics === 0) return movedTopics > 0 ? "Cut over" : "No topics"
   if (unavailable > 0) return `${plural(unavailable, "partition")} unavailable`
-  return lag + unverified === 0 ? "Caught up" : "Copying"
+  return isCaughtUp ? "Caught up" : "Copying"
 }
 
 export class MirrorProgress {
