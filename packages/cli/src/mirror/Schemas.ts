@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { importRegistry, withRetries } from "@chronik-effect/server/client/schemas/Import.ts"
 import { planImport } from "@chronik-effect/server/client/schemas/ImportPlan.ts"
 import {
@@ -12,7 +13,8 @@ import {
   type Inventory,
   readInventory,
   readSource,
-  searchVersions
+  searchVersions,
+  settingsOf
 } from "@chronik-effect/server/client/schemas/Inventory.ts"
 import type { Call, RegistryError } from "@chronik-effect/server/client/schemas/RegistryCalls.ts"
 import * as Clock from "effect/Clock"
@@ -28,6 +30,8 @@ const PAUSE = { factor: 20, msMin: 5_000, msMax: 60_000 }
 const LINES_MAX = 20
 const ONE_WRITER =
   "Register schemas only in the source's registry until the last cutover. Otherwise their ids conflict."
+const NO_SEARCH =
+  'The source\'s registry cannot list all schemas at once, so a cutover takes as long as "schema import".'
 
 type Reviewed = Effect.fn.Return<Review, RegistryError | ClientError>
 
@@ -46,7 +50,7 @@ const plan = Effect.fnUntraced(function* (from: Call, to: Call): Reviewed {
   const { conflicts, omissions } = planImport(source, yield* readInventory(to, source.settings.keys(), true))
   return {
     counts: { schemas: source.versions.length },
-    differences: [ONE_WRITER],
+    differences: (yield* searchVersions(from)) ? [ONE_WRITER] : [ONE_WRITER, NO_SEARCH],
     problems: problemsOf([...conflicts, ...omissions])
   }
 })
@@ -64,8 +68,13 @@ function makePoll({ state }: Mirror, from: Call, to: Call, isCutover: boolean) {
       const saved = state.get(`subject:${subject}`, Schema.Array(Schema.String))
       const isCopied = saved?.[0] === digestOf(versions) && versions.every((one) => present.has(placeOf(one)))
       if (isCopied && !isCutover && Math.floor(at / CONFIGS_PER_POLL) !== due) return
-      const config = digestOf(yield* configOf(from, subject))
-      if (!isCopied || saved[1] !== config) changed.set(subject, [digestOf(versions), config])
+      // To halve its requests, a cutover reads a mode only if the subject had one.
+      const { config = {}, mode = "" } =
+        isCopied && isCutover && !saved[2]
+          ? { config: yield* configOf(from, subject) }
+          : (yield* settingsOf(from, subject))[1]
+      const current = [digestOf(versions), digestOf(config), mode]
+      if (!isCopied || saved.join() !== current.join()) changed.set(subject, current)
     })
     yield* Effect.forEach(subjects, check, CONCURRENTLY)
     const digest = digestOf([subjects.length, [...present], yield* configOf(from, null)])
@@ -89,7 +98,8 @@ export function schemaFollower(mirror: Mirror, from: Call, to: Call, isCutover: 
   const paced = Effect.gen(function* () {
     const startMs = yield* Clock.currentTimeMillis
     if (!isCutover && startMs < dueMs) return last
-    last = yield* reported(poll)
+    // The other command may import the same subject, and end its import mode.
+    last = yield* reported(Effect.retry(poll, { while: ({ code }) => code === Code.OPERATION_NOT_PERMITTED, times: 3 }))
     const endMs = yield* Clock.currentTimeMillis
     dueMs = endMs + Math.min(Math.max((endMs - startMs) * PAUSE.factor, PAUSE.msMin), PAUSE.msMax)
     return last

@@ -133,7 +133,7 @@ export const searchVersions = Effect.fnUntraced(
 export const configOf = (call: Call, scope: Scope): Read<JsonObject | undefined> =>
   optional(call("GET", pathOf("config", scope), Fields))
 
-const settingsOf = (call: Call, scope: Scope): Read<readonly [Scope, Settings]> =>
+export const settingsOf = (call: Call, scope: Scope): Read<readonly [Scope, Settings]> =>
   Effect.zipWith(
     configOf(call, scope),
     optional(call("GET", pathOf("mode", scope), Mode)),
