@@ -6,7 +6,7 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
 import org.apache.kafka.common.config.ConfigResource;
-import org.apache.kafka.common.errors.RetriableException;
+import org.apache.kafka.common.errors.*;
 import org.apache.kafka.common.serialization.*;
 
 /** One cluster, as Apache's Java client sees it. */
@@ -27,11 +27,12 @@ class Cluster {
   }
 
   static void until(String what, Callable<Boolean> holds) throws Exception {
-    for (long end = System.currentTimeMillis() + TIMEOUT_MS; System.currentTimeMillis() < end; Thread.sleep(200)) {
+    for (long end = System.currentTimeMillis() + TIMEOUT_MS; System.currentTimeMillis() < end; Thread.sleep(500)) {
       try {
         if (holds.call()) return;
       } catch (ExecutionException error) {
-        if (!(error.getCause() instanceof RetriableException)) throw error;
+        // With ZooKeeper, a deleted topic keeps its name for a while.
+        if (!(error.getCause() instanceof RetriableException || error.getCause() instanceof TopicExistsException)) throw error;
       }
     }
     throw new AssertionError("timed out waiting for: " + what);
@@ -59,7 +60,7 @@ class Cluster {
   }
 
   void create(NewTopic topic, String configs) throws Exception {
-    admin.createTopics(List.of(topic.configs(pairs(configs)))).all().get();
+    until("a free name", () -> admin.createTopics(List.of(topic.configs(pairs(configs)))).all().get() == null);
     until(topic.name(), () -> !replicas(List.of(topic.name())).isEmpty());
   }
 

@@ -44,10 +44,7 @@ public class Commands {
         var replicas = Arrays.stream(args.get(1).split(",")).map(Integer::valueOf).toList();
         cluster.create(new NewTopic(first, Map.of(0, replicas)), String.join(" ", args.subList(2, args.size())));
       }
-      case "delete" -> {
-        cluster.admin.deleteTopics(args).all().get();
-        Cluster.until("the deletion", () -> !cluster.topics().contains(first));
-      }
+      case "delete" -> cluster.admin.deleteTopics(args).all().get();
       case "elect-unclean" -> Cluster.until("an unclean election", () -> {
         var partitions = cluster.replicas(args);
         cluster.admin.electLeaders(ElectionType.UNCLEAN, partitions.keySet()).partitions().get();

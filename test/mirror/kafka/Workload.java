@@ -98,7 +98,7 @@ class Workload {
 
   private static ProducerRecord<String, String> record(String topic, int round, Random random) {
     // The range of keys moves, so a lost tombstone is not hidden by a later record.
-    var key = !topic.equals("table") && random.nextInt(5) == 0 ? null : "k" + (round / 4 + random.nextInt(topic.equals("wide") ? 100_000 : 20));
+    var key = !topic.equals("table") && random.nextInt(5) == 0 ? null : "k" + (round / 2 + random.nextInt(topic.equals("wide") ? 100_000 : 20));
     if (topic.equals("lines")) return new ProducerRecord<>(topic, key, "w" + random.nextInt(37) + " w" + random.nextInt(37));
     var value = random.nextInt(5) == 0 ? null : ("v" + random.nextLong()).repeat(random.nextInt(20));
     var record = new ProducerRecord<>(topic, null, System.currentTimeMillis() - random.nextInt(500), key, value);
@@ -120,7 +120,7 @@ class Workload {
             sent.put(producer.send(record), new Written(record.key(), record.value()));
           }
           producer.flush();
-          Thread.sleep(random.nextInt(600));
+          Thread.sleep(random.nextInt(1500));
           if (isTransactional && random.nextInt(3) == 0) {
             producer.abortTransaction();
             continue;
@@ -143,7 +143,7 @@ class Workload {
     consumers.add(run(() -> {
       try (var consumer = cluster.consumer("group.id=" + group + " " + settings)) {
         consumer.subscribe(CONSUMED);
-        for (; consuming; Thread.sleep(200)) {
+        for (; consuming; Thread.sleep(500)) {
           for (var record : consumer.poll(Duration.ofMillis(200))) {
             seen.computeIfAbsent(new TopicPartition(record.topic(), record.partition()), partition -> new Vector<>()).add(record.offset());
           }
@@ -166,7 +166,7 @@ class Workload {
         .to(name + "-output", Produced.with(Serdes.String(), Serdes.String()));
     var application = new KafkaStreams(builder.build(), new StreamsConfig(cluster.settings(
         "application.id=" + name + " state.dir=" + directory + " processing.guarantee=exactly_once_v2 statestore.cache.max.bytes=0"
-            + " commit.interval.ms=1000 repartition.purge.interval.ms=5000 topic.segment.ms=10000 producer.transaction.timeout.ms=60000"
+            + " commit.interval.ms=2000 repartition.purge.interval.ms=5000 topic.segment.ms=10000 producer.transaction.timeout.ms=60000"
             + " consumer.session.timeout.ms=10000")));
     application.setUncaughtExceptionHandler(Commands::fail);
     application.start();
