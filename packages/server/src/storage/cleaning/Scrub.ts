@@ -70,7 +70,8 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: Partition
   for (let offset = store.logStartOffset; offset < Math.min(passEnd, segments.endOffset); ) {
     const problem = yield* attempt(() => fileProblem(store, offset))
     if (problem !== undefined) return problem
-    const plan = { offset, endOffset: segments.endOffset, maxBytes: BUFFER_BYTES, minOneBatch: true, verifiesAll: true }
+    const { endOffset } = segments.find(offset)
+    const plan = { offset, endOffset, maxBytes: BUFFER_BYTES, minOneBatch: true, verifiesAll: true }
     const read = yield* store.readCold(plan)
     for (const lease of read.leases) lease.release()
     yield* pace(scrubber, read.bytes)

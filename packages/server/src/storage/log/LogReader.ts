@@ -106,8 +106,13 @@ export const readWarm = (
       if (!file.isWarm(position) || context.pageCache.isSlow) {
         // A read is either entirely cold or not at all. Return the data found so far; the next fetch starts with the
         // cold part.
-        if (read.bytes > 0) return read
-        return { ...read, cold: plan, bytes: Math.max(1, Math.min(maxBytes, file.size - position)) }
+        if (read.bytes > 0 && (read.hasRecords || !minOneBatch)) return read
+        for (const lease of read.leases) lease.release()
+        return {
+          ...emptyRead(offset),
+          cold: { ...plan, offset },
+          bytes: Math.max(1, Math.min(maxBytes, file.size - position))
+        }
       }
       const scan = new FileScan(log, file, read, plan)
       while (!scan.isDone) scan.readNow()
@@ -148,12 +153,24 @@ export const readCold: (log: LogView, plan: ColdRead) => Effect.Effect<Read, Sto
     const changed = () =>
       new StorageError({ path: segments.directory, reason: "the log was truncated during the read. Try again" })
     if (plan.offset >= segments.endOffset) return yield* changed()
-    const file = segments.find(plan.offset)
-    const { size } = file
+    let file = segments.find(plan.offset)
+    let { size } = file
     const isChanged = () => file.isRemoved || file.size < size
+    const nextScan = (): FileScan | undefined => {
+      const isOutdated = manifest.generation !== generation || read.nextOffset < manifest.state.startOffset
+      if (isChanged() || (isOutdated && read.bytes > 0)) return undefined
+      if (read.nextOffset >= segments.endOffset)
+        return void readWal(log, read, plan.endOffset, plan.maxBytes, true, plan.verifiesAll === true)
+      file = fileAt(log, read.nextOffset)
+      size = file.size
+      return new FileScan(log, file, read, plan)
+    }
     const outcome = yield* Effect.gen(function* () {
-      const scan = yield* attempt(() => new FileScan(log, fileAt(log, plan.offset), read, plan))
-      while (!scan.isDone && !isChanged()) yield* scan.readLater()
+      // The read ends with its first file, unless that has only empty batches left.
+      for (let scan = yield* attempt(nextScan); scan !== undefined; scan = yield* attempt(nextScan)) {
+        while (!scan.isDone && !isChanged()) yield* scan.readLater()
+        if (scan.isFull || read.hasRecords || !plan.minOneBatch || read.nextOffset >= plan.endOffset) return
+      }
     }).pipe(
       Effect.onInterrupt(() => release),
       Effect.result
@@ -375,7 +392,7 @@ const readWal = (
       read.slices.push(new Uint8Array(view))
     }
     read.bytes += length
-    read.hasRecords = true
+    read.hasRecords ||= RecordBatch.recordsCount(view, 0) > 0
     read.nextOffset = index.endOffsetOf(i)
   }
 }
@@ -400,12 +417,12 @@ const readRun = (log: LogView, read: Draft, first: number, endOffset: number, ma
       checkWalBatch(log, i, buffer.bytes, pos)
       slices.push(buffer.bytes.subarray(pos, pos + index.length(i)))
       read.bytes += index.length(i)
+      read.hasRecords ||= RecordBatch.recordsCount(buffer.bytes, pos) > 0
     }
     addSlices(read, context.buffers, buffer, slices)
   } finally {
     releaseUnlessUsed(read, buffer)
   }
-  read.hasRecords = true
   read.nextOffset = index.endOffsetOf(last)
   assert(read.nextOffset <= endOffset, "a read must not pass its end offset")
   return last

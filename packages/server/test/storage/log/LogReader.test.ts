@@ -1,3 +1,4 @@
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { flushBelow } from "@chronik-effect/server/storage/flush/Portions.ts"
 import { lastOfRun } from "@chronik-effect/server/storage/log/WalBatches.ts"
 import { expect, it } from "@effect/vitest"
@@ -71,5 +72,29 @@ it.live.each(["the WAL's file", "a segment file"])("small reads from %s do not p
     expect(reads.every(({ slices }) => Buffer.concat(slices).equals(expected))).toBe(true)
     for (const { leases } of [...reads, next]) for (const lease of leases) lease.release()
     expect(buffers.leasedBytes).toBe(0)
+  })
+)
+
+it.live.each([
+  ["the WAL", 0],
+  ["a cold file and the WAL", 2 ** 31],
+  ["cold files", 2 ** 32 + 1]
+] as const)("a read continues past fillers to the first record, in %s", ([, flushedTo]) =>
+  Effect.gen(function* () {
+    const world = yield* start(new SimulatedDisk(1).service, { warmBytes: 0 })
+    yield* Effect.addFinalizer(() => world.close)
+    const store = openStream(world, 1)
+    for (const batch of [
+      fillerBatch(0, 2 ** 31, 0),
+      fillerBatch(0, 2 ** 31, 0),
+      makeBatch({ records: 1, bytes: 3_000 })
+    ])
+      yield* appendWaiting(world, store, batch)
+    yield* flushBelow(store, () => flushedTo)
+    const warm = store.read(0, store.logEndOffset, 1_000, true)
+    expect(warm.cold !== undefined).toBe(flushedTo > 0)
+    const read = warm.cold === undefined ? warm : yield* store.readCold(warm.cold)
+    for (const lease of read.leases) lease.release()
+    expect(read.nextOffset).toBe(store.logEndOffset)
   })
 )
