@@ -15,7 +15,7 @@ const reports = (mirror: Command, topics: ReadonlyArray<string>): Promise<void> 
   )
 
 const reasonOf = (topic: string): RegExp =>
-  new RegExp(`${topic}(?!-table).*(${topic === "replaced" ? "recreated|created again" : "truncated"})`)
+  new RegExp(`${topic}(?!-table).*(${topic === "replaced" ? "created it again" : "truncated"})`)
 
 /** `truncates` needs a source that accepts writes with one of two replicas, as Apache Kafka does. */
 export const divergence = async (run: Run, truncates: boolean): Promise<void> => {

@@ -7,6 +7,7 @@ import { type Command, type Run, say } from "./Run.ts"
 export interface MoveOptions {
   readonly random: Prng
   readonly partitions: number
+  readonly rounds: number
   /** The newest group protocol of the source. */
   readonly protocol: "classic" | "consumer"
 }
@@ -29,8 +30,8 @@ const killNode = async (run: Run, side: "source" | "target", node: number, delay
   await run[side].restart(node)
 }
 
-/** Kills every node once, and returns the mirror that still runs. */
-const followWithKills = async (run: Run, random: Prng): Promise<Command> => {
+/** Kills the next node of each side in each round, and returns the mirror that still runs. */
+const followWithKills = async (run: Run, random: Prng, rounds: number): Promise<Command> => {
   let mirror = run.mirror()
   const restartMirror = async (delayMs: number): Promise<void> => {
     await pause(delayMs)
@@ -38,16 +39,17 @@ const followWithKills = async (run: Run, random: Prng): Promise<Command> => {
     mirror = run.mirror()
   }
   await following(mirror)
+  await run.java("source change")
   const first = { source: random.below(3), target: random.below(3) }
   const sides = ["source", "target"] as const
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < rounds; round++) {
     await Promise.all([
       ...sides.map((side) => killNode(run, side, ((first[side] + round) % 3) + 1, random.below(3_000))),
       // One process has to outlive a whole failover.
       ...(round === 1 ? [] : [restartMirror(random.below(10_000))])
     ])
     for (const side of sides) await run.java(`${side} await-replicas`)
-    await run.java(round === 0 ? "source change" : "source trim")
+    await run.java("source trim")
     await following(mirror)
   }
   for (const side of sides) await run.java(`${side} await-compaction`)
@@ -62,14 +64,14 @@ const rejectedCutover = async ({ mirror, java }: Run, reason: RegExp): Promise<v
   assert.match(await java("target write events x 1"), /InvalidTopicException/)
 }
 
-export const move = async (run: Run, { random, partitions, protocol }: MoveOptions): Promise<void> => {
+export const move = async (run: Run, { random, partitions, rounds, protocol }: MoveOptions): Promise<void> => {
   const { java } = run
   // The mirror starts on logs that already have gaps.
   for (const step of [`prepare ${partitions}`, `start ${protocol}`, "await-commits", "trim", "await-compaction"]) {
     await java(`source ${step}`)
   }
   say("the clients run on the source")
-  const mirror = await followWithKills(run, random)
+  const mirror = await followWithKills(run, random, rounds)
   await rejectedCutover(run, /group/i)
   await java("source stop-consumers")
   await rejectedCutover(run, /producer|transaction/i)

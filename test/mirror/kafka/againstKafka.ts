@@ -18,13 +18,15 @@ const { values } = parseArgs({
     kafka: { type: "string", default: SOURCES[0] },
     seed: { type: "string", default: "1" },
     partitions: { type: "string", default: "3" },
+    rounds: { type: "string", default: "3" },
     only: { type: "string" }
   }
 })
 const version = SOURCES.find((one) => [one, one.replace(/\d+$/, "x")].includes(values.kafka))
-const [seed, partitions] = [Number(values.seed), Number(values.partitions)]
+const [seed, partitions, rounds] = [Number(values.seed), Number(values.partitions), Number(values.rounds)]
 if (version === undefined) throw new Error(`--kafka must be one of ${SOURCES.join(", ")}.`)
-if (![seed, partitions].every(Number.isInteger)) throw new Error("--seed and --partitions must be integers.")
+if (![seed, partitions, rounds].every(Number.isInteger))
+  throw new Error("--seed, --partitions and --rounds must be integers.")
 if (![undefined, "move", "divergence"].includes(values.only)) throw new Error("--only must be move or divergence.")
 
 exitOnSignals()
@@ -36,8 +38,9 @@ try {
   clusters.push(await (version === "chronik" ? startChronik(directory, "source") : startKafka(directory, version)))
   clusters.push(await startChronik(directory, "target"))
   const run = await makeRun(directory, clusters[0]!, clusters[1]!, seed)
+  say("both clusters are ready")
   const protocol = version === "2.8.2" || version === "3.9.2" ? "classic" : "consumer"
-  if (values.only !== "divergence") await move(run, { random: streamOf(seed, "move"), partitions, protocol })
+  if (values.only !== "divergence") await move(run, { random: streamOf(seed, "move"), partitions, rounds, protocol })
   if (values.only !== "move") await divergence(run, version !== "chronik")
 } finally {
   await Promise.all(clusters.map((cluster) => cluster.stop()))
