@@ -17,10 +17,14 @@ import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { expectSame, write } from "./Commands.ts"
 import { run, startPair } from "./Pair.ts"
 
-const SOURCE = ["read,describe-configs --topic *", "describe --group *", "describe,describe-configs --cluster"]
+const SOURCE = [
+  "read,describe-configs --topic *",
+  "describe,describe-configs --group *",
+  "describe,describe-configs --cluster"
+]
 const TARGET = [
   "create,read,write,delete,alter,alter-configs --topic *",
-  "read --group *",
+  "read,alter-configs --group *",
   "alter,alter-configs --cluster"
 ]
 

@@ -99,7 +99,7 @@ export function schemaFollower(mirror: Mirror, from: Call, to: Call, isCutover: 
     const startMs = yield* Clock.currentTimeMillis
     if (!isCutover && startMs < dueMs) return last
     // The other command may import the same subject, and end its import mode.
-    last = yield* reported(Effect.retry(poll, { while: ({ code }) => code === Code.OPERATION_NOT_PERMITTED, times: 3 }))
+    last = yield* reported(Effect.retry(poll, { while: ({ code }) => code === Code.NOT_PERMITTED, times: 3 }))
     const endMs = yield* Clock.currentTimeMillis
     dueMs = endMs + Math.min(Math.max((endMs - startMs) * PAUSE.factor, PAUSE.msMin), PAUSE.msMax)
     return last
