@@ -39,7 +39,8 @@ const nameOf = (number: number): string =>
 export const listUsers = (client: KafkaClient): Effect.Effect<ReadonlyArray<KnownUser>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const response = yield* connection.request(DescribeUserScramCredentialsApi, { users: null })
+      // Null also means all users, but Apache Kafka then never responds to a client that lacks the permission.
+      const response = yield* connection.request(DescribeUserScramCredentialsApi, { users: [] })
       if (response.errorCode !== ErrorCode.NONE) {
         return yield* brokerError(response.errorCode, "Listing users", response.errorMessage)
       }

@@ -4,7 +4,7 @@
  */
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
@@ -78,9 +78,11 @@ export const readEntries = Effect.fnUntraced(function* <A extends Entry>(
   if ("code" in source) {
     const isOpen = source.code === ErrorCode.SECURITY_DISABLED
     if (isOpen && "code" in target && target.code === source.code) return {}
+    // Kafka's own message differs for each request.
+    const reason = source.kind === "broker" ? errorName(source.code) : source.kind
     const line = isOpen
       ? `Only the target has an authorizer. Give the clients permissions with "acl add", and pass --skip acls.`
-      : `The source's ${kind} cannot be read, so they are not copied. ${grant} ${source.message}`
+      : `The source's ${kind} cannot be read (${reason}), so they are not copied. ${grant}`
     // Earlier copies may have been revoked since.
     return "code" in target || !target.some((one) => isCopy(mirror, one))
       ? { differences: [line] }
