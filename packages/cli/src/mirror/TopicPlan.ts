@@ -198,7 +198,7 @@ const clusterDifferences = Effect.fnUntraced(function* ({
     .filter((name) => name in here && here[name] !== there[name])
     .map(
       (name) =>
-        `The broker config ${name} is ${there[name]} in the source, but ${here[name]} in the target. Set it there if new topics or clients rely on it.`
+        `The broker config ${name} is ${there[name]} in the source, but ${here[name]} in the target. Change the target if new topics or clients rely on it.`
     )
   for (const [side, configs] of Object.entries({ source: there, target: here })) {
     if (Object.keys(configs).length === 0)
