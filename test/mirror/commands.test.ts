@@ -56,6 +56,8 @@ it("plans, resumes after kill -9 despite a bad topic, cuts over, and stops at Ct
   expect(JSON.parse(killed.stdout.split("\n")[0]!)).toMatchObject({ type: "plan", counts: { topics: 2 } })
   expect(killed.stderr.match(/\S+(?= does not use SASL)/g)).toEqual([target.bootstrap])
 
+  expect(await commandLine("mirror", ...both)).toMatchObject(failure(1, /last start: --topic.*The plan has 1 problem/s))
+
   await source.adminClient.deleteTopic({ topic: "gone" })
   await source.produce("shop.orders", { value: "last" })
   const second = start(flags)

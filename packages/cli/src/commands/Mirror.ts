@@ -18,7 +18,15 @@ import { withClusters } from "./MirrorClients.ts"
 import { followersOf } from "./MirrorFollowers.ts"
 import { makePlan, renderPlan, tryPlan } from "./MirrorPlan.ts"
 import { MirrorProgress } from "./MirrorProgress.ts"
-import { cutoverWants, mirrorWants, SELECTION_KEY, Selection, selectionOf, unmatched } from "./MirrorSelection.ts"
+import {
+  addsTopics,
+  cutoverWants,
+  mirrorWants,
+  SELECTION_KEY,
+  Selection,
+  selectionOf,
+  unmatched
+} from "./MirrorSelection.ts"
 import { bootstrapOf } from "./WithClient.ts"
 
 const SOURCE_TOPIC = "topic that this user can see on the source"
@@ -87,7 +95,7 @@ export function mirror(parsed: Parsed): Promise<number> {
       output.warn(`This selection replaces that of the last start: ${before || "all topics and groups"}.`)
     const mirror: Mirror = { ...clusters, ...mirrorWants(selection) }
     const followers = yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), false)
-    const isRestart = saved !== undefined && !isDryRun
+    const isRestart = saved !== undefined && !isDryRun && !addsTopics(selection, saved, names)
     const plan = yield* (isRestart ? tryPlan : makePlan)(mirror, followers)
     if (plan !== undefined) {
       const title = `Mirror from ${parsed.flags.get("from")![0]} to ${bootstrapOf(parsed)}`
@@ -117,7 +125,9 @@ export function mirror(parsed: Parsed): Promise<number> {
     output.clear()
     if (!(error instanceof CliFailure) || !hasStarted) throw error
     const advice = "Run the same command again to resume. Mirrored topics stay read-only until their cutover."
-    throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
+    if (error.exitCode !== 130) throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
+    output.inform(`Stopped. ${advice}`)
+    return error.exitCode
   })
 }
 

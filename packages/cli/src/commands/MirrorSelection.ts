@@ -32,6 +32,11 @@ export function mirrorWants(selection: Selection): Wants {
   return { wantsTopic: (name) => isNamed(name) && !skipsTopic(name), wantsGroup: (id) => !skipsGroup(id) }
 }
 
+export function addsTopics(selection: Selection, saved: Selection, names: ReadonlyArray<string>): boolean {
+  const [now, before] = [mirrorWants(selection), mirrorWants(saved)]
+  return names.some((name) => now.wantsTopic(name, false) && !before.wantsTopic(name, false))
+}
+
 /** A wildcard never adds a topic that the mirror has left out. */
 export function cutoverWants(selection: Selection, saved: Selection): Wants {
   const [own, mirror] = [mirrorWants(selection), mirrorWants(saved)]
