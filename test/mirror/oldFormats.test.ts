@@ -74,6 +74,10 @@ describe.each(logs)("the log $topic", ({ topic, fetched, consumed }) => {
   })
 })
 
+it("converts to the same bytes on every host and in every release, or else a running mirror would see a difference", () => {
+  expect(crc32(concatBytes(converted(Buffer.from(logs[0]!.fetched, "base64"))))).toBe(3888239671)
+})
+
 /** Returns a message of format 0 at offset 0. */
 function message(codec: number, value: Uint8Array, valueBytes = value.length): Buffer {
   const bytes = Buffer.concat([Buffer.alloc(26), value]).fill(codec, 17, 18)
@@ -102,6 +106,11 @@ it.each([
   await expect(fetchRecorded("orders", bytes)).rejects.toThrow(
     new RegExp(`orders-0: The message at offset .*${reason}`)
   )
+})
+
+it("stops early if the batches are much larger than the messages", () => {
+  const dense = wrapped(message(0, Buffer.alloc(500_000)))
+  expect(converted(...Array(10).fill(dense)).length).toBeLessThan(10)
 })
 
 it("converts a limited number of tiny messages at once", () => {

@@ -22,6 +22,7 @@ const TIMESTAMP_AT = 18
 const CONTENT_BYTES_MAX = 256 * 1024 * 1024
 /** A batch takes far more memory than a tiny message. */
 const BATCHES_MAX = 16_384
+const GROWTH_MAX = 3
 
 interface Message {
   readonly offset: number
@@ -42,11 +43,13 @@ export function toRecordBatches(bytes: Uint8Array): Uint8Array | ClientError {
   if (!isWhole(bytes, pos)) return bytes
   const batches = [bytes.subarray(0, pos)]
   const builder = new BatchBuilder()
-  for (; isWhole(bytes, pos) && batches.length <= BATCHES_MAX; pos = endOf(bytes, pos)) {
+  let room = GROWTH_MAX * bytes.length
+  for (; isWhole(bytes, pos) && room > 0 && batches.length <= BATCHES_MAX; pos = endOf(bytes, pos)) {
     const batch = isOld(bytes, pos) ? convert(bytes, pos, builder) : bytes.subarray(pos, endOf(bytes, pos))
     if (typeof batch === "string")
       return clientError("protocol", `The message at offset ${readInt64(bytes, pos)} ${batch}.`)
     batches.push(batch)
+    room -= batch.length
   }
   return concatBytes(batches)
 }
@@ -70,7 +73,14 @@ function convert(bytes: Uint8Array, pos: number, builder: BatchBuilder): Uint8Ar
   else baseOffset = appendInner(outer, codec, builder)
   if (typeof baseOffset === "string") return baseOffset
   const isAppendTime = outer.magic === 1 && (outer.attributes & RecordBatch.LOG_APPEND_TIME_FLAG) !== 0
-  return builder.finish({ baseOffset, codec, compress, ...(isAppendTime && { logAppendTime: outer.timestamp }) })
+  // The mirror compares checksums across runs, and gzip's output depends on the host and the version of Node.
+  const stableCodec = codec === RecordBatch.Codec.GZIP ? RecordBatch.Codec.LZ4 : codec
+  return builder.finish({
+    baseOffset,
+    codec: stableCodec,
+    compress,
+    ...(isAppendTime && { logAppendTime: outer.timestamp })
+  })
 }
 
 /** Appends the messages inside `outer`. Returns the offset of the first one, or what is wrong. */
