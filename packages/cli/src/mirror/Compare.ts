@@ -5,7 +5,7 @@ import { baseOffset, endOffset } from "@chronik-effect/core/record/RecordBatch.t
 import * as Effect from "effect/Effect"
 import * as Semaphore from "effect/Semaphore"
 import { Comparison, type KeyShare } from "./Comparison.ts"
-import { type Log, readLog } from "./LogReader.ts"
+import { type Log, type Read, readLog, release } from "./LogReader.ts"
 
 export interface Range {
   readonly source: Log
@@ -33,6 +33,7 @@ class Cursor {
   logStartOffset = 0
   offset: number
   readonly log: Log
+  #last: Read | undefined
 
   constructor(log: Log, offset: number) {
     this.log = log
@@ -43,9 +44,17 @@ class Cursor {
     return this.batches.length === 0 && this.offset < end
   }
 
+  /** Forgets the batches of the last read. */
+  release(): void {
+    this.batches = []
+    if (this.#last !== undefined) release(this.#last)
+  }
+
   read(end: number): Effect.Effect<void, ClientError> {
     if (!this.needsRead(end)) return Effect.void
+    this.release()
     return Effect.map(readLog(this.log, this.offset, end), (read) => {
+      this.#last = read
       this.batches = read.batches.toReversed()
       this.offset = read.nextOffset
       this.logStartOffset = Math.max(this.logStartOffset, read.logStartOffset)
@@ -87,6 +96,8 @@ const pass = Effect.fnUntraced(function* (
       for (const batch of side.batches.splice(0)) comparison.replaceWith(batch)
     }
   }
+  source.release()
+  target.release()
   const { differsAt, hasCommon, gapEnd, largestBatch, unmatched } = comparison
   return {
     differsAt,

@@ -11,7 +11,7 @@ import { type ImportTarget, importBatches, importedEnd } from "@chronik-effect/s
 import * as Effect from "effect/Effect"
 import type { Bounds } from "./Bounds.ts"
 import { agrees, compare, type Verdict } from "./Compare.ts"
-import { type Log, type Read, readLog, Throttle } from "./LogReader.ts"
+import { type Log, type Read, readLog, release, Throttle } from "./LogReader.ts"
 import type { Mirror, MirroredTopic } from "./Mirror.ts"
 
 /** The offsets at the end of a copy that show whether the source still continues it. */
@@ -91,6 +91,7 @@ export class PartitionCopy {
         this.#mirror.warn(
           `The source deleted records of ${this.topic.name} before they were copied. The copy has the same gap.`
         )
+      release(read)
       return read.bytes
     })
   }

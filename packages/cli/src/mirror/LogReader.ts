@@ -6,7 +6,7 @@ import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionLeaderEpoch, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { placeholderFor, withoutProducer } from "@chronik-effect/server/client/restore/Importer.ts"
-import { countDownloaded } from "@chronik-effect/server/io/HeapGarbage.ts"
+import { countDownloaded, freeBuffer } from "@chronik-effect/server/io/HeapGarbage.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { type FetchedBatches, fetchBatches } from "../backup/FetchBatches.ts"
@@ -14,6 +14,8 @@ import { type FetchedBatches, fetchBatches } from "../backup/FetchBatches.ts"
 const FETCH_BYTES = 1024 * 1024
 /** A read of a few offsets should not download a megabyte of what follows them. */
 const BYTES_PER_OFFSET = 16 * 1024
+/** A buffer up to this size may be one read of a socket, with several responses. */
+const SHARED_BYTES_MAX = 128 * 1024
 
 /** Limits the rate of reads. */
 export class Throttle {
@@ -53,6 +55,11 @@ const replace = (batch: Uint8Array): Uint8Array => {
   return placeholder
 }
 
+/** Frees the response, which empties its batches. Leaving that to the garbage collector costs a full collection every few megabytes. */
+export const release = ({ batches }: Read): void => {
+  for (const { buffer } of batches) if (buffer.byteLength > SHARED_BYTES_MAX) freeBuffer(new Uint8Array(buffer))
+}
+
 /** If the log no longer has `offset`, the result is empty, and its next offset is the log's start. */
 export const readLog = Effect.fnUntraced(function* (
   log: Log,
@@ -68,7 +75,7 @@ export const readLog = Effect.fnUntraced(function* (
     return start > offset ? { batches: [], bytes: 0, nextOffset: start, logStartOffset: start } : yield* result.failure
   }
   let bytes = 0
-  for (const batch of result.success.batches) bytes += withoutProducer(batch).length
+  for (const batch of result.success.batches) bytes += withoutProducer(batch, true).length
   countDownloaded(result.success.receivedBytes)
   yield* throttle.pay(result.success.receivedBytes)
   return { ...result.success, bytes }

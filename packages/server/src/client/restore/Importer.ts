@@ -3,7 +3,7 @@ import { brokerError, ClientError, clientError } from "@chronik-effect/client/Cl
 import type { Connection } from "@chronik-effect/client/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
-import { concatBytes, writeInt16, writeInt32, writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
+import { concatBytes, EMPTY_BYTES, writeInt16, writeInt32, writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -22,10 +22,10 @@ export interface ImportTarget extends ProduceTarget {
 }
 
 /** Changes the batch in place. Its producer id may belong to another producer in the new cluster. */
-export const withoutProducer = (batch: Uint8Array): Uint8Array => {
+export const withoutProducer = (batch: Uint8Array, isVerified = false): Uint8Array => {
   if (RecordBatch.producerId(batch, 0) === RecordBatch.NO_PRODUCER_ID && !RecordBatch.isTransactional(batch, 0))
     return batch
-  const wasIntact = RecordBatch.verifyCrc(batch, 0)
+  const wasIntact = isVerified || RecordBatch.verifyCrc(batch, 0)
   writeInt16(batch, RecordBatch.ATTRIBUTES_AT, RecordBatch.attributes(batch, 0) & ~RecordBatch.TRANSACTIONAL_FLAG)
   writeInt64(batch, RecordBatch.PRODUCER_ID_AT, RecordBatch.NO_PRODUCER_ID)
   writeInt16(batch, RecordBatch.PRODUCER_EPOCH_AT, RecordBatch.NO_PRODUCER_EPOCH)
@@ -48,6 +48,17 @@ export const placeholderFor = (batch: Uint8Array): Uint8Array => {
   return builder.finish({ baseOffset: RecordBatch.baseOffset(batch, 0), control: true })
 }
 
+/** Copies the batches only if they are not adjacent in memory. */
+const joined = (batches: ReadonlyArray<Uint8Array>): Uint8Array => {
+  const { buffer, byteOffset } = batches[0] ?? EMPTY_BYTES
+  let length = 0
+  for (const batch of batches) {
+    if (batch.buffer !== buffer || batch.byteOffset !== byteOffset + length) return concatBytes(batches)
+    length += batch.length
+  }
+  return new Uint8Array(buffer, byteOffset, length)
+}
+
 /** Sends one import request, and returns the committed end of the log. */
 export const requestImport = Effect.fnUntraced(function* (
   connection: Connection,
@@ -55,7 +66,7 @@ export const requestImport = Effect.fnUntraced(function* (
   batches: ReadonlyArray<Uint8Array>,
   timeoutMs: number
 ): Effect.fn.Return<number, ClientError> {
-  const records = batches.length === 1 ? batches[0]! : concatBytes(batches)
+  const records = joined(batches)
   const topicData = [{ name: topic, topicId, partitionData: [{ index: partition, records }] }]
   // A leader that cannot commit must leave time for a retry at its successor.
   const request = { transactionalId: source, acks: IMPORT_ACKS, timeoutMs: Math.ceil(timeoutMs / 3), topicData }
