@@ -49,7 +49,7 @@ const writeAll = Effect.fnUntraced(function* (client: KafkaClient, topics: Topic
       const led = partitions.filter(({ leaderId }) => leaderId === broker.nodeId)
       return { topicId, partitionData: led.map(({ partitionIndex }) => ({ index: partitionIndex, records: BATCH })) }
     })
-    const connection = yield* client.reach(broker)
+    const connection = yield* client.advertised(client.reach(broker))
     const { responses } = yield* connection.request(ProduceApi, { acks: -1, timeoutMs: client.timeoutMs, topicData })
     for (const { errorCode } of responses.flatMap((one) => one.partitionResponses)) assert.equal(errorCode, 0)
   })
