@@ -57,13 +57,7 @@ const JVM_OPTIONS = [
 const JVM_PROPERTIES = ["-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
 
 /** Starts quickly and uses little CPU time, for runs that measure nothing. */
-export const LIGHT_JVM: ReadonlyArray<string> = [
-  "-Xmx512m",
-  "-XX:+UseSerialGC",
-  "-XX:TieredStopAtLevel=1",
-  "-XX:-PrintWarnings",
-  "-XX:-BytecodeVerificationRemote"
-]
+export const LIGHT_JVM: ReadonlyArray<string> = ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 
 const usesZooKeeper = (version?: KafkaVersion): boolean => version === "2.8.2"
 
