@@ -1,4 +1,4 @@
-import { addPartitions, deleteRecords, topicConfigs } from "@chronik-effect/client/Admin.ts"
+import { addPartitions, deleteRecords, deleteTopic, topicConfigs } from "@chronik-effect/client/Admin.ts"
 import { Effect, Fiber } from "effect"
 import { afterEach, beforeEach, expect, it } from "vitest"
 import { type Activity, idleMsLeft, withTotal } from "../../packages/cli/src/mirror/Activity.ts"
@@ -39,6 +39,9 @@ it("opens some topics while the others keep following, and reports late writes",
   const late = /wrote to topic t in the source after its cutover.*partition 0 from offset 3/
   await running.reported(late)
   await expect(onlyT()).rejects.toThrow(late)
+  await run(deleteTopic(await pair.connect(pair.source), "t"))
+  await write(pair.source, "t", "later")
+  await running.reported(/after its cutover.*partition 0 from offset 0/)
 })
 
 it("reads only what the mirror has not verified", async () => {

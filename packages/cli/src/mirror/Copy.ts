@@ -87,7 +87,8 @@ export class PartitionCopy {
       const next = Math.max(read.nextOffset, last === undefined ? 0 : endOffset(last, 0))
       this.end = yield* importBatches(this.target.client, this.target, read.batches, { offset, endOffset: next })
       this.#last = last && { connection: read.connection, epoch: partitionLeaderEpoch(last, 0), end: next }
-      if (offset > 0 && read.logStartOffset > offset)
+      // Kafka Streams deletes the records of its repartition topics as soon as it has read them.
+      if (offset > 0 && read.logStartOffset > offset && !this.topic.name.endsWith("-repartition"))
         this.#mirror.warn(
           `The source deleted records of ${this.topic.name} before they were copied. The copy has the same gap.`
         )

@@ -12,7 +12,7 @@ import { Copies, type OnFailure } from "./Copies.ts"
 import { groupChanges, moveGroups, readGroups } from "./Groups.ts"
 import { lateWrites } from "./LateWrites.ts"
 import type { CutoverReport, Follower, Mirror, MirroredTopic, Topics } from "./Mirror.ts"
-import { cutoverKey } from "./State.ts"
+import { cutoverKey, originKey } from "./State.ts"
 import { syncTopics } from "./Topics.ts"
 
 export interface CutoverOptions {
@@ -154,7 +154,12 @@ const prepare = Effect.fnUntraced(function* (
     "A cutover verifies every partition to its end."
   )
   yield* mirror.state.set(
-    topics.map((topic) => [cutoverKey(topic.targetId), observed.get(topic.name)!.map(({ end }) => end)])
+    topics.flatMap(
+      ({ name, sourceId, targetId }): Array<[string, unknown]> => [
+        [originKey(targetId), sourceId],
+        [cutoverKey(targetId), observed.get(name)!.map(({ end }) => end)]
+      ]
+    )
   )
   return { partitions: copies.all.length, groups: moved.groups, copiedBytes: copies.copiedBytes }
 })

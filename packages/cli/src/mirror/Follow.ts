@@ -1,6 +1,8 @@
 /** `mirror`: independent loops that copy records, verify them, and follow everything else. No failure ends a loop. */
+
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { pollBounds } from "./Bounds.ts"
 import { Copies } from "./Copies.ts"
@@ -23,6 +25,8 @@ export interface FollowOptions {
 const PAUSES = { copy: 0.2, verify: 1, groups: 1, topics: 3, settings: 5, save: 10 }
 /** Polling costs time for each partition, so each thousand of them lengthens the pauses by this part. */
 const PAUSE_GROWTH = 0.5
+/** A loop that does not copy records rests for a multiple of the time that it has worked. */
+const REST = { factor: 10, ticksMax: 10 }
 const CAUGHT_UP_TICKS = 8
 
 type Step = Effect.Effect<ReadonlyArray<string>, ClientError>
@@ -136,19 +140,32 @@ export const follow = Effect.fnUntraced(function* (
     )
   }
   const pause = (ticks: number) => Effect.suspend(() => Effect.sleep(tickMs * ticks * following.slowdown))
-  const every = (ticks: number, step: (troubles: Troubles) => Step) => Effect.andThen(round(step), pause(ticks))
+  const every = (ticks: number, work: Effect.Effect<void>) =>
+    Effect.flatMap(Effect.timed(work), ([took]) => {
+      const restMs = Math.min(REST.factor * Duration.toMillis(took), REST.ticksMax * tickMs)
+      return Effect.sleep(Math.max(restMs, tickMs * ticks * following.slowdown))
+    })
   const syncGroups = makeGroupSync(mirror)
   const followTopics = round(following.followTopics)
   yield* followTopics
   const loops = [
-    Effect.andThen(pause(PAUSES.topics), followTopics),
     Effect.andThen(round(following.copy), () => pause(following.hasBacklog ? 0 : PAUSES.copy)),
-    every(PAUSES.verify, following.verify),
+    Effect.andThen(round(following.verify), pause(PAUSES.verify)),
     // A long verification must not start over after a restart.
-    every(PAUSES.save, () => Effect.as(copies.save, [])),
-    every(PAUSES.groups, () => Effect.as(syncGroups(following.active, copies.copiedEnd), [])),
+    every(
+      PAUSES.save,
+      round(() => Effect.as(copies.save, []))
+    ),
+    every(PAUSES.topics, followTopics),
+    every(
+      PAUSES.groups,
+      round(() => Effect.as(syncGroups(following.active, copies.copiedEnd), []))
+    ),
     ...followers.map(({ sync }) =>
-      every(PAUSES.settings, () => (following.active.length === 0 ? Effect.succeed([]) : sync(following.topics)))
+      every(
+        PAUSES.settings,
+        round(() => (following.active.length === 0 ? Effect.succeed([]) : sync(following.topics)))
+      )
     ),
     Effect.map(Effect.sleep(tickMs), () => report(following.progress()))
   ]

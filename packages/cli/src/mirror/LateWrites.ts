@@ -1,9 +1,11 @@
 /** Finds records that have reached the source after their topic's cutover. */
+
 import { ClientError } from "@chronik-effect/client/ClientError.ts"
 import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
 import type { pollBounds } from "./Bounds.ts"
 import type { Mirror, Topics } from "./Mirror.ts"
-import { cutoverEnds } from "./State.ts"
+import { cutoverEnds, originKey } from "./State.ts"
 
 /** Returns one problem for each such topic. */
 export const lateWrites = (
@@ -12,8 +14,10 @@ export const lateWrites = (
   read: typeof pollBounds
 ): Effect.Effect<ReadonlyArray<string>, ClientError> =>
   Effect.map(read(source, moved), (boundsOf) =>
-    moved.flatMap(({ name, targetId, partitions }) => {
-      const ends = cutoverEnds(state, targetId) ?? []
+    moved.flatMap(({ name, sourceId, targetId, partitions }) => {
+      // A forgotten producer creates a deleted topic again.
+      const isRecreated = state.get(originKey(targetId), Schema.String) !== sourceId
+      const ends = isRecreated ? [] : (cutoverEnds(state, targetId) ?? [])
       const late = Array.from({ length: partitions }, (_, partition) => {
         const [bounds, end = 0] = [boundsOf(name, partition), ends[partition]]
         return bounds instanceof ClientError || bounds.end <= end ? [] : `partition ${partition} from offset ${end}`

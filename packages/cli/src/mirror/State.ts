@@ -133,6 +133,9 @@ export const Offsets = Schema.Array(Schema.Number)
 
 export const cutoverKey = (targetId: string): string => `cutover/${targetId}`
 
+/** The key of the id that the topic had in the source at its cutover. */
+export const originKey = (targetId: string): string => `origin/${targetId}`
+
 /** Returns where each partition ended when the topic was cut over. */
 export const cutoverEnds = (state: MirrorState, targetId: string): ReadonlyArray<number> | undefined =>
   state.get(cutoverKey(targetId), Offsets)
