@@ -8,6 +8,8 @@ export interface MoveOptions {
   readonly random: Prng
   readonly partitions: number
   readonly rounds: number
+  /** Whether `mirror` still runs during and after the cutover. */
+  readonly keepsMirror: boolean
   /** The newest group protocol of the source. */
   readonly protocol: "classic" | "consumer"
 }
@@ -64,7 +66,10 @@ const rejectedCutover = async ({ mirror, java }: Run, reason: RegExp): Promise<v
   assert.match(await java("target write events x 1"), /InvalidTopicException/)
 }
 
-export const move = async (run: Run, { random, partitions, rounds, protocol }: MoveOptions): Promise<void> => {
+export const move = async (
+  run: Run,
+  { random, partitions, rounds, protocol, keepsMirror }: MoveOptions
+): Promise<void> => {
   const { java } = run
   // The mirror starts on logs that already have gaps.
   for (const step of [`prepare ${partitions}`, `start ${protocol}`, "await-commits", "trim", "await-compaction"]) {
@@ -76,7 +81,6 @@ export const move = async (run: Run, { random, partitions, rounds, protocol }: M
   await java("source stop-consumers")
   await rejectedCutover(run, /producer|transaction/i)
   say("a cutover is rejected while consumers or producers run")
-  const keepsMirror = random.below(2) === 0
   if (!keepsMirror) await killMirror(mirror)
   await java("source trim")
   await java("source stop-producers")

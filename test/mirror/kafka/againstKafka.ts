@@ -40,7 +40,8 @@ try {
   const run = await makeRun(directory, clusters[0]!, clusters[1]!, seed)
   say("both clusters are ready")
   const protocol = version === "2.8.2" || version === "3.9.2" ? "classic" : "consumer"
-  if (values.only !== "divergence") await move(run, { random: streamOf(seed, "move"), partitions, rounds, protocol })
+  if (values.only !== "divergence")
+    await move(run, { random: streamOf(seed, "move"), partitions, rounds, protocol, keepsMirror: seed % 2 === 0 })
   if (values.only !== "move") await divergence(run, version !== "chronik")
 } finally {
   await Promise.all(clusters.map((cluster) => cluster.stop()))
