@@ -113,7 +113,7 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
     isTiered,
     localRetentionMs: local("local.retention.ms"),
     localRetentionBytes: local("local.retention.bytes"),
-    importSource,
+    importSource: text("import.source"),
     isRestoring,
     deletes: policy.includes("delete") && importSource === "",
     compacts: policy.includes("compact") && !isTiered,
