@@ -16,7 +16,7 @@ import type { Mirror, MirroredTopic, Topics } from "./Mirror.ts"
 import { cutoverEnds, STATE_TOPIC } from "./State.ts"
 import { BATCH_BYTES, type ConfigChanges, configChanges, type TopicConfigs, translateConfigs } from "./TopicConfigs.ts"
 import { describeAt, type NewCopy, readConfigs, TOPICS_PER_REQUEST } from "./TopicRequests.ts"
-import { describeTarget, hasRegistry, isSameCluster, type Target } from "./TopicTarget.ts"
+import { describeTarget, hasRegistry, type Target, wrongSource } from "./TopicTarget.ts"
 
 interface Sides {
   readonly name: string
@@ -76,26 +76,17 @@ const byName = (topics: ReadonlyArray<TopicMetadata>): ReadonlyMap<string, Topic
 
 export const surveyTopics = Effect.fnUntraced(function* (
   mirror: Mirror,
-  settled: Settled
+  settled: Settled,
+  knownTarget?: Target
 ): Effect.fn.Return<Survey, ClientError> {
   const { source, target, clusterId, state } = mirror
   // The target is read first, so that no copy is newer than what the source reports.
   const here = yield* target.atAny(() => target.metadata(null))
   const there = yield* source.atAny(() => source.metadata(null))
-  if (isSameCluster(here, there))
-    return yield* clientError("unsupported", "The source and the target are the same cluster. Check --from and -b.")
-  if (there.clusterId && there.clusterId !== clusterId)
-    return yield* clientError(
-      "unsupported",
-      `The source is now cluster ${there.clusterId} instead of ${clusterId}. Check --from.`
-    )
-  const survey: Survey = {
-    target: yield* describeTarget(target, here),
-    wanted: [],
-    moved: [],
-    leftOut: [],
-    problems: []
-  }
+  const mistake = wrongSource(here, there, clusterId)
+  if (mistake !== undefined) return yield* clientError("unsupported", `${mistake} Check --from and -b.`)
+  const described = knownTarget ?? (yield* describeTarget(target, here))
+  const survey: Survey = { target: described, wanted: [], moved: [], leftOut: [], problems: [] }
   const [originals, copies] = [byName(there.topics), byName(here.topics)]
   const marks = yield* readConfigs(target, [...copies.keys()], [IMPORT_SOURCE])
   // A cutover saves its end offsets before it removes a mark.

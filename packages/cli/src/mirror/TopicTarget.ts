@@ -30,8 +30,14 @@ const UNSUPPORTED =
   "The target cannot have mirrored topics. Every node must run this release of chronik-effect or a later one."
 const DENIED = `The target's user needs Alter on the cluster, and all operations on the copies and on the topic prefix ${STATE_TOPIC}.`
 
+export function wrongSource(target: MetadataResponse, source: MetadataResponse, clusterId: string): string | undefined {
+  if (isSameCluster(target, source)) return "The source and the target are the same cluster."
+  const found = source.clusterId || clusterId
+  return found === clusterId ? undefined : `The source is now cluster ${found} instead of ${clusterId}.`
+}
+
 /** Distinct clusters can have the same id, and one cluster can have several listeners. */
-export function isSameCluster(a: MetadataResponse, b: MetadataResponse): boolean {
+function isSameCluster(a: MetadataResponse, b: MetadataResponse): boolean {
   if (a.clusterId !== b.clusterId) return false
   const ids = new Set(a.topics.map(({ topicId }) => topicId))
   return (

@@ -10,9 +10,16 @@ import type { Mirror, MirroredTopic, Topics } from "./Mirror.ts"
 import { cutoverEnds } from "./State.ts"
 import { differencesOf } from "./TopicPlan.ts"
 import { alterCopies, createCopies, type Failures } from "./TopicRequests.ts"
-import { preparing, type Settled, surveyTopics, type Wanted } from "./TopicSurvey.ts"
+import { preparing, type Settled, type Survey, surveyTopics, type Wanted } from "./TopicSurvey.ts"
+import type { Target } from "./TopicTarget.ts"
 
 export { planTopics, type TopicRow } from "./TopicPlan.ts"
+
+interface Memory {
+  readonly settled: Settled
+  /** It is read again only before a change, because that adds lines to the target's audit log. */
+  target?: Target | undefined
+}
 
 const CONCURRENT = { concurrency: 16 } as const
 /** A topic takes at most three: a creation that a client overtakes, an adoption, and a change. */
@@ -21,23 +28,26 @@ const TOPICS_PER_TURN = 200
 
 /** Brings all selected topics up to date. */
 export const syncTopics = (mirror: Mirror): Effect.Effect<Topics, ClientError> =>
-  Effect.suspend(() => sync(mirror, new Map()))
+  Effect.suspend(() => sync(mirror, { settled: new Map() }))
 
 /** Returns a cheaper `syncTopics` to repeat. The configs that matter only after a cutover take turns, so they can lag. */
 export function makeTopicSync(mirror: Mirror): Effect.Effect<Topics, ClientError> {
   const settled: Settled = new Map()
+  const memory: Memory = { settled }
   return Effect.suspend(() => {
     for (const name of [...settled.keys()].slice(0, TOPICS_PER_TURN)) settled.delete(name)
-    return sync(mirror, settled)
+    return sync(mirror, memory)
   })
 }
 
 /** Looks again after each step, so an error counts only if its change is still needed. Another command may have made it. */
-const sync = Effect.fnUntraced(function* (mirror: Mirror, settled: Settled): Effect.fn.Return<Topics, ClientError> {
+const sync = Effect.fnUntraced(function* (mirror: Mirror, memory: Memory): Effect.fn.Return<Topics, ClientError> {
+  const { settled, target: earlier } = memory
   const failures = new Map<string, string>()
   const attemptOf = ({ name, mark, targetId }: Wanted): string => `${name} ${targetId} ${mark}`
   for (let step = 0; ; step++) {
-    const { wanted, moved, problems, target } = yield* surveyTopics(mirror, settled)
+    const { wanted, moved, problems, target }: Survey = yield* surveyTopics(mirror, settled, memory.target)
+    memory.target = target
     const mirrored: Array<MirroredTopic> = []
     const due = new Map<string, Wanted>()
     for (const topic of wanted) {
@@ -50,6 +60,10 @@ const sync = Effect.fnUntraced(function* (mirror: Mirror, settled: Settled): Eff
         problems.push(failures.get(attemptOf(topic)) ?? `The target has not yet applied the changes to topic ${name}.`)
     }
     if (due.size === 0) return { mirrored, moved, problems }
+    if (target === earlier) {
+      memory.target = undefined
+      return yield* sync(mirror, memory)
+    }
     if (step === 0) for (const line of differencesOf([...due.values()], target.nodes)) mirror.warn(line)
     for (const [name, message] of yield* advance(mirror, [...due.values()]))
       failures.set(attemptOf(due.get(name)!), message)
