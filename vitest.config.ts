@@ -6,6 +6,7 @@ import { globSync, readFileSync } from "node:fs"
 import { defineConfig } from "vitest/config"
 import ClustersFirst from "./test/support/ClustersFirst.ts"
 import ClosingLine from "./test/support/closingLine.ts"
+import { isShortRun } from "./test/support/ShortRun.ts"
 
 /** Tests that open no socket, start no process and change no global state. */
 const UNIT = [
@@ -33,7 +34,7 @@ const NO_TESTS = ["**/node_modules/**", "test/install/projects/**"]
 const NOT_PROCESS = [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...SIMULATION, ...NO_TESTS]
 /** A test kit or process test gets a process of its own if it changes or measures that process, or has the comment `@isolated`. */
 const PROCESS_WIDE =
-  /@isolated|stubEnv|stubGlobal|useFakeTimers|process\.(env\S* = |chdir|memoryUsage|getActive)|\/proc\/self|setFlagsFrom|"worker"/
+  /@isolated|stubEnv|stubGlobal|useFakeTimers|process\s*\.(env\S* = |chdir|memoryUsage|getActive)|\/proc\/self|setFlagsFrom|"worker"/
 const ISOLATED = globSync(PROCESS, { cwd: import.meta.dirname, exclude: NOT_PROCESS }).filter((file) =>
   PROCESS_WIDE.test(readFileSync(`${import.meta.dirname}/${file}`, "utf8"))
 )
@@ -47,7 +48,21 @@ const shared = {
 }
 /** Node loads the sources itself. Vite's module runner, which `vi.mock` needs, turns every use of an import into a getter call. */
 const native = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } }
-const bundled = { ...native, testTimeout: 240_000, globalSetup: "test/support/bundleSetup.ts" }
+const brokers = {
+  ...native,
+  globalSetup: isShortRun ? ["test/support/threadBuildSetup.ts"] : [],
+  setupFiles: [...shared.setupFiles, ...(isShortRun ? ["test/support/shortRunSetup.ts"] : [])]
+}
+const bundled = {
+  ...brokers,
+  testTimeout: 240_000,
+  globalSetup: [...brokers.globalSetup, "test/support/bundleSetup.ts"]
+}
+/** A worker that runs many brokers has a large heap. By default, V8 would collect all of it after every 64 MB of new buffers. */
+const longLived = {
+  isolate: false,
+  execArgv: ["--external-memory-accounted-in-global-limit", "--heap-growing-percent=200", "--min-semi-space-size=32"]
+}
 
 export default defineConfig({
   test: {
@@ -58,16 +73,16 @@ export default defineConfig({
       { test: { ...native, name: "unit", include: UNIT, exclude: UNIT_ISOLATED, isolate: false } },
       { test: { ...shared, name: "unit-isolated", include: UNIT_ISOLATED } },
       { test: { ...native, name: "smoke", include: SMOKE } },
-      { test: { ...native, name: "testkit", include: TEST_KIT, exclude: ISOLATED, isolate: false } },
+      { test: { ...brokers, ...longLived, name: "testkit", include: TEST_KIT, exclude: ISOLATED } },
       // The longest of these tests computes for about a minute.
-      { test: { ...native, name: "simulation", include: SIMULATION, isolate: false, testTimeout: 600_000 } },
+      { test: { ...native, ...longLived, name: "simulation", include: SIMULATION, testTimeout: 600_000 } },
       {
         test: {
           ...bundled,
+          ...longLived,
           name: "process",
           include: PROCESS,
-          exclude: [...NOT_PROCESS, ...TEST_KIT, ...ISOLATED],
-          isolate: false
+          exclude: [...NOT_PROCESS, ...TEST_KIT, ...ISOLATED]
         }
       },
       { test: { ...bundled, name: "isolated", include: ISOLATED } }

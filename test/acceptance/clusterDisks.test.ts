@@ -9,7 +9,7 @@ import { Nodes } from "../durability/cluster/Nodes.ts"
 import type { Writer } from "../durability/cluster/Writer.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { PATIENCE_MS } from "../support/DevCluster.ts"
-import { WRITER_PACE_MS } from "../support/ShortRun.ts"
+import { WRITER_PACE_MS, WRITES_PER_STEP } from "../support/ShortRun.ts"
 
 const TOPIC = "orders"
 const THIRD = 2
@@ -45,24 +45,24 @@ describe("a node whose disk", { timeout: PATIENCE_MS }, () => {
   it("is an old copy exits without voting, does not affect the others, and is rebuilt on an empty disk", async () => {
     const third = nodes.processes[THIRD]!
     const copy = `${third.dataDir}-copy`
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     await third.end("SIGTERM")
     cpSync(third.dataDir, copy, { recursive: true })
     await third.start()
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     await third.end()
     rmSync(third.dataDir, { recursive: true })
     cpSync(copy, third.dataDir, { recursive: true })
     await expect(third.start()).rejects.toThrow("The cluster rejected this node")
     // The node is rejected again at its next start.
     await expect(third.start()).rejects.toThrow("The cluster rejected this node")
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     for (const { running } of nodes.processes.slice(0, THIRD)) expect(running).toBe(true)
 
     nodes.wipe(THIRD)
     await third.start()
     await untilHealthy(nodes.bootstrap, PATIENCE_MS)
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     rmSync(copy, { recursive: true })
   })
 
@@ -70,7 +70,7 @@ describe("a node whose disk", { timeout: PATIENCE_MS }, () => {
     const everybody = async () => (await ask(nodes.bootstrap, describeQuorum)).voters.length === nodes.processes.length
     while (!(await everybody())) await new Promise((next) => setTimeout(next, 50))
     await nodes.processes[0]!.end()
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     const values = await readPartition(nodes.processes[THIRD]!.bootstrap, TOPIC, 0)
     expect(writer.offsets.every((offset, i) => offset >= values.length || values[offset] === `0:${i}`)).toBe(true)
     await nodes.processes[0]!.start()

@@ -1,6 +1,6 @@
 /**
  * A cluster that grows from one node to three to five and shrinks to one again, while idempotent producers write
- * continuously.
+ * continuously. The short run grows to four.
  *
  * The first node starts alone, without peers, and keeps its data directory. No node is restarted when other nodes join
  * or leave. At the end, every acknowledged record must be at its offset exactly once, although none of the nodes that
@@ -17,10 +17,12 @@ import { afterAll, beforeAll, expect, it } from "vitest"
 import { Writer } from "../durability/cluster/Writer.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
-import { WRITER_PACE_MS } from "../support/ShortRun.ts"
+import { commandLine, PATIENCE_MS, STATUS_PAUSE_MS } from "../support/DevCluster.ts"
+import { isShortRun, WRITER_PACE_MS } from "../support/ShortRun.ts"
 
-const NODES = 5
+const NODES = isShortRun ? 4 : 5
+/** The last three nodes, which replace the earlier ones. */
+const LAST = [NODES - 2, NODES - 1, NODES] as const
 const PARTITIONS = 3
 /**
  * The partitions of `__consumer_offsets`. No command here names that topic, because it gets its replicas automatically.
@@ -28,7 +30,7 @@ const PARTITIONS = 3
 const OFFSETS_PARTITIONS = 4
 const TOPIC = "orders"
 /** The number of records per partition that must be acknowledged in each step. */
-const RECORDS_A_STEP = 20
+const RECORDS_A_STEP = isShortRun ? 5 : 20
 
 interface Status {
   readonly healthy: boolean
@@ -84,6 +86,7 @@ const settled = async (replicas: Readonly<Record<number, number>>): Promise<void
     const { healthy, moves, nodes } = JSON.parse(stdout) as Status
     const found = nodes.map(({ node, alive, replicas: count }) => ({ node, alive, replicas: count }))
     if (healthy && moves.length === 0 && isDeepStrictEqual(found, wanted)) return
+    await new Promise((next) => setTimeout(next, STATUS_PAUSE_MS))
   }
 }
 
@@ -141,12 +144,12 @@ it(
     await run("topic", "delete", "pair")
     await flows()
 
-    // These two nodes know only a node that joined later.
-    await Promise.all([start(4, 4, 3), cluster("add-node", "4")])
-    await Promise.all([start(5, 5, 3), cluster("add-node", "5", "--spread")])
+    // These nodes know only a node that joined later.
+    if (NODES === 5) await Promise.all([start(4, 4, 3), cluster("add-node", "4")])
+    await Promise.all([start(NODES, NODES, 3), cluster("add-node", String(NODES), "--spread")])
     await flows()
 
-    for (const id of [1, 2]) {
+    for (let id = 1; id < LAST[0]; id++) {
       // Removes the node while it is the leader, which is the hardest case.
       await cluster("transfer-leadership", String(id))
       await cluster("remove-node", String(id))
@@ -155,21 +158,21 @@ it(
       expect([unitStarts(id), unitStarts(3)]).toEqual([false, true])
       await flows()
     }
-    await settled({ 3: all, 4: all, 5: all })
+    await settled(Object.fromEntries(LAST.map((id) => [id, all])))
 
     const narrow = await commandLine(bootstrap, ["cluster", "remove-node", "3"])
     expect(narrow).toMatchObject({ code: 1, stderr: expect.stringContaining("--fewer-replicas") })
-    for (const id of [3, 4]) {
+    for (const id of LAST.slice(0, 2)) {
       await cluster("remove-node", String(id), "--fewer-replicas")
       await running.get(id)!.ended
       await flows()
     }
-    await settled({ 5: all })
+    await settled({ [NODES]: all })
 
     stopped.abort()
     await writing
     for (const [partition, { offsets }] of writers.entries()) {
-      const values = await readPartition(`127.0.0.1:${ports[4]}`, TOPIC, partition)
+      const values = await readPartition(`127.0.0.1:${ports[NODES - 1]}`, TOPIC, partition)
       const places = new Map(values.map((value, offset) => [value, offset]))
       // No duplicates. The last record may be in the log without an acknowledgment.
       expect(places.size).toBe(values.length)

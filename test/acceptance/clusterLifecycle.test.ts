@@ -135,16 +135,16 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
   })
 })
 
-describe("a node that is killed under load", () => {
+describe.skipIf(isShortRun)("a node that is killed under load", () => {
   it(
     "loses nothing, and every partition accepts records again while the node is down",
     async () => {
-      const times = isShortRun ? 2 : 4
+      const times = 4
       const { silences } = await clusterFailover({
         signals: ["SIGKILL"],
         times,
         partitions: 6,
-        paceMs: isShortRun ? 20 : 5
+        paceMs: 5
       })
       // `clusterFailover` waits for every partition and reads all records back. This shows that leaders were killed.
       expect(silences.of(true).length).toBeGreaterThan(times)

@@ -9,7 +9,7 @@ import { ask, makeWriters, statusOf, untilHealthy } from "../durability/cluster/
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
-import { WRITER_PACE_MS } from "../support/ShortRun.ts"
+import { WRITER_PACE_MS, WRITES_PER_STEP } from "../support/ShortRun.ts"
 
 const TOPIC = "orders"
 /** One partition per pair of nodes. Each node leads one. */
@@ -34,7 +34,7 @@ it(
     const writing = Promise.all(writers.map((writer) => writer.run(stopped.signal)))
     writing.catch(() => stopped.abort())
     const flows = async () => {
-      const due = writers.map(({ offsets }) => offsets.length + 50)
+      const due = writers.map(({ offsets }) => offsets.length + WRITES_PER_STEP)
       while (writers.some(({ offsets }, i) => offsets.length < due[i]!)) {
         if (stopped.signal.aborted) await writing
         await new Promise((next) => setTimeout(next, 5))

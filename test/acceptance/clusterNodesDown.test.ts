@@ -24,7 +24,7 @@ import { Nodes } from "../durability/cluster/Nodes.ts"
 import { heldByAll } from "../durability/cluster/Produced.ts"
 import type { Writer } from "../durability/cluster/Writer.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
-import { WRITER_PACE_MS } from "../support/ShortRun.ts"
+import { isShortRun, WRITER_PACE_MS, WRITES_PER_STEP } from "../support/ShortRun.ts"
 
 const TOPIC = "orders"
 const PARTITIONS = 2
@@ -124,7 +124,7 @@ it(
   async () => {
     const { partitions } = await balanced(nodes.bootstrap, PATIENCE_MS)
     const { partition } = partitions.find(({ topic, leader }) => topic === TOPIC && leader === 1)!
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     await Promise.all([1, 2].map((node) => nodes.processes[node]!.end()))
     const acknowledged = writers[partition]!.offsets.slice()
     for (let i = 0; i < 3; i++) expect(PASSING).toContain(await produceToFirst(partition))
@@ -134,16 +134,16 @@ it(
     const values = await fetchFromFirst(partition)
     expect(acknowledged.map((offset) => values[offset])).toEqual(acknowledged.map((_, i) => `${partition}:${i}`))
     await Promise.all([1, 2].map((node) => nodes.processes[node]!.start()))
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     await untilHealthy(nodes.bootstrap, PATIENCE_MS)
   },
   PATIENCE_MS
 )
 
-it(
+it.skipIf(isShortRun)(
   "a node that is behind the metadata snapshot and the log starts is rebuilt while clients continue",
   async () => {
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     await nodes.processes[AWAY]!.end()
     const others = [0, 1]
     const before = others.map(snapshotEnd)
@@ -156,7 +156,7 @@ it(
         )
       )
     }
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     const starts = await ask(nodes.bootstrap, (client) =>
       Effect.forEach(
         writers.map(({ target }) => target.partition),
@@ -171,12 +171,12 @@ it(
       while (snapshotEnd(node) <= Math.max(...before)) await new Promise((next) => setTimeout(next, 20))
       await nodes.processes[node]!.end("SIGTERM")
       await nodes.processes[node]!.start()
-      await writes(20)
+      await writes(WRITES_PER_STEP)
     }
 
     await nodes.processes[AWAY]!.start()
     await untilHealthy(nodes.bootstrap, PATIENCE_MS)
-    await writes(50)
+    await writes(WRITES_PER_STEP)
     stopped.abort()
     await writing
     await ask(nodes.bootstrap, (client) => heldByAll(client, TOPIC, PARTITIONS), PATIENCE_MS)

@@ -16,7 +16,7 @@ import { afterAll, beforeAll, expect, it } from "vitest"
 import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
 import { isShortRun } from "../support/ShortRun.ts"
 
-const TOPICS = isShortRun ? 150 : 1_000
+const TOPICS = isShortRun ? 50 : 1_000
 const NODES = 3
 
 let cluster: DevCluster

@@ -10,7 +10,7 @@ import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
 import { isShortRun } from "../support/ShortRun.ts"
 
-const TOPICS = isShortRun ? 150 : 1_000
+const TOPICS = isShortRun ? 50 : 1_000
 
 let broker: Awaited<ReturnType<typeof startEmbedded>>
 

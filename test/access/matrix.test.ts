@@ -91,7 +91,8 @@ describe("the Kafka API", () => {
   for (const row of ROWS) {
     it(titleOf(row.api, row), async () => {
       const { basic, single } = trialsOf(row.needs)
-      const trials = versionsOf(row).flatMap((version, at, all) =>
+      const versions = versionsOf(row).filter((_, at, all) => !isShortRun || at === 0 || at === all.length - 1)
+      const trials = versions.flatMap((version, at, all) =>
         [...basic, ...(at === all.length - 1 ? single : [])].map((trial) => ({ ...trial, version }))
       )
       await runTrials(row, trials, async (f, { lacks, version }) => {

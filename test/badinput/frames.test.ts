@@ -234,7 +234,7 @@ const hostile = (prng: Prng, valid: () => Buffer): Uint8Array => {
 }
 
 describe("noise", () => {
-  test.each([1, 2, 3, 4])("1,000 connections with random bytes, seed %i", (seed) =>
+  test.each(isShortRun ? [1] : [1, 2, 3, 4])("1,000 connections with random bytes, seed %i", (seed) =>
     besideGoodWork(async () => {
       const prng = new Prng(seed)
       const valid = () =>
@@ -329,7 +329,7 @@ describe("every supported API in every version", () => {
       for (const api of await served()) {
         for (let version = api.request.versions.first; version <= api.maxVersion; version++) {
           const values = fc.sample(valueArbitrary(api.request, version), {
-            numRuns: isShortRun ? 2 : 6,
+            numRuns: isShortRun ? 1 : 6,
             seed: 100 * api.key + version
           })
           const frames: Array<Uint8Array> = []

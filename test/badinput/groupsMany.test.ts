@@ -12,14 +12,15 @@ import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGro
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
+import { isShortRun } from "../support/ShortRun.ts"
 import { ConsumerClient } from "./ConsumerClient.ts"
 import { findCoordinator, GroupClient } from "./GroupClient.ts"
 import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import { createTopic, utf8 } from "./Requests.ts"
 
-const GROUPS = 10_000
-const MEMBERS = 500
+const GROUPS = isShortRun ? 2_000 : 10_000
+const MEMBERS = isShortRun ? 100 : 500
 /** The number of in-flight requests per connection. */
 const PIPELINE = 100
 
@@ -45,7 +46,7 @@ afterAll(async () => {
 
 const range = (count: number): ReadonlyArray<number> => Array.from({ length: count }, (_, i) => i)
 
-test("ten thousand groups commit, are listed and are deleted", async () => {
+test(`${GROUPS} groups commit, are listed and are deleted`, async () => {
   const commit = (i: number) =>
     peer.sendRequest(OffsetCommitApi, 8, {
       groupId: `many-${i}`,
@@ -86,7 +87,7 @@ const turnsUntil = async (response: Promise<unknown>): Promise<number> => {
 }
 
 test("a request for 10,000 groups does not block the event loop", async () => {
-  const names = range(GROUPS).map((i) => `nobody-${i}`)
+  const names = range(10_000).map((i) => `nobody-${i}`)
   const groups = names.map((groupId) => ({ groupId, topics: null }))
   expect(await turnsUntil(peer.call(DescribeGroupsApi, 5, { groups: names }))).toBeGreaterThan(100)
   expect(await turnsUntil(peer.call(ConsumerGroupDescribeApi, 0, { groupIds: names }))).toBeGreaterThan(100)
@@ -94,7 +95,7 @@ test("a request for 10,000 groups does not block the event loop", async () => {
   expect(await turnsUntil(peer.call(DeleteGroupsApi, 2, { groupsNames: names }))).toBeGreaterThan(100)
 })
 
-test("500 classic members rebalance, and each gets its assignment", async () => {
+test(`${MEMBERS} classic members rebalance, and each gets its assignment`, async () => {
   const clients = await Promise.all(range(MEMBERS).map(() => GroupClient.open(node.port, "crowd")))
   const [leader] = clients as [GroupClient]
   const patient = { rebalanceTimeoutMs: 120_000, sessionTimeoutMs: 120_000 }
@@ -127,7 +128,7 @@ test("500 classic members rebalance, and each gets its assignment", async () => 
   await expectNoLeaks(node, 1)
 })
 
-test("five hundred members of the consumer protocol have one partition each", async () => {
+test(`${MEMBERS} members of the consumer protocol have one partition each`, async () => {
   const clients: Array<ConsumerClient> = []
   for (const i of range(MEMBERS)) clients.push(await ConsumerClient.open(node.port, "modern", `m${i}`, ["wide"]))
   for (const client of clients) expect((await client.join()).errorCode).toBe(ErrorCode.NONE)

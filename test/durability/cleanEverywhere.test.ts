@@ -3,7 +3,7 @@ import { isShortRun } from "../support/ShortRun.ts"
 import { measure, sweep } from "./CrashSweep.ts"
 import { cleaning } from "./cleanEverywhere.ts"
 
-const POINTS = 30
+const POINTS = isShortRun ? 15 : 30
 
 describe("a crash at disk operation boundaries during compaction", () => {
   it("is tested on a run that has cleaner passes and replaces files", async () => {

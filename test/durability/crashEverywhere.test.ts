@@ -3,7 +3,7 @@ import { isShortRun } from "../support/ShortRun.ts"
 import { measure, sweep } from "./CrashSweep.ts"
 import { appending } from "./crashEverywhere.ts"
 
-const POINTS = 120
+const POINTS = isShortRun ? 40 : 120
 
 describe("a crash at disk operation boundaries", () => {
   it("is tested on a run that flushes, relocates, recycles and snapshots", async () => {

@@ -122,7 +122,8 @@ describe("a degraded node", { timeout: 2 * PATIENCE_MS }, () => {
     await throughTrouble(nodes, fill, () => rmSync(ballast))
   })
 
-  it("that reads only occasionally costs the others bounded memory", async () => {
+  it("that reads only occasionally costs the others bounded memory", async ({ skip }) => {
+    skip(isShortRun)
     const nodes = await Nodes.make({ links: true, args: SOON_BEHIND })
     cleanups.push(() => nodes.dispose())
     await nodes.start()

@@ -9,7 +9,12 @@ describe("kill -9", () => {
   })
 
   it("never loses, moves or duplicates a record in a mix of large and small records", async () => {
-    const report = await clusterRounds({ workloads: ["producers"], rounds: 5, seed: 20_261_223, largeEvery: 3 })
+    const report = await clusterRounds({
+      workloads: ["producers"],
+      rounds: isShortRun ? 3 : 5,
+      seed: 20_261_223,
+      largeEvery: 3
+    })
     expect(report.producers!.acknowledged).toBeGreaterThan(20)
   })
 

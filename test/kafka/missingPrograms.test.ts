@@ -27,7 +27,11 @@ afterAll(() => rmSync(copy, { recursive: true }))
 const run = (script: string, programs: ReadonlyArray<string>, env: Readonly<Record<string, string>> = {}) => {
   const PATH = mkdtempSync(join(copy, "bin-"))
   for (const program of programs) writeFileSync(join(PATH, program), "#!/bin/sh\n", { mode: 0o755 })
-  return spawnSync(process.execPath, [script], { cwd: copy, env: { PATH, ...env }, encoding: "utf8" })
+  return spawnSync(process.execPath, [script], {
+    cwd: copy,
+    env: { PATH, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE, ...env },
+    encoding: "utf8"
+  })
 }
 
 const NO_COMPILER = process.platform === "linux" ? "A C compiler (cc) is not installed" : "need Linux"

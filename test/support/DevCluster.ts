@@ -19,6 +19,8 @@ const ENV = { ...process.env, NO_COLOR: "1" }
 
 /** The timeout for tests that need a cluster. It only catches hangs. */
 export const PATIENCE_MS = 240_000
+/** The pause between two `cluster status` commands, each of which starts a process. */
+export const STATUS_PAUSE_MS = 500
 
 export interface Ended {
   readonly code: number | null
@@ -119,6 +121,7 @@ export class DevCluster {
       const { stdout } = await this.run("cluster", "status", "--json")
       const status = stdout === "" ? undefined : (JSON.parse(stdout) as Status)
       if (status !== undefined && fits(status)) return status
+      await new Promise((next) => setTimeout(next, STATUS_PAUSE_MS))
     }
   }
 

@@ -2,4 +2,7 @@
 export const isShortRun: boolean = process.env.SHORT_RUN === "1"
 
 /** The pause between the records of a writer that runs in the background of a cluster test. */
-export const WRITER_PACE_MS: number = isShortRun ? 20 : 2
+export const WRITER_PACE_MS: number = isShortRun ? 100 : 2
+
+/** The records that such a writer adds between two steps of a test. */
+export const WRITES_PER_STEP: number = isShortRun ? 5 : 50

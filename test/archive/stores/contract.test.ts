@@ -7,6 +7,7 @@ import type { ObjectStore } from "@chronik-effect/server/client/objects/ObjectSt
 import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
 import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { isShortRun } from "../../support/ShortRun.ts"
 import { BUCKET, type Endpoint } from "./Endpoint.ts"
 import { MemoryStore } from "./MemoryStore.ts"
 import { isInstalled, REAL_SERVERS, startRealServer } from "./RealServers.ts"
@@ -124,5 +125,7 @@ describe("memory", () => contract(async () => Object.assign(new MemoryStore(), {
 describe("directory", () => contract((prefix) => open(join(folder, prefix))))
 describe("in-process S3", () => bucketContract(async () => Object.assign(await startS3Server(), { pageObjects: 3 })))
 for (const server of REAL_SERVERS) {
-  describe.runIf(isInstalled(server))(server, () => bucketContract(() => startRealServer(server), 1_010))
+  describe.runIf(isInstalled(server))(server, () =>
+    bucketContract(() => startRealServer(server), isShortRun ? 7 : 1_010)
+  )
 }

@@ -4,7 +4,7 @@
  *
  *   npm run simulate:mutations -- [--server] [--only name] [--eighth 0..7] [--processes 2]
  *
- * A mutation's name decides its eighth, so adding or removing one does not change which others CI runs.
+ * A mutation's name decides its eighth, so adding or removing one does not change which others `.ci/run --full` runs.
  */
 import { availableParallelism } from "node:os"
 import { parseArgs } from "node:util"

@@ -17,7 +17,7 @@ interface KeptSeed extends Job {
   readonly why: string
 }
 
-const FIRST_SEEDS = isShortRun ? 2 : 8
+const FIRST_SEEDS = isShortRun ? 1 : 8
 /** Faults and clients that the regression seeds were recorded without. */
 const ADDED_LATER = [
   "shareWorkers=0",
@@ -53,8 +53,8 @@ describe("the same seed", () => {
     expect(once[0]!.hash).not.toBe(once[1]!.hash)
   })
 
-  it("produces the same trace in another process", () => {
-    for (const seed of isShortRun ? seeds.slice(0, 1) : seeds) {
+  it.skipIf(isShortRun)("produces the same trace in another process", () => {
+    for (const seed of seeds) {
       const { stdout } = spawnSync(
         process.execPath,
         [SIMULATE, "--server", "--seed", String(seed), "--set", NO_OPERATOR, "--last", "100000"],

@@ -177,12 +177,12 @@ export class Client {
     while (bytes.length >= 4) {
       const length = bytes.readInt32BE(0)
       if (bytes.length < 4 + length) break
-      for (const filler of bytes.subarray(12, 4 + length))
-        if (filler !== 0) throw new Error("an answer was overwritten")
+      const filler = bytes.subarray(12, 4 + length)
+      if (!filler.equals(Buffer.alloc(filler.length))) throw new Error("an answer was overwritten")
       this.responses.push({ correlationId: bytes.readInt32BE(4), crc: bytes.readUInt32BE(8), size: length - 4 })
       bytes = bytes.subarray(4 + length)
     }
-    this.rest = Buffer.from(bytes)
+    this.rest = bytes
   }
 }
 
