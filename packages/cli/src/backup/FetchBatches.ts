@@ -28,6 +28,7 @@ export interface FetchedBatches {
 
 interface FetchOptions {
   readonly maxBytes?: number
+  readonly fetch?: typeof fetchOnce
   /** Returns a batch to include in place of a marker or an aborted batch. */
   readonly replace?: (batch: Uint8Array) => Uint8Array
 }
@@ -41,11 +42,11 @@ export const fetchBatches = (
   source: ProduceTarget,
   offset: number,
   endOffset: number,
-  { maxBytes = LIMITS.maxBytes, replace }: FetchOptions = {}
+  { maxBytes = LIMITS.maxBytes, fetch = fetchOnce, replace }: FetchOptions = {}
 ): Effect.Effect<FetchedBatches, ClientError> =>
   client.atLeader(source.topic, source.partition, (connection) =>
     Effect.gen(function* () {
-      const fetched = yield* fetchOnce(connection, { ...source, offset, ...LIMITS, maxBytes })
+      const fetched = yield* fetch(connection, { ...source, offset, ...LIMITS, maxBytes })
       const batches: Array<Uint8Array> = []
       const take =
         (change = (batch: Uint8Array) => batch) =>

@@ -1,6 +1,7 @@
 /** Gives the partitions their turns to copy and to verify, in bounded memory, and saves how far they are. */
 
 import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { makePace, type Pace, UNPACED } from "@chronik-effect/server/client/restore/Pacing.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -9,13 +10,15 @@ import * as Semaphore from "effect/Semaphore"
 import { Activity, withTotal } from "./Activity.ts"
 import { type Bounds, type ByPartition, pollBounds } from "./Bounds.ts"
 import { PartitionCopy } from "./Copy.ts"
-import { Throttle } from "./LogReader.ts"
+import { FETCH_BYTES, SHORT_READ, Throttle } from "./LogReader.ts"
 import type { Mirror, MirroredTopic } from "./Mirror.ts"
 import { Offsets } from "./State.ts"
 
-/** A partition takes one slot for each started `SLOT_BYTES` of its largest batch. */
-const SLOTS = 16
-const SLOT_BYTES = 1100 * 1024
+/** A partition takes one slot for each started `SLOT_BYTES` that a fetch is expected to return. */
+const SLOTS = 64
+const SLOT_BYTES = 275 * 1024
+/** If batches suddenly have the largest size that is allowed, they take at most this many times their slots. */
+const OVERBOOKING = 8
 /** After this time, a round gives each remaining partition only one fetch. */
 const ROUND_MS = 2_000
 
@@ -162,6 +165,17 @@ export class Copies {
     }
   }
 
+  #slotsOf({ topic, bounds, end, verified }: PartitionCopy, largestBatch: number): number {
+    const allowed = Math.min(topic.batchBytesMax || 0, MAX_MESSAGE_BYTES_LIMIT)
+    // A compacted log may be compared from its start, and a throttle must not be exceeded in bursts.
+    const isShort =
+      (bounds?.stable ?? end) - verified <= SHORT_READ.offsets &&
+      !topic.isCompacted &&
+      this.#throttle.fetchBytes === FETCH_BYTES
+    const bytes = Math.max(isShort ? SHORT_READ.bytes : FETCH_BYTES, largestBatch || allowed, allowed / OVERBOOKING)
+    return Math.min(SLOTS, Math.ceil(bytes / SLOT_BYTES))
+  }
+
   #each(
     copies: ReadonlyArray<PartitionCopy>,
     onFailure: OnFailure,
@@ -171,8 +185,7 @@ export class Copies {
     const turn = (copy: PartitionCopy): Effect.Effect<void, ClientError> => {
       const topic = this.#topics.get(copy.topic.name)
       if (topic?.copies[copy.source.partition] !== copy || copy.fault !== undefined) return Effect.void
-      const needed = Math.min(SLOTS, Math.ceil((topic.largestBatch || copy.topic.batchBytesMax || 1) / SLOT_BYTES))
-      const done = slots.withPermits(needed)(Effect.suspend(() => work(copy, topic)))
+      const done = slots.withPermits(this.#slotsOf(copy, topic.largestBatch))(Effect.suspend(() => work(copy, topic)))
       return Effect.map(
         Effect.catch(done, (error) => onFailure(copy, error)),
         () => {

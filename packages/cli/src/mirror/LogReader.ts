@@ -10,8 +10,11 @@ import { countDownloaded, freeBuffer } from "@chronik-effect/server/io/HeapGarba
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { type FetchedBatches, fetchBatches } from "../backup/FetchBatches.ts"
+import { fetchMerged } from "./MergedFetch.ts"
 
-const FETCH_BYTES = 1024 * 1024
+export const FETCH_BYTES = 1024 * 1024
+/** Reads of up to this many offsets share their requests. */
+export const SHORT_READ = { offsets: 1_024, bytes: FETCH_BYTES / 4 } as const
 /** A read of a few offsets should not download a megabyte of what follows them. */
 const BYTES_PER_OFFSET = 16 * 1024
 /** A buffer up to this size may be one read of a socket, with several responses. */
@@ -68,7 +71,11 @@ export const readLog = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Read, ClientError> {
   const { client, throttle, topic, partition } = log
   const maxBytes = Math.min(throttle.fetchBytes, (endOffset - offset) * BYTES_PER_OFFSET)
-  const result = yield* Effect.result(fetchBatches(client, log, offset, endOffset, { maxBytes, replace }))
+  const short = endOffset - offset <= SHORT_READ.offsets && {
+    maxBytes: Math.min(maxBytes, SHORT_READ.bytes),
+    fetch: fetchMerged
+  }
+  const result = yield* Effect.result(fetchBatches(client, log, offset, endOffset, { maxBytes, replace, ...short }))
   if (result._tag === "Failure") {
     if (result.failure.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return yield* result.failure
     const start = yield* listOffset(client, topic, partition, EARLIEST)
