@@ -147,7 +147,12 @@ export const follow = Effect.fnUntraced(function* (
     })
   const syncGroups = makeGroupSync(mirror)
   const followTopics = round(following.followTopics)
+  const settings = followers.map(({ sync }) =>
+    round(() => (following.active.length === 0 ? Effect.succeed([]) : sync(following.topics)))
+  )
   yield* followTopics
+  // Records must not be readable before the ACLs that protect them have arrived.
+  yield* Effect.all(settings, { concurrency: "unbounded", discard: true })
   const loops = [
     Effect.andThen(round(following.copy), () => pause(following.hasBacklog ? 0 : PAUSES.copy)),
     Effect.andThen(round(following.verify), pause(PAUSES.verify)),
@@ -161,12 +166,7 @@ export const follow = Effect.fnUntraced(function* (
       PAUSES.groups,
       round(() => Effect.as(syncGroups(following.active, copies.copiedEnd), []))
     ),
-    ...followers.map(({ sync }) =>
-      every(
-        PAUSES.settings,
-        round(() => (following.active.length === 0 ? Effect.succeed([]) : sync(following.topics)))
-      )
-    ),
+    ...settings.map((sync) => every(PAUSES.settings, sync)),
     Effect.map(Effect.sleep(tickMs), () => report(following.progress()))
   ]
   return yield* Effect.raceAllFirst(loops.map((loop) => Effect.forever(loop)))
