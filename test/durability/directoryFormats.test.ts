@@ -47,9 +47,10 @@ it.each([8, 10])("a format %i directory opens although it was killed before its 
   try {
     await broker.start()
     using before = await Peer.connect(broker.port)
-    const topic = await createTopic(before, "orders")
+    // The broker's clock is set back, so the records come from its future.
+    const topic = await createTopic(before, "orders", { "message.timestamp.after.max.ms": `${2 ** 50}` })
     // A large batch goes straight to a segment file, which only the manifest's records in the WAL explain.
-    await produce(before, topic, batchOf(["one", "two".padEnd(300_000, ".")]))
+    expect((await produce(before, topic, batchOf(["one", "two".padEnd(300_000, ".")]))).errorCode).toBe(0)
     await broker.end("SIGKILL")
     expect(existsSync(join(broker.dataDir, "partitions.checkpoint"))).toBe(false)
     const path = join(broker.dataDir, "node.json")
