@@ -108,7 +108,8 @@ export async function prepareCutover(
     await load(source, topics)
     const memory = peakResidentMb(pid)
     const beganMs = performance.now()
-    const cutover = startMirror(route, "cutover")
+    // This is the default for steady producers. The pauses between the passes would lengthen it.
+    const cutover = startMirror(route, "cutover", "--idle", "2")
     const [code] = await once(cutover.child, "exit")
     const seconds = (performance.now() - beganMs) / 1e3
     assert.equal(code, 0, readFileSync(cutover.log, "utf8"))
