@@ -92,7 +92,7 @@ const registryCalls = Effect.fnUntraced(function* (
       : 'The target has no schema registry. Start it with "serve --schema-registry"'
     return yield* Effect.fail(new CliFailure(`${why}, or pass --skip schemas.`))
   }
-  const source = callsOver(httpTransport(urls, { authorization, tls: tlsElsewhere(tls), timeoutMs }))
+  const source = callsOver(httpTransport(urls, { authorization, tls: tlsElsewhere(tls), timeoutMs, keepsAlive: true }))
   return {
     from: labeled("source", source, explainWith(SOURCE_LOGIN)),
     to: labeled("target", here.client.call, explainWith(`Set ${PROPERTIES} in --command-config.`))

@@ -1,5 +1,5 @@
-/** One outgoing HTTP request on its own connection, with a deadline and a size limit. It never follows a redirect. */
-import type { IncomingMessage } from "node:http"
+/** One outgoing HTTP request, with a deadline and a size limit. It never follows a redirect. */
+import type { Agent, IncomingMessage } from "node:http"
 import { type ClientTls, connectionProblem, tlsOptionsOf } from "@chronik-effect/client/io/NetClient.ts"
 import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import * as Data from "effect/Data"
@@ -17,7 +17,16 @@ export interface HttpCall {
   /** The time for the whole exchange. */
   readonly timeoutMs: number
   readonly responseBytesMax: number
+  /** Default: the request has its own connection. */
+  readonly agent?: Agent | undefined
 }
+
+/** Returns a pool of connections. Idle ones do not keep the process alive. */
+export const keepAliveAgent = (origin: string): Agent =>
+  new (origin.startsWith("https:")
+    ? process.getBuiltinModule("node:https")
+    : process.getBuiltinModule("node:http")
+  ).Agent({ keepAlive: true, timeout: 2_000 })
 
 export interface HttpResult {
   readonly status: number
@@ -48,7 +57,7 @@ export const httpCall = (call: HttpCall): Effect.Effect<HttpResult, HttpCallFail
         resume(Effect.succeed({ status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString() }))
       )
     }
-    const options = { path, method, headers, agent: false }
+    const options = { path, method, headers, agent: call.agent ?? false }
     const request = origin.startsWith("https:")
       ? process.getBuiltinModule("node:https").request(origin, { ...options, ...tlsOptionsOf(tls) }, onResponse)
       : process.getBuiltinModule("node:http").request(origin, options, onResponse)

@@ -3,7 +3,7 @@
 import type { ClientTls } from "@chronik-effect/client/io/NetClient.ts"
 import { registryUrlsIn } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import * as Effect from "effect/Effect"
-import { httpCall } from "../../io/HttpCall.ts"
+import { httpCall, keepAliveAgent } from "../../io/HttpCall.ts"
 import { type RegistryTransport, RegistryUnreachable } from "./RegistryTransport.ts"
 
 export interface RegistryAccess {
@@ -12,6 +12,8 @@ export interface RegistryAccess {
   readonly tls?: ClientTls | undefined
   /** The time for one request to one URL. */
   readonly timeoutMs?: number | undefined
+  /** Whether to reuse connections. The caller must retry, because the registry may close one at any time. */
+  readonly keepsAlive?: boolean
 }
 
 const TIMEOUT_MS = 10_000
@@ -33,12 +35,12 @@ const authorizationIn = ({ username, password }: URL): string | undefined => {
   return basicAuthorization(process.getBuiltinModule("node:querystring").unescape(`${username}:${password}`))
 }
 
-const transportTo =
-  (
-    url: URL,
-    { authorization = authorizationIn(url), tls, timeoutMs = TIMEOUT_MS }: RegistryAccess
-  ): RegistryTransport =>
-  ({ method, url: path, body }) => {
+const transportTo = (
+  url: URL,
+  { authorization = authorizationIn(url), tls, timeoutMs = TIMEOUT_MS, keepsAlive }: RegistryAccess
+): RegistryTransport => {
+  const agent = keepsAlive ? keepAliveAgent(url.origin) : undefined
+  return ({ method, url: path, body }) => {
     const base = url.pathname.replace(/\/+$/, "")
     const unreachable = (reason: string) =>
       new RegistryUnreachable({ message: `Cannot reach the schema registry at ${url.origin}${base}: ${reason}` })
@@ -48,7 +50,7 @@ const transportTo =
       ...(authorization === undefined ? {} : { authorization })
     }
     const limits = { timeoutMs, responseBytesMax: RESPONSE_BYTES_MAX }
-    return httpCall({ origin: url.origin, path: base + path, method, headers, body, tls, ...limits }).pipe(
+    return httpCall({ origin: url.origin, path: base + path, method, headers, body, tls, agent, ...limits }).pipe(
       Effect.mapError(({ reason }) => unreachable(reason)),
       Effect.filterOrFail(
         ({ status }) => status < 300 || status >= 400,
@@ -56,6 +58,7 @@ const transportTo =
       )
     )
   }
+}
 
 /** Tries the URLs in order, and starts the next request at the one that responded. */
 export const httpTransport = (urls: ReadonlyArray<URL>, access: RegistryAccess = {}): RegistryTransport => {
