@@ -43,3 +43,9 @@ export const startPair = async (options: { source?: BrokerOptions; target?: Brok
     }
   }
 }
+
+/** Lets tests share a pair: its commands see only the topics and groups whose names end with `suffix`. */
+export const narrowed = (pair: Pair, suffix: string): Pair => {
+  const wants = (name: string) => name.endsWith(suffix)
+  return { ...pair, open: (changes) => pair.open({ wantsTopic: wants, wantsGroup: wants, ...changes }) }
+}

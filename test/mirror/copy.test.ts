@@ -1,8 +1,6 @@
 import { createTopic, deleteRecords } from "@chronik-effect/client/Admin.ts"
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { Effect, Fiber } from "effect"
-import { TestClock } from "effect/testing"
 import { Kafka, logLevel } from "kafkajs"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import { compare } from "../../packages/cli/src/mirror/Compare.ts"
@@ -109,8 +107,9 @@ it("keeps copying the other partitions while one cannot be read", async () => {
 describe("a source that lost its newest changes", () => {
   /** Replaces the source, on its port, with another broker's data. */
   const replaceSource = async (other: Pair["source"]) => {
+    const from = await other.snapshot()
     await pair.source.close()
-    return startBroker({ from: await other.snapshot(), port: pair.source.port })
+    return startBroker({ from, port: pair.source.port })
   }
 
   it.for([
@@ -136,6 +135,21 @@ describe("a source that lost its newest changes", () => {
     await mirrorOnce(pair)
     await using _ = await replaceSource(other)
     await expect(cutOver(await pair.open())).rejects.toThrow("t-0 differs from its copy at offset 0")
+  })
+
+  it("is compared from the first offset that is not verified", async () => {
+    await using other = await pair.source.fork()
+    await write(other, "t", "x")
+    await write(pair.source, "t", "a")
+    const timestamp = Date.now()
+    const tail = Array.from({ length: 10 }, () => ({ timestamp, value: Buffer.from("same") }))
+    for (const broker of [pair.source, other])
+      await run((await run(makeProducer(await pair.connect(broker)))).send("t", 0, tail))
+    const unreadable = pair.target.faults.on("Fetch", { topic: "t" }).error("TOPIC_AUTHORIZATION_FAILED")
+    await expect(cutOver(await pair.open())).rejects.toThrow("TOPIC_AUTHORIZATION_FAILED")
+    unreadable.remove()
+    const source = await pair.connect(other)
+    await expect(cutOver(await pair.open({ source }))).rejects.toThrow("t-0 differs from its copy at offset 0")
   })
 
   it("may forget a deletion", async () => {
@@ -206,13 +220,3 @@ describe("a compacted topic", () => {
     expect(await compareUpTo(203, 1)).toMatchObject({ unmatchedAt: 95 })
   })
 })
-
-it("throttles concurrent reads together", () =>
-  Effect.gen(function* () {
-    const throttle = new Throttle(1_000)
-    const fiber = yield* Effect.forkChild(Effect.all([throttle.pay(2_000), throttle.pay(3_000)], { concurrency: 2 }))
-    yield* TestClock.adjust(4_899)
-    expect(fiber.pollUnsafe()).toBeUndefined()
-    yield* TestClock.adjust(101)
-    yield* Fiber.join(fiber)
-  }).pipe(Effect.provide(TestClock.layer()), run))

@@ -40,6 +40,12 @@ it.each([12, 13])("merged fetches of version %d return what single ones return",
     expect(yield* outcomes(fetchMerged, places)).toEqual(expected)
     expect(connection.allocateCorrelationId() - before - 1).toBe(1)
 
+    const all = yield* Effect.forEach(places, (from) => fetchMerged(connection, from), { concurrency: "unbounded" })
+    expect(new Set(all.map(({ records }) => records.buffer)).size, "each reader frees its own buffer").toBe(4)
+
+    const recreated = [places[0]!, { ...places[1]!, topicId: places[2]!.topicId }]
+    expect(yield* outcomes(fetchMerged, recreated)).toEqual(yield* outcomes(fetchOnce, recreated))
+
     const changes = [{}, { offset: 1 }, { offset: 9 }, { maxBytes: 65 }]
     const mixed = changes.flatMap((change) => places.map((from) => ({ ...from, ...change })))
     expect(yield* outcomes(fetchMerged, mixed)).toEqual(yield* outcomes(fetchOnce, mixed))

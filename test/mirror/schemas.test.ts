@@ -70,6 +70,8 @@ test("the mirror pauses between polls, and an unchanged poll does not read every
     )
   const counts = await run(Effect.provide(Effect.forEach([0, 1_000, 5_000], countAfter), TestClock.layer()))
   expect(counts.slice(1)).toEqual([0, 53])
+  source.call("PUT /config/s59", { compatibility: "FULL" })
+  await expectCopy()
 })
 
 test("a subject does not stay in import mode after a failure", async () => {
