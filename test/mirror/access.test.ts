@@ -19,7 +19,7 @@ import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest"
 import { aclFollower } from "../../packages/cli/src/mirror/Acls.ts"
 import type { Mirror, MirroredTopic, Topics } from "../../packages/cli/src/mirror/Mirror.ts"
 import { quotaFollower } from "../../packages/cli/src/mirror/Quotas.ts"
-import { openState } from "../../packages/cli/src/mirror/State.ts"
+import { openState, saveMoved } from "../../packages/cli/src/mirror/State.ts"
 import { userDifferences } from "../../packages/cli/src/mirror/Users.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
@@ -109,6 +109,17 @@ test("ACLs follow, except the target's own and those of skipped or moved topics"
   expect(pair.warnings.splice(0)).toContainEqual(has("not mirrored: allow User:y read on topic *"))
   await sync(mirrored("a"))
   expect(pair.warnings).toEqual([expect.stringMatching(/revoked in the target too: .*User:x write on topic a/)])
+})
+
+test("after a cutover, the ACLs that its clients may need outlive the source's", async () => {
+  const group = { ...acl("allow x read g"), resourceType: ResourceType.GROUP }
+  await run(createAcls(source, [group, acl("allow x read *"), acl("allow x write a")]))
+  await sync()
+  await run(saveMoved((await open()).state, [{ name: "b", targetId: "id" }]))
+  await revokeAll()
+  await sync(mirrored("a"))
+  expect(new Set(await run(listAcls(target, EVERY_ACL)))).toEqual(new Set([group, acl("allow x read *")]))
+  expect(pair.warnings).toContainEqual(has("have moved: allow User:x read on group g, allow User:x read on topic *"))
 })
 
 test("denies arrive first, and an ACL that was copied just before a kill is still removed", async () => {

@@ -60,7 +60,7 @@ it("plans, resumes after kill -9 despite a bad topic, cuts over, and stops at Ct
 
   await source.adminClient.deleteTopic({ topic: "gone" })
   await source.produce("shop.orders", { value: "last" })
-  const second = start(flags)
+  const second = start([...flags, "--skip", "quotas"])
   await second.prints("problem: Topic gone cannot be mirrored")
   await expect.poll(() => target.topic("shop.orders").records()).toHaveLength(21)
   await target.adminClient.deleteTopic({ topic: "gone" })
@@ -73,6 +73,12 @@ it("plans, resumes after kill -9 despite a bad topic, cuts over, and stops at Ct
   await target.produce("shop.orders", { value: "here" })
   await second.prints("only watches the source for late writes")
   expect(await second.stop("SIGINT")).toMatchObject(failure(130, /Run the same command again to resume/))
+
+  await target.adminClient.deleteTopic({ topic: "shop.orders" })
+  const third = start(flags)
+  await third.prints("deleted after their cutover, and are mirrored again: shop.orders.")
+  await third.prints("The last start had --skip quotas")
+  await expect.poll(() => target.topic("shop.orders").records()).toHaveLength(21)
 })
 
 it("gives each cluster its own TLS and login, and names the cluster and its flag in errors", async () => {

@@ -6,9 +6,10 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { BOTH_CLUSTERS } from "../MirrorCommands.ts"
 import { cutover } from "../mirror/Cutover.ts"
+import { naming } from "../mirror/Entries.ts"
 import { follow } from "../mirror/Follow.ts"
 import type { Mirror, Progress } from "../mirror/Mirror.ts"
-import { openState } from "../mirror/State.ts"
+import { movedId, movedKey, openState } from "../mirror/State.ts"
 import { print, stderr } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
@@ -78,7 +79,7 @@ export function mirror(parsed: Parsed): Promise<number> {
       : output.report(progress, `chronik-effect mirror cutover ${connection}`)
   let hasStarted = false
   const program = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClient) {
-    const { clusters, saved, names } = yield* open(source, target, output.warn)
+    const { clusters, saved, names, targetNames } = yield* open(source, target, output.warn)
     for (const flag of ["topic", "skip-topic"] as const) {
       // A topic that was deleted since the last start must not stop the others.
       const mistakes = unmatched(
@@ -95,6 +96,10 @@ export function mirror(parsed: Parsed): Promise<number> {
       output.warn(`This selection replaces that of the last start: ${before || "all topics and groups"}.`)
     const mirror: Mirror = { ...clusters, ...mirrorWants(selection) }
     const followers = yield* followersOf(parsed, mirror, clientConfigOf(parsed, "from-"), false)
+    const deleted = names.filter(
+      (name) => !targetNames.has(name) && mirror.wantsTopic(name, false) && movedId(mirror.state, name)
+    )
+    naming("These topics were deleted after their cutover, and are mirrored again", deleted).forEach(output.warn)
     const isRestart = saved !== undefined && !isDryRun && !addsTopics(selection, saved, names)
     const plan = yield* (isRestart ? tryPlan : makePlan)(mirror, followers)
     if (plan !== undefined) {
@@ -117,7 +122,10 @@ export function mirror(parsed: Parsed): Promise<number> {
       if (!isJson) print("Nothing was written. To start, run the command without --dry-run.")
       return 0
     }
-    yield* mirror.state.set([[SELECTION_KEY, selection]])
+    yield* mirror.state.set([
+      [SELECTION_KEY, selection],
+      ...deleted.map((name) => [movedKey(name), undefined] as const)
+    ])
     hasStarted = true
     return yield* follow(mirror, { followers, bytesPerSecond, report })
   })
@@ -166,7 +174,8 @@ export async function cutOver(parsed: Parsed): Promise<number> {
     topics.length > 0 &&
       `Cut over ${plural(topics.length, "topic")} (${plural(partitions, "partition")}) and the offsets of ${plural(groups, "group")}.`,
     earlierTopics.length > 0 && `An earlier run has cut over ${plural(earlierTopics.length, "topic")}.`,
-    `Start the clients with the address ${bootstrapOf(parsed)}.`
+    `Start the clients of these topics with the address ${bootstrapOf(parsed)}.`,
+    'Keep "mirror" running until all clients have moved. It reports producers that still write to the source.'
   ]
   print(isSet(parsed, "json") ? JSON.stringify(report) : lines.filter((line) => line !== false))
   return 0

@@ -5,6 +5,7 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"
 import { type CliFailure, usage } from "../CliFailure.ts"
+import { stderr } from "../render/Output.ts"
 import { bootstrapOf, clientOptionsOf, readBootstrap, runUntilSignal } from "./WithClient.ts"
 
 const SOURCE = "Source cluster: "
@@ -20,20 +21,25 @@ function named(name: string, error: ClientError): ClientError {
   return new ClientError({ kind, code, retriable, message: name + text })
 }
 
-function namedClient(name: string, options: KafkaClientOptions, scope: Scope.Scope): KafkaClient {
+/** Adds `name` to `reached` when the cluster has responded. */
+function namedClient(name: string, options: KafkaClientOptions, scope: Scope.Scope, reached: Set<string>): KafkaClient {
   const withName = Effect.mapError((error: ClientError) => named(name, error))
   class NamedClient extends KafkaClient {
     override retry: KafkaClient["retry"] = (attempt) => super.retry((tries) => withName(attempt(tries)))
-    override metadata: KafkaClient["metadata"] = (...all) => withName(super.metadata(...all))
+    override metadata: KafkaClient["metadata"] = (...all) =>
+      Effect.tap(withName(super.metadata(...all)), () => Effect.sync(() => reached.add(name)))
     override leaderAddress: KafkaClient["leaderAddress"] = (...all) => withName(super.leaderAddress(...all))
     override dedicated: KafkaClient["dedicated"] = (...all) => withName(super.dedicated(...all))
   }
   return new NamedClient(options, parseBootstrap(options.bootstrap)!, scope)
 }
 
-function withAdvice({ kind, message }: ClientError): string {
+function withAdvice({ kind, message }: ClientError, reached: ReadonlySet<string>): string {
   const sentence = message.replace(/\.?$/, ".")
   if (!message.includes(SOURCE) && !message.includes(TARGET)) return sentence
+  // A cluster that has responded needs no other address or protocol.
+  if ((kind === "closed" || kind === "connect") && reached.has(message.includes(SOURCE) ? SOURCE : TARGET))
+    return sentence
   const [address, prefix] = message.includes(SOURCE) ? ["--from", "--from-"] : ["--bootstrap-server", "--"]
   const security = ` If the listener needs TLS or a login, pass ${prefix}tls-ca, ${prefix}user or ${prefix}command-config.`
   const advice: Partial<Record<ClientErrorKind, string>> = {
@@ -54,9 +60,15 @@ export async function withClusters<A>(
   if (address === undefined) throw usage("Pass the address of the source cluster with --from HOST:PORT.")
   const from = await clientOptionsOf(parsed, readBootstrap(address, "--from"), "from-")
   const to = await clientOptionsOf(parsed, bootstrapOf(parsed))
-  const onWaiting = (error: ClientError): void => inform(`Retrying. ${withAdvice(error)}`)
+  // A closed pipe must not end a cutover halfway.
+  stderr.onError(() => {})
+  const reached = new Set<string>()
+  const onWaiting = (error: ClientError): void => inform(`Retrying. ${withAdvice(error, reached)}`)
   const run = Effect.flatMap(Effect.scope, (scope) =>
-    program(namedClient(SOURCE, { ...from, onWaiting }, scope), namedClient(TARGET, { ...to, onWaiting }, scope))
+    program(
+      namedClient(SOURCE, { ...from, onWaiting }, scope, reached),
+      namedClient(TARGET, { ...to, onWaiting }, scope, reached)
+    )
   )
-  return runUntilSignal(run, withAdvice)
+  return runUntilSignal(run, (error) => withAdvice(error, reached))
 }

@@ -54,6 +54,8 @@ function choicesOf(
   )
   if (inFlag !== undefined && skipped.includes("schemas"))
     throw usage("--from-schema-registry cannot be combined with --skip schemas.")
+  for (const kind of isCutover ? [] : (saved?.skipped ?? []))
+    if (!skipped.includes(kind)) mirror.warn(`The last start had --skip ${kind}, but this one does not.`)
   if (isCutover && saved) skipped.push(...saved.skipped.filter((kind) => kind !== "schemas" || inFlag === undefined))
   const text = inFlag ?? (isCutover ? saved?.registry : undefined) ?? inFile ?? saved?.registry
   if (text === undefined || skipped.includes("schemas")) return { skipped }

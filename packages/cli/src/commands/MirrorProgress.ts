@@ -12,7 +12,7 @@ const WARNINGS_MAX = 10_000
 type Target = Pick<Output, "isTerminal" | "columns" | "print">
 
 const WATCHING =
-  "All topics are cut over. The mirror now only watches the source for late writes and new topics. Stop it when all clients have moved."
+  "All selected topics are cut over. The mirror now only watches the source for late writes and new topics. Stop it when all clients have moved."
 
 function stageOf({ topics, movedTopics, isCaughtUp, unavailable, problems }: Progress): string {
   if (problems.length > 0) return plural(problems.length, "problem")

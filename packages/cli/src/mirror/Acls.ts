@@ -22,7 +22,7 @@ import * as Schema from "effect/Schema"
 import { changeEntries, type Entry, isCopy, naming, orRefusal, type Review, readEntries, reviewing } from "./Entries.ts"
 import { lostPermissions } from "./Lockout.ts"
 import type { Follower, Mirror, Topics } from "./Mirror.ts"
-import { cutoverEnds, STATE_TOPIC } from "./State.ts"
+import { movedId, STATE_TOPIC } from "./State.ts"
 
 type Acls = ReadonlyArray<Acl & Entry>
 
@@ -89,7 +89,7 @@ const coversAny = (acl: Acl, names: ReadonlySet<string>): boolean =>
     ? names.has(acl.resourceName)
     : [...names].some((name) => covers(acl, name))
 
-/** Returns the mirrored topics, or those that the plan expects, and all topics of the target. */
+/** Returns the mirrored topics, or those that the plan expects, those that are cut over, and all topics of the target. */
 const topicNames = Effect.fnUntraced(function* (mirror: Mirror, topics: Topics | undefined) {
   const read = (client: KafkaClient) =>
     Effect.map(
@@ -97,11 +97,17 @@ const topicNames = Effect.fnUntraced(function* (mirror: Mirror, topics: Topics |
       (all) => all.topics
     )
   const present = yield* read(mirror.target)
-  const moved = new Set(present.filter(({ topicId }) => cutoverEnds(mirror.state, topicId)).map(({ name }) => name))
+  const moved = new Set(
+    present.filter(({ name, topicId }) => movedId(mirror.state, name!, topicId)).map(({ name }) => name!)
+  )
   const mirrored =
     topics?.mirrored ??
-    (yield* read(mirror.source)).filter(({ name }) => !moved.has(name) && mirror.wantsTopic(name!, false))
-  return { mirrored: new Set(mirrored.map(({ name }) => name!)), present: new Set(present.map(({ name }) => name!)) }
+    (yield* read(mirror.source)).filter(({ name }) => !moved.has(name!) && mirror.wantsTopic(name!, false))
+  return {
+    mirrored: new Set(mirrored.map(({ name }) => name!)),
+    moved,
+    present: new Set(present.map(({ name }) => name!))
+  }
 })
 
 const lockout = Effect.fnUntraced(function* (
@@ -134,7 +140,7 @@ const review = Effect.fnUntraced(function* (
   const sides = yield* readEntries(mirror, "ACLs", list)
   if (!("source" in sides)) return sides
   const { source, target } = sides
-  const { mirrored, present } = yield* topicNames(mirror, topics)
+  const { mirrored, moved, present } = yield* topicNames(mirror, topics)
   const isMirrored = (acl: Acl) => !isForTopics(acl) || coversAny(acl, mirrored)
   // The target's other topics are cut over, or are its own. An ACL may also precede its topic.
   const follows = (acl: Acl) => isMirrored(acl) || !coversAny(acl, present)
@@ -143,7 +149,10 @@ const review = Effect.fnUntraced(function* (
   )
   const wanted = selected.filter(isPortable)
   const added = wanted.filter(({ id }) => !target.has(id))
-  const removed = [...target.values()].filter((acl) => !source.has(acl.id) && isCopy(mirror, acl) && follows(acl))
+  const gone = [...target.values()].filter((acl) => !source.has(acl.id) && isCopy(mirror, acl) && follows(acl))
+  // Cleaning up the source must not lock out the clients that have moved.
+  const mayBeInUse = (acl: Acl) => (isForTopics(acl) ? coversAny(acl, moved) : moved.size > 0)
+  const removed = gone.filter((acl) => !mayBeInUse(acl))
   const { differences = [], problems = [] } = yield* lockout(mirror, user, [...target.values()], added, mirrored)
   const granted = new Set(wanted.map(textOf))
   const earlier = mirror.state.get(REVOKED, Schema.Array(Schema.String)) ?? []
@@ -161,6 +170,11 @@ const review = Effect.fnUntraced(function* (
     differences: [
       ...differences,
       ...differencesOf(selected, revoked),
+      ...naming(
+        "The source has removed these ACLs, but the target keeps them for the clients that have moved",
+        gone.filter(mayBeInUse).map(textOf),
+        'To remove one, run "acl remove".'
+      ),
       ...naming("Copying or removing these ACLs also affects topics that are not mirrored", wide.map(textOf))
     ],
     // Access is narrowed before it is widened.

@@ -12,7 +12,7 @@ import { Copies, type OnFailure } from "./Copies.ts"
 import { groupChanges, moveGroups, readGroups } from "./Groups.ts"
 import { lateWrites } from "./LateWrites.ts"
 import type { CutoverReport, Follower, Mirror, MirroredTopic, Topics } from "./Mirror.ts"
-import { cutoverKey, originKey } from "./State.ts"
+import { cutoverKey, originKey, saveMoved } from "./State.ts"
 import { syncTopics } from "./Topics.ts"
 
 export interface CutoverOptions {
@@ -66,6 +66,9 @@ const producerProblems = (topics: Mirrored, before: ByPartition<Bounds>, after: 
     )
   })
 
+const requireIdle = ({ source }: Mirror, topics: Mirrored, ends: ByPartition<Bounds>): Effect.Effect<void, Failure> =>
+  Effect.flatMap(readBounds(source, topics), (now) => requireNone(producerProblems(topics, ends, now)))
+
 const topicChanges = (before: Mirrored, after: Topics): Array<string> => {
   const keyOf = ({ name, targetId, partitions }: MirroredTopic) => `${name} ${targetId} ${partitions}`
   const known = new Set(before.map(keyOf))
@@ -89,15 +92,21 @@ const learnedIdleEnd = ({ warn }: Mirror, copies: Copies, inform: CutoverOptions
   return nowMs + longest.ms
 }
 
-const copyAndVerify = (copies: Copies, inform: CutoverOptions["inform"]): Effect.Effect<void, ClientError> => {
+/** Repeats `check` during a long copy. */
+const copyAndVerify = (
+  copies: Copies,
+  inform: CutoverOptions["inform"],
+  check: Effect.Effect<void, Failure>
+): Effect.Effect<void, Failure> => {
   const work = Effect.gen(function* () {
     while (yield* copies.copy(abort));
     yield* copies.verify(copies.all, abort)
   })
   const progress = Effect.andThen(Effect.sleep(INFORM_MS), () => {
-    const left = copies.all.reduce((sum, { bounds, verified }) => sum + Math.max(0, (bounds?.end ?? 0) - verified), 0)
-    inform(`Copying and verifying. Offsets left: ${left}.`)
-    return copies.save
+    const left = (done: "end" | "verified") =>
+      copies.all.reduce((sum, copy) => sum + Math.max(0, (copy.bounds?.end ?? 0) - copy[done]), 0)
+    inform(`Offsets left: ${left("end")} to copy, ${left("verified")} to verify.`)
+    return Effect.andThen(copies.save, check)
   })
   return Effect.raceFirst(work, Effect.forever(progress))
 }
@@ -127,7 +136,7 @@ const prepare = Effect.fnUntraced(function* (
   )
   const [moved] = yield* Effect.all(
     [
-      copyAndVerify(copies, inform).pipe(
+      copyAndVerify(copies, inform, requireIdle(mirror, topics, ends)).pipe(
         Effect.andThen(() => moveGroups(mirror, topics, groups, copies.copiedEnd)),
         Effect.tap(({ problems }) => requireNone(problems))
       ),
@@ -185,6 +194,7 @@ export const cutover = Effect.fnUntraced(function* (
   )
   const counts = yield* Effect.onError(prepare(mirror, found, options), () => release)
   yield* changePhase(mirror, mirrored, "cutover", "").pipe(
+    Effect.andThen(saveMoved(mirror.state, mirrored)),
     Effect.mapError(
       (cause) =>
         new CliFailure([

@@ -136,6 +136,18 @@ export const cutoverKey = (targetId: string): string => `cutover/${targetId}`
 /** The key of the id that the topic had in the source at its cutover. */
 export const originKey = (targetId: string): string => `origin/${targetId}`
 
+/** It is set only after the topic was opened, and outlives the topic. */
+export const movedKey = (name: string): string => `moved/${name}`
+
+/** Returns the id that the target's topic had at its cutover. `targetId` is its current id. */
+export const movedId = (state: MirrorState, name: string, targetId?: string): string | undefined =>
+  targetId !== undefined && cutoverEnds(state, targetId) ? targetId : state.get(movedKey(name), Schema.String)
+
+export const saveMoved = (
+  state: MirrorState,
+  topics: ReadonlyArray<{ name: string; targetId: string }>
+): Effect.Effect<void, ClientError> => state.set(topics.map(({ name, targetId }) => [movedKey(name), targetId]))
+
 /** Returns where each partition ended when the topic was cut over. */
 export const cutoverEnds = (state: MirrorState, targetId: string): ReadonlyArray<number> | undefined =>
   state.get(cutoverKey(targetId), Offsets)

@@ -32,6 +32,7 @@ interface Disks {
   /** The size of each partition's largest replica. */
   readonly bytes: (topic: Pick<TopicRow, "name" | "partitions">) => number | null
   readonly free: number | null
+  readonly isEphemeral: boolean
 }
 
 const NAMED_MAX = 10
@@ -80,7 +81,7 @@ export const planTopics = Effect.fnUntraced(function* (
   mirror: Mirror
 ): Effect.fn.Return<PlanPart & { readonly topics: ReadonlyArray<TopicRow> }, ClientError> {
   const { source, target } = mirror
-  const survey = yield* surveyTopics(mirror, new Map())
+  const survey = yield* surveyTopics(mirror, new Map(), undefined, true)
   const { wanted, moved } = survey
   const all = [...wanted, ...moved.map((topic) => ({ ...topic, state: "moved" as const }))]
   const [there, here] = [yield* readDisks(source), yield* readDisks(target)]
@@ -109,6 +110,10 @@ export const planTopics = Effect.fnUntraced(function* (
       `The copies need ${sizeText(needed)}, but the target's disks have ${sizeText(here.free)} free. Add space, or leave out topics with --skip-topic.`
     )
   const differences = [...surveyDifferences(survey), ...(yield* clusterDifferences(mirror))]
+  if (topics.length + problems.length === 0)
+    differences.push("There is no topic to mirror. Check that --from is the old cluster, and -b the new one.")
+  if (here.isEphemeral)
+    differences.push("The target runs with --ephemeral, and loses all data when it stops. Use it only for a trial.")
   if (here.free === null || topics.some(({ bytes }) => bytes === null))
     differences.push(
       `The ${here.free === null ? "target" : "source"} does not report its disk usage, so check that the copies fit the target's disks.`
@@ -118,12 +123,15 @@ export const planTopics = Effect.fnUntraced(function* (
 })
 
 function surveyDifferences({ wanted, leftOut, target }: Survey): ReadonlyArray<string> {
-  const notes = leftOut.map((name): [string, string] => [
-    name,
-    name === SCHEMAS_TOPIC
-      ? "Left out, because the target's schema registry owns this topic. --from-schema-registry copies the schemas."
-      : "Left out as internal to the source."
-  ])
+  // Naming this topic would suggest that the group offsets are lost.
+  const notes = leftOut
+    .filter((name) => name !== "__consumer_offsets")
+    .map((name): [string, string] => [
+      name,
+      name === SCHEMAS_TOPIC
+        ? "Left out, because the target's schema registry owns this topic. --from-schema-registry copies the schemas."
+        : "Left out as internal to the source."
+    ])
   for (const { name, state, isSourceTiered } of wanted) {
     if (state === "empty") notes.push([name, "The empty topic in the target becomes the copy, and rejects producers."])
     if (isSourceTiered)
@@ -149,6 +157,7 @@ const readDisks = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.R
   const isKnown = directories.length > 0 && directories.every(({ usableBytes }) => usableBytes >= 0)
   return {
     bytes: ({ name, partitions }) => overPartitions(partitions, (at) => sizes.get(`${name} ${at}`)),
+    isEphemeral: directories.some(({ logDir, usableBytes }) => logDir === "/ephemeral" && usableBytes < 0),
     free: isKnown ? sum(directories, ({ usableBytes }) => usableBytes) : null
   }
 })

@@ -13,7 +13,7 @@ import * as Effect from "effect/Effect"
 import { hasPolicy } from "../backup/Manifest.ts"
 import { type Bounds, pollBounds } from "./Bounds.ts"
 import type { Mirror, MirroredTopic, Topics } from "./Mirror.ts"
-import { cutoverEnds, STATE_TOPIC } from "./State.ts"
+import { movedId, STATE_TOPIC } from "./State.ts"
 import { BATCH_BYTES, type ConfigChanges, configChanges, type TopicConfigs, translateConfigs } from "./TopicConfigs.ts"
 import { describeAt, type NewCopy, readConfigs, TOPICS_PER_REQUEST } from "./TopicRequests.ts"
 import { describeTarget, hasRegistry, type Target, wrongSource } from "./TopicTarget.ts"
@@ -66,7 +66,7 @@ const unreadable = (side: string, error: string): string =>
 /** Returns why a topic of the target cannot become a copy. */
 function useOf(partitions: ReadonlyArray<Bounds | ClientError>): string | undefined {
   if (partitions.some((one) => "end" in one && one.end > 0))
-    return "The target has a topic of this name that has held records. Delete it there if you do not need it."
+    return "The target has a topic of this name that has held records. If it was cut over, or --from and -b are swapped, keep it. Otherwise, delete it there if you do not need it."
   const error = partitions.find((one) => one instanceof ClientError)
   return error && `The target has a topic of this name that may have records (${error.message}).`
 }
@@ -77,7 +77,8 @@ const byName = (topics: ReadonlyArray<TopicMetadata>): ReadonlyMap<string, Topic
 export const surveyTopics = Effect.fnUntraced(function* (
   mirror: Mirror,
   settled: Settled,
-  knownTarget?: Target
+  knownTarget?: Target,
+  isPlan: boolean = false
 ): Effect.fn.Return<Survey, ClientError> {
   const { source, target, clusterId, state } = mirror
   // The target is read first, so that no copy is newer than what the source reports.
@@ -98,7 +99,9 @@ export const surveyTopics = Effect.fnUntraced(function* (
     const mark = typeof configs === "string" ? "" : (configs.own[IMPORT_SOURCE] ?? "")
     const phase = mirrorPhase(mark)
     const isCopy = phase !== undefined && mark.startsWith(mirrorSource(phase, clusterId, ""))
-    const isMoved = copy !== undefined && mark === "" && cutoverEnds(state, copy.topicId) !== undefined
+    // Only a new start mirrors a topic again that was deleted after its cutover.
+    const targetId = mark === "" && (copy || !isPlan) ? movedId(state, name, copy?.topicId) : undefined
+    const isMoved = targetId !== undefined
     if ((original === undefined && !isCopy) || !mirror.wantsTopic(name, isCopy || isMoved)) continue
     const reject = (reason: string): void => void survey.problems.push(problemOf(name, reason))
     const error = original?.errorCode || copy?.errorCode
@@ -114,14 +117,13 @@ export const surveyTopics = Effect.fnUntraced(function* (
       survey.leftOut.push(name)
     else if (error) reject(`${brokerError(error, "Metadata").message}.`)
     else if (copy !== undefined && typeof configs === "string") reject(unreadable("target", configs))
-    else if (isMoved)
-      survey.moved.push({
-        name,
-        sourceId: original.topicId,
-        targetId: copy.topicId,
-        partitions: original.partitions.length
-      })
-    else if (!isCopy && mark !== "")
+    else if (isMoved) {
+      if (!copy)
+        mirror.warn(
+          `Topic ${name} was deleted in the target after its cutover. Only a new start of "mirror" copies it again.`
+        )
+      survey.moved.push({ name, sourceId: original.topicId, targetId, partitions: original.partitions.length })
+    } else if (!isCopy && mark !== "")
       reject(
         `In the target, it is ${phase ? "a copy from another cluster" : "being restored"} (${mark}). Delete it there if you do not need it.`
       )
@@ -188,8 +190,9 @@ const addWanted = Effect.fnUntraced(function* (
       const { name, copy, mark } = sides
       settled.delete(name)
       const use = mark === "" && copy ? useOf(copy.partitions.map((_, at) => bounds!(name, at))) : undefined
-      const found = use ?? wantedOf(mirror, sides, ofOriginal(name), copy && ofCopy(name), target)
+      const found = wantedOf(mirror, sides, ofOriginal(name), copy && ofCopy(name), target)
       if (typeof found === "string") problems.push(problemOf(name, found))
+      else if (use !== undefined) problems.push(problemOf(name, use))
       else wanted.push(found)
     }
   }
@@ -214,7 +217,8 @@ function wantedOf(
   const { name, original, copy, mark } = sides
   if (typeof source === "string") return unreadable("source", source)
   if (typeof current === "string") return unreadable("target", current)
-  if (source.own[IMPORT_SOURCE]) return "In the source, it is itself being restored or mirrored. Finish that first."
+  if (source.own[IMPORT_SOURCE])
+    return "In the source, it is itself being restored or mirrored. Finish that first, unless --from and -b are swapped."
   const factor = factorOf(original)
   const replicationFactor = copy === undefined ? target.factorFor(factor) : factorOf(copy)
   const translation = translateConfigs(source, current?.own ?? {}, replicationFactor, target)

@@ -7,7 +7,7 @@ import { importedEnd } from "@chronik-effect/server/client/restore/Importer.ts"
 import { swapImportSources } from "@chronik-effect/server/client/restore/ImportState.ts"
 import * as Effect from "effect/Effect"
 import type { Mirror, MirroredTopic, Topics } from "./Mirror.ts"
-import { cutoverEnds } from "./State.ts"
+import { cutoverEnds, saveMoved } from "./State.ts"
 import { differencesOf } from "./TopicPlan.ts"
 import { alterCopies, createCopies, type Failures } from "./TopicRequests.ts"
 import { preparing, type Settled, type Survey, surveyTopics, type Wanted } from "./TopicSurvey.ts"
@@ -48,6 +48,7 @@ const sync = Effect.fnUntraced(function* (mirror: Mirror, memory: Memory): Effec
   for (let step = 0; ; step++) {
     const { wanted, moved, problems, target }: Survey = yield* surveyTopics(mirror, settled, memory.target)
     memory.target = target
+    yield* saveMoved(mirror.state, moved)
     const mirrored: Array<MirroredTopic> = []
     const due = new Map<string, Wanted>()
     for (const topic of wanted) {
