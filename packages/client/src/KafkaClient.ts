@@ -10,6 +10,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import * as Clock from "effect/Clock"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
@@ -73,6 +74,11 @@ export function parseBootstrap(text: string): ReadonlyArray<{ host: string; port
   return addresses.length === 0 ? undefined : addresses
 }
 
+/** Ends retries before the timeout, for a caller that has other work and tries again later. */
+export const RetryMsMax: Context.Reference<number> = Context.Reference("chronik/client/RetryMsMax", {
+  defaultValue: () => Number.POSITIVE_INFINITY
+})
+
 /** Retries after retriable errors, with exponential backoff, until `timeoutMs` has passed. */
 export const retrying = <A, R>(
   timeoutMs: number,
@@ -82,11 +88,11 @@ export const retrying = <A, R>(
   Effect.gen(function* () {
     const clock = yield* Clock.Clock
     const startMs = clock.currentTimeMillisUnsafe()
-    const endMs = startMs + timeoutMs
     let notified = false
     for (let tries = 0; ; tries++) {
       const exit = yield* Effect.result(attempt(tries))
       if (exit._tag === "Success") return exit.success
+      const endMs = startMs + Math.min(timeoutMs, yield* RetryMsMax)
       const pauseMs = Math.min(RETRY_FIRST_MS * 2 ** Math.min(tries, 10), RETRY_MS_MAX)
       if (!exit.failure.retriable || clock.currentTimeMillisUnsafe() + pauseMs > endMs) return yield* exit.failure
       if (!notified && clock.currentTimeMillisUnsafe() - startMs >= NOTIFY_AFTER_MS) {

@@ -1,6 +1,7 @@
 /** Gives the partitions their turns to copy and to verify, in bounded memory, and saves how far they are. */
 
 import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { RetryMsMax } from "@chronik-effect/client/KafkaClient.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { makePace, type Pace, UNPACED } from "@chronik-effect/server/client/restore/Pacing.ts"
 import * as Clock from "effect/Clock"
@@ -26,6 +27,7 @@ const Checkpoint = Schema.Struct({
   verified: Offsets,
   deleted: Offsets,
   largestBatch: Schema.Number,
+  wasCompacted: Schema.Boolean,
   activity: Schema.optional(Activity)
 })
 
@@ -66,9 +68,13 @@ export class Copies {
         const copy = new PartitionCopy(this.#mirror, topic, partition, this.#throttle)
         copy.verified = saved?.verified[partition] ?? 0
         copy.deleted = saved?.deleted[partition] ?? 0
+        copy.wasCompacted = saved?.wasCompacted ?? false
         copies.push(copy)
       }
-      for (const copy of copies) copy.topic = topic
+      for (const copy of copies) {
+        copy.topic = topic
+        copy.wasCompacted ||= topic.isCompacted
+      }
       const pace = topic.isTiered ? makePace(target, copies[0]!.target, warn) : UNPACED
       if (same !== undefined) return Object.assign(same, { topic, pace })
       return { topic, copies, pace, largestBatch: saved?.largestBatch ?? 0, activity: saved?.activity, observedMs: 0 }
@@ -113,7 +119,8 @@ export class Copies {
   /** Copies toward the observed offsets for one round. Returns whether another round has work. */
   copy(
     onFailure: OnFailure,
-    isDue: (copy: PartitionCopy) => boolean = () => true
+    isDue: (copy: PartitionCopy) => boolean = () => true,
+    retryMs: number = Number.POSITIVE_INFINITY
   ): Effect.Effect<boolean, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const clock = yield* Clock.Clock
@@ -123,7 +130,7 @@ export class Copies {
       yield* this.#each(behind, onFailure, (copy, { pace }) =>
         Effect.gen({ self: this }, function* () {
           while (copy.isBehind) {
-            const bytes = yield* copy.copySome()
+            const bytes = yield* Effect.provideService(copy.copySome(), RetryMsMax, retryMs)
             this.copiedBytes += bytes
             yield* pace(bytes)
             if (clock.currentTimeMillisUnsafe() >= endMs) break
@@ -131,12 +138,12 @@ export class Copies {
           hasMore ||= copy.isBehind
         })
       )
-      yield* this.#trim(onFailure)
+      yield* this.#trim(onFailure, retryMs)
       return hasMore
     })
   }
 
-  #trim(onFailure: OnFailure): Effect.Effect<void, ClientError> {
+  #trim(onFailure: OnFailure, retryMs: number): Effect.Effect<void, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const { source } = this.#mirror
       const due = this.all.filter(({ bounds, start, end }) => start < Math.min(bounds?.start ?? 0, end))
@@ -147,7 +154,7 @@ export class Copies {
       const confirmed = due.filter(({ topic }) => ids.get(topic.name) === topic.sourceId)
       for (const copy of confirmed) copy.deleted = Math.max(copy.deleted, copy.bounds?.start ?? 0)
       yield* this.save
-      yield* this.#each(confirmed, onFailure, (copy) => copy.trim())
+      yield* this.#each(confirmed, onFailure, (copy) => Effect.provideService(copy.trim(), RetryMsMax, retryMs))
     })
   }
 
@@ -161,7 +168,8 @@ export class Copies {
   *#checkpoints(): Iterable<readonly [string, typeof Checkpoint.Type]> {
     for (const { topic, copies, largestBatch, activity } of this.#topics.values()) {
       const [verified, deleted] = [copies.map((one) => one.verified), copies.map((one) => one.deleted)]
-      yield [keyOf(topic), { verified, deleted, largestBatch, activity }]
+      const wasCompacted = copies.some((one) => one.wasCompacted)
+      yield [keyOf(topic), { verified, deleted, wasCompacted, largestBatch, activity }]
     }
   }
 

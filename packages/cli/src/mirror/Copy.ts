@@ -9,10 +9,13 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { baseOffset, endOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type ImportTarget, importBatches, importedEnd } from "@chronik-effect/server/client/restore/Importer.ts"
 import * as Effect from "effect/Effect"
+import { hasPolicy } from "../backup/Manifest.ts"
 import type { Bounds } from "./Bounds.ts"
 import { agrees, compare, type Verdict } from "./Compare.ts"
 import { type Log, type Read, readLog, release, Throttle } from "./LogReader.ts"
 import type { Mirror, MirroredTopic } from "./Mirror.ts"
+import { requireCurrentLeaders } from "./StaleBrokers.ts"
+import { readConfigs } from "./TopicRequests.ts"
 
 /** The offsets at the end of a copy that show whether the source still continues it. */
 const TAIL_OFFSETS = 8
@@ -31,6 +34,8 @@ export class PartitionCopy {
   deleted = 0
   /** Zero until a batch was seen. */
   largestBatch = 0
+  /** It stays set after a change of `cleanup.policy`, because the gaps stay too. */
+  wasCompacted = false
   /** Why the copy has stopped for good. */
   fault: string | undefined
   readonly source: Log
@@ -60,7 +65,10 @@ export class PartitionCopy {
     this.end = target.end
     this.verified = Math.max(target.start, Math.min(this.verified, target.end))
     if (source.end < target.end)
-      return this.#stop(`ends at offset ${source.end} in the source, but its copy at ${target.end}. ${TRUNCATED}`)
+      return Effect.andThen(
+        requireCurrentLeaders(this.source.client, [this.topic]),
+        this.#stop(`ends at offset ${source.end} in the source, but its copy at ${target.end}. ${TRUNCATED}`)
+      )
     if (target.start > Math.max(source.start, this.deleted))
       return this.#stop(
         `starts at offset ${source.start} in the source, but a client has deleted its copy's records below ${target.start}`
@@ -143,11 +151,15 @@ export class PartitionCopy {
 
   #compare(trusted: number, end: number, onAgreed?: (offset: number) => void): Effect.Effect<Verdict, ClientError> {
     return Effect.gen({ self: this }, function* () {
-      const { source, target, start } = this
-      const { isCompacted } = this.topic
+      const { source, target, start, wasCompacted: isCompacted } = this
       const from = Math.max(start, Math.min(trusted, end - TAIL_OFFSETS))
       const range = { source, target, from, end, isCompacted, onAgreed }
       let verdict = yield* compare(range)
+      if (!isCompacted && !agrees(verdict)) {
+        const configs = (yield* readConfigs(source.client, [source.topic], ["cleanup.policy"]))(source.topic)
+        this.wasCompacted ||= typeof configs !== "string" && hasPolicy(configs.all, "compact")
+        if (this.wasCompacted) return yield* this.#compare(trusted, end)
+      }
       // Compaction may have removed all common records, or a tombstone that was never copied.
       const isInconclusive = !verdict.hasCommon || verdict.gapEnd > trusted
       if (isCompacted && from > start && isInconclusive && agrees(verdict)) {

@@ -12,6 +12,7 @@ import { Copies, type OnFailure } from "./Copies.ts"
 import { groupChanges, moveGroups, readGroups } from "./Groups.ts"
 import { lateWrites } from "./LateWrites.ts"
 import type { CutoverReport, Follower, Mirror, MirroredTopic, Topics } from "./Mirror.ts"
+import { requireCurrentLeaders } from "./StaleBrokers.ts"
 import { cutoverKey, originKey, saveMoved } from "./State.ts"
 import { syncTopics } from "./Topics.ts"
 
@@ -73,8 +74,10 @@ const topicChanges = (before: Mirrored, after: Topics): Array<string> => {
   const keyOf = ({ name, targetId, partitions }: MirroredTopic) => `${name} ${targetId} ${partitions}`
   const known = new Set(before.map(keyOf))
   const changed = after.mirrored.filter((topic) => !known.has(keyOf(topic)))
+  const released = after.mirrored.filter((topic) => known.has(keyOf(topic)) && topic.phase !== "cutover")
   return [
     ...after.problems,
+    ...released.map(({ name }) => `Another cutover has released topic ${name}. Run one at a time.`),
     ...changed.map(({ name }) => `Topic ${name} was created or enlarged during the cutover. Run it again.`)
   ]
 }
@@ -149,7 +152,10 @@ const prepare = Effect.fnUntraced(function* (
     ],
     AT_ONCE
   )
-  const [[endsNow, groupsNow], topicsNow] = yield* Effect.all([readSource, syncTopics(mirror)], AT_ONCE)
+  const [[endsNow, groupsNow], topicsNow] = yield* Effect.all(
+    [readSource, syncTopics(mirror), requireCurrentLeaders(mirror.source, topics)],
+    AT_ONCE
+  )
   yield* requireNone([
     ...topicChanges(topics, topicsNow),
     ...producerProblems(topics, ends, endsNow),

@@ -10,6 +10,7 @@ import type { PartitionCopy } from "./Copy.ts"
 import { makeGroupSync } from "./Groups.ts"
 import { lateWrites } from "./LateWrites.ts"
 import type { Follower, Mirror, MirroredTopic, Progress, Topics } from "./Mirror.ts"
+import { requireCurrentLeaders } from "./StaleBrokers.ts"
 import { makeTopicSync } from "./Topics.ts"
 import { Troubles } from "./Troubles.ts"
 
@@ -28,6 +29,8 @@ const PAUSE_GROWTH = 0.5
 /** A loop that does not copy records rests for a multiple of the time that it has worked. */
 const REST = { factor: 10, ticksMax: 10 }
 const CAUGHT_UP_TICKS = 8
+/** A round waits for all its partitions, so it leaves longer retries to the next rounds. */
+const COPY_RETRY_MS = 100
 
 type Step = Effect.Effect<ReadonlyArray<string>, ClientError>
 
@@ -38,7 +41,8 @@ class Following {
   /** The topics that no cutover has taken. */
   active: ReadonlyArray<MirroredTopic> = []
   hasBacklog = true
-  /** When the last complete verification began. */
+  /** All that the source had at these times is copied, and is verified. */
+  #copiedAt = Number.NEGATIVE_INFINITY
   #verifiedAt = Number.NEGATIVE_INFINITY
   readonly #mirror: Mirror
   readonly #syncTopics: Effect.Effect<Topics, ClientError>
@@ -65,11 +69,19 @@ class Following {
       return [...problems, ...(yield* lateWrites(this.#mirror, moved, pollBounds))]
     })
 
+  readonly checkLeaders = (troubles: Troubles): Step =>
+    requireCurrentLeaders(this.#mirror.source, this.active).pipe(
+      Effect.catch((error) => Effect.sync(() => troubles.add("leaders", error))),
+      Effect.as([])
+    )
+
   readonly copy = (troubles: Troubles): Step =>
     Effect.gen({ self: this }, function* () {
       const { copies } = this
+      const beganAt = this.#ticks()
       yield* copies.observe(troubles.note)
-      this.hasBacklog = yield* copies.copy(troubles.note, troubles.isDue)
+      this.hasBacklog = yield* copies.copy(troubles.note, troubles.isDue, COPY_RETRY_MS)
+      if (copies.all.every(({ bounds, isBehind }) => bounds !== undefined && !isBehind)) this.#copiedAt = beganAt
       for (const { name, bounds } of copies.all) {
         if (bounds === undefined || bounds.stable === bounds.end) continue
         const message = `The copy of ${name} waits for the source's open transaction at offset ${bounds.stable}.`
@@ -88,12 +100,12 @@ class Following {
   readonly verify = (troubles: Troubles): Step =>
     Effect.gen({ self: this }, function* () {
       if (this.hasBacklog) return []
-      const beganAt = this.#ticks()
+      const copiedAt = this.#copiedAt
       const open = this.copies.all.filter(({ bounds, verified, end }) => bounds !== undefined && verified < end)
       const ends = open.map(({ end }) => end)
       yield* this.copies.verify(open.filter(troubles.isDue), troubles.note)
       yield* this.copies.save
-      if (open.every(({ verified }, index) => verified >= ends[index]!)) this.#verifiedAt = beganAt
+      if (open.every(({ verified }, index) => verified >= ends[index]!)) this.#verifiedAt = copiedAt
       return []
     })
 
@@ -162,6 +174,7 @@ export const follow = Effect.fnUntraced(function* (
       round(() => Effect.as(copies.save, []))
     ),
     every(PAUSES.topics, followTopics),
+    every(PAUSES.settings, round(following.checkLeaders)),
     every(
       PAUSES.groups,
       round(() => Effect.as(syncGroups(following.active, copies.copiedEnd), []))

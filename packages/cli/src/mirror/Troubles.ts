@@ -9,8 +9,14 @@ const RETRY_TICKS = 10
 /** A failover or a cutover ends sooner, and is not worth a report. */
 const PATIENCE_TICKS = 20
 
+interface Trouble {
+  readonly since: number
+  readonly at: number
+  readonly error: ClientError
+}
+
 export class Troubles {
-  #earlier = new Map<unknown, { readonly since: number; readonly at: number; readonly error: ClientError }>()
+  #earlier = new Map<unknown, Trouble>()
   #current = new Map(this.#earlier)
   readonly #ticks: () => number
 
@@ -28,18 +34,19 @@ export class Troubles {
   /** Whether to try again now. If not, the error stays. */
   readonly isDue = (copy: PartitionCopy): boolean => {
     const trouble = this.#earlier.get(copy)
-    if (trouble === undefined || isPassing(trouble.error) || this.#ticks() >= trouble.at + RETRY_TICKS) return true
+    if (trouble === undefined || !this.#isLasting(trouble) || this.#ticks() >= trouble.at + RETRY_TICKS) return true
     this.#current.set(copy, trouble)
     return false
   }
+
+  readonly #isLasting = ({ error, since }: Trouble): boolean =>
+    !isPassing(error) || this.#ticks() >= since + PATIENCE_TICKS
 
   /** Ends a round, and returns one lasting error of each kind. */
   settle(): ReadonlyArray<string> {
     this.#earlier = this.#current
     this.#current = new Map()
-    const lasting = [...this.#earlier.values()].filter(
-      ({ error, since }) => !isPassing(error) || this.#ticks() >= since + PATIENCE_TICKS
-    )
+    const lasting = [...this.#earlier.values()].filter(this.#isLasting)
     const kinds = Map.groupBy(lasting, ({ error }) => error.code || error.kind)
     return Array.from(kinds.values(), (troubles) => troubles.map(({ error }) => error.message).sort()[0]!)
   }

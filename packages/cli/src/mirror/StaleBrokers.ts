@@ -1,0 +1,24 @@
+/** A Kafka broker that is cut off from its controller still acts as a leader, and reports outdated offsets. */
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import * as Effect from "effect/Effect"
+import { describeAt } from "./TopicRequests.ts"
+
+const DISAGREEMENT =
+  "The source's brokers disagree about the leaders of its partitions, so their offsets may be outdated. If this " +
+  "lasts, restart the broker that has lost its controller."
+
+const sumOfEpochs = (topics: ReadonlyArray<TopicMetadata>): number =>
+  topics.flatMap(({ partitions }) => partitions).reduce((sum, { leaderEpoch }) => sum + leaderEpoch, 0)
+
+/** Such a broker has lost all its partitions, so one topic of each leader is enough to find it. */
+export const requireCurrentLeaders = Effect.fnUntraced(function* (
+  source: KafkaClient,
+  topics: ReadonlyArray<{ readonly name: string }>
+): Effect.fn.Return<void, ClientError> {
+  const samples = new Map<number, string>()
+  for (const { name } of topics)
+    for (const { leaderId } of (yield* source.placement(name)).partitions) samples.set(leaderId, name)
+  const views = yield* source.atEach((connection) => describeAt(connection, [...new Set(samples.values())]))
+  if (new Set(views.map(sumOfEpochs)).size > 1) return yield* clientError("timeout", DISAGREEMENT)
+})
