@@ -78,6 +78,8 @@ export interface VersionBounds {
 }
 
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
+/** A connection that receives this much per timeout is slow, not dead. A retry would only start its downloads over. */
+const PROGRESS_BYTES = 64 * 1024
 export const SOFTWARE = { clientSoftwareName: "chronik-effect", clientSoftwareVersion: manifest.version }
 /** The ApiVersions version to try first. A broker that does not support it responds in version 0. */
 const API_VERSIONS_FIRST = 3
@@ -89,6 +91,8 @@ export class Connection {
   offered: ReadonlyMap<number, VersionBounds> = new Map()
   /** The number of requests that wait for their responses. */
   inFlight = 0
+  /** The bytes received since `watch` last looked. */
+  recentBytes = 0
   /** Set if the SASL session expires. */
   reauthentication: Reauthentication | undefined
   private readonly timeoutMs: number
@@ -282,7 +286,9 @@ export class Connection {
         continue
       }
       const leftMs = oldest.deadlineMs - this.clock.currentTimeMillisUnsafe()
-      if (leftMs > 0) yield* Effect.sleep(leftMs)
+      const isDownloading = this.recentBytes >= PROGRESS_BYTES
+      this.recentBytes = 0
+      if (leftMs > 0 || isDownloading) yield* Effect.sleep(leftMs > 0 ? leftMs : this.timeoutMs)
       else this.close(timeoutError(this))
     }
   })
@@ -301,6 +307,7 @@ export const connect = Effect.fnUntraced(function* (
     options.reuseFrames
   )
   const data = (chunk: Uint8Array) => {
+    connection.recentBytes += chunk.length
     try {
       frames.push(chunk)
     } catch (error) {

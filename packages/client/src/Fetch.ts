@@ -10,6 +10,7 @@ import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
+import { ControlType, controlType } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type ReadRecord, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
@@ -37,7 +38,7 @@ export interface FetchedRecords {
   /** Whole batches, possibly followed by a partial batch. The first batch may start before the requested offset. */
   readonly records: Uint8Array | null
   /**
-   * The aborted transactions. Skip each producer's records from `firstOffset` to that producer's next transaction
+   * The aborted transactions. Skip each producer's records from `firstOffset` to that producer's next abort
    * marker.
    */
   readonly abortedTransactions: ReadonlyArray<{ readonly producerId: number; readonly firstOffset: number }> | null
@@ -59,7 +60,8 @@ export const noRecordsError = (topic: string, partition: number, offset: number)
   clientError(
     "timeout",
     `${topic}-${partition} returns no committed records at offset ${offset}. If the topic is tiered, its archive may ` +
-      'be slow or unavailable. Run "chronik-effect doctor".'
+      'be slow or unavailable. Run "chronik-effect doctor". If Kafka has compacted away the last records, write ' +
+      "another record to the partition, such as a tombstone."
   )
 
 /** Sends one Fetch request for one partition. */
@@ -150,10 +152,17 @@ class AbortedTransactions {
     const end = RecordBatch.endOffset(bytes, pos)
     while ((this.#upcoming.at(-1)?.firstOffset ?? end) < end) this.#producers.add(this.#upcoming.pop()!.producerId)
     const producerId = RecordBatch.producerId(bytes, pos)
-    if (!RecordBatch.isControl(bytes, pos)) return this.#producers.size > 0 && this.#producers.has(producerId)
-    this.#producers.delete(producerId)
+    const isAborting = this.#producers.size > 0 && this.#producers.has(producerId)
+    if (!RecordBatch.isControl(bytes, pos)) return isAborting && RecordBatch.isTransactional(bytes, pos)
+    if (isAborting && endsAbort(bytes, pos)) this.#producers.delete(producerId)
     return true
   }
+}
+
+/** Other brokers have more types of control records, and markers without a value. Compaction can empty a marker. */
+function endsAbort(bytes: Uint8Array, pos: number): boolean {
+  const reader = recordsOf(bytes, pos)
+  return "next" in reader && (!reader.next() || controlType(reader.key()) === ControlType.ABORT)
 }
 
 /** Returns a reader for the records of one batch, decompressing them if necessary. */

@@ -1,10 +1,12 @@
 /** Reads a partition of either cluster in the form in which it is imported, so that a batch and its copy are equal. */
 import { EARLIEST, listOffset } from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { recordsOf } from "@chronik-effect/client/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
+import { writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { partitionLeaderEpoch, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { placeholderFor, withoutProducer } from "@chronik-effect/server/client/restore/Importer.ts"
 import { countDownloaded, freeBuffer } from "@chronik-effect/server/io/HeapGarbage.ts"
 import * as Clock from "effect/Clock"
@@ -54,8 +56,19 @@ export interface Read
 
 const replace = (batch: Uint8Array): Uint8Array => {
   const placeholder = placeholderFor(batch)
-  setPartitionLeaderEpoch(placeholder, 0, partitionLeaderEpoch(batch, 0))
+  RecordBatch.setPartitionLeaderEpoch(placeholder, 0, RecordBatch.partitionLeaderEpoch(batch, 0))
   return placeholder
+}
+
+/** Changes the batch in place. Redpanda has stored batches without this field, which retention and searches by time need. */
+const withMaxTimestamp = (batch: Uint8Array): Uint8Array => {
+  if (RecordBatch.maxTimestamp(batch, 0) > 0 || RecordBatch.baseTimestamp(batch, 0) <= 0) return batch
+  let largest = RecordBatch.maxTimestamp(batch, 0)
+  for (const reader = recordsOf(batch, 0); "next" in reader && reader.next(); )
+    if (Number.isSafeInteger(reader.timestamp)) largest = Math.max(largest, reader.timestamp)
+  writeInt64(batch, RecordBatch.MAX_TIMESTAMP_AT, Math.max(largest, RecordBatch.NO_TIMESTAMP))
+  RecordBatch.updateCrc(batch, 0)
+  return batch
 }
 
 /** Frees the response, which empties its batches. Leaving that to the garbage collector costs a full collection every few megabytes. */
@@ -82,7 +95,7 @@ export const readLog = Effect.fnUntraced(function* (
     return start > offset ? { batches: [], bytes: 0, nextOffset: start, logStartOffset: start } : yield* result.failure
   }
   let bytes = 0
-  for (const batch of result.success.batches) bytes += withoutProducer(batch, true).length
+  for (const batch of result.success.batches) bytes += withMaxTimestamp(withoutProducer(batch, true)).length
   countDownloaded(result.success.receivedBytes)
   yield* throttle.pay(result.success.receivedBytes)
   return { ...result.success, bytes }

@@ -43,7 +43,8 @@ const builder = new BatchBuilder()
  */
 export const placeholderFor = (batch: Uint8Array): Uint8Array => {
   builder.reset()
-  const timestamp = RecordBatch.maxTimestamp(batch, 0)
+  const largest = RecordBatch.maxTimestamp(batch, 0)
+  const timestamp = Number.isSafeInteger(largest) ? largest : RecordBatch.NO_TIMESTAMP
   builder.appendAt(RecordBatch.lastOffsetDelta(batch, 0), { ...markerRecord(true, 0), timestamp })
   return builder.finish({ baseOffset: RecordBatch.baseOffset(batch, 0), control: true })
 }

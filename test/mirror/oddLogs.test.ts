@@ -1,0 +1,68 @@
+import { listOffset } from "@chronik-effect/client/Admin.ts"
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { ControlType } from "@chronik-effect/core/record/ControlRecord.ts"
+import { MAX_TIMESTAMP_AT, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
+import { afterAll, expect, it } from "vitest"
+import { cutOver } from "./Commands.ts"
+import { batch, type OddLog, oddSource, TIME } from "./OddSource.ts"
+import { run, startPair } from "./Pair.ts"
+
+const pair = await startPair()
+afterAll(pair.close)
+
+const COMPACTED = { "cleanup.policy": "compact" }
+const TX = { producerId: 7, producerEpoch: 0, transactional: true }
+const NANOSECONDS = 1_700_000_000_123_456_789n
+const aborted = [{ producerId: 7, firstOffset: 0 }]
+
+const control = (baseOffset: number, type: number = ControlType.ABORT) =>
+  buildBatch([{ key: Uint8Array.of(0, 0, 0, type) }], { ...TX, baseOffset, control: true })
+
+const stamped = (bytes: Uint8Array, maxTimestamp: bigint) => {
+  new DataView(bytes.buffer, bytes.byteOffset).setBigInt64(MAX_TIMESTAMP_AT, maxTimestamp)
+  updateCrc(bytes, 0)
+  return bytes
+}
+
+const copied = async (topic: string) =>
+  (await pair.target.topic(topic).records()).map(({ offset, value }) => `${offset}:${value}`).join(" ")
+
+it.each<[string, OddLog, string]>([
+  ["empty batches", { end: 9, batches: [batch(1, "a", { lastOffset: 3 }), fillerBatch(6, 9, 0)] }, "1:a"],
+  ["a gap beyond 32 bits", { end: 5e9 + 1, batches: [batch(0, "a"), batch(5e9, "b")] }, "0:a 5000000000:b"],
+  [
+    "an unknown control record in an aborted transaction",
+    { end: 4, aborted, batches: [control(0, 99), batch(1, "x", TX), control(2), batch(3, "a", TX)] },
+    "3:a"
+  ],
+  [
+    "a plain batch after a removed abort marker",
+    { end: 3, aborted, batches: [batch(2, "a", { ...TX, transactional: false })] },
+    "2:a"
+  ],
+  [
+    "an aborted timestamp in nanoseconds",
+    { end: 3, aborted, batches: [stamped(batch(0, "x", TX), NANOSECONDS), control(1), batch(2, "a")] },
+    "2:a"
+  ]
+])("moves a log with %s", async (name, log, expected) => {
+  const topic = name.replaceAll(" ", "-")
+  await cutOver(await oddSource(pair, topic, log, COMPACTED))
+  expect(await copied(topic)).toBe(expected)
+})
+
+it("finds records by time although the source's batch has no largest timestamp", async () => {
+  const mirror = await oddSource(pair, "unset", { end: 2, batches: [stamped(batch(0, "a"), -1n), batch(1, "b")] })
+  await cutOver(mirror)
+  expect(await run(listOffset(mirror.target, "unset", 0, TIME))).toBe(0)
+})
+
+it("does not skip a gap at the end, which a slow archive resembles, but says what to do", async () => {
+  const log = { end: 5, batches: [batch(0, "a")] }
+  const mirror = await oddSource(pair, "tail", log, COMPACTED)
+  await expect(cutOver(mirror)).rejects.toThrow(/tail-0 returns no committed records at offset 1.*write another record/)
+  log.batches.push(batch(log.end++, "b"))
+  await cutOver(mirror)
+  expect(await copied("tail")).toBe("0:a 5:b")
+})
