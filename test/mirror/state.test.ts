@@ -1,5 +1,7 @@
-import { Schema } from "effect"
+import { clientError } from "@chronik-effect/client/ClientError.ts"
+import { Effect, Schema } from "effect"
 import { expect, it } from "vitest"
+import { changeEntries, isCopy } from "../../packages/cli/src/mirror/Entries.ts"
 import { openState } from "../../packages/cli/src/mirror/State.ts"
 import { run, startPair } from "./Pair.ts"
 
@@ -16,4 +18,13 @@ it("shares values between commands, but not between sources", async () => {
   expect((await run(openState(target, "another"))).get("key9", Schema.String)).toBeUndefined()
   await run(other.set([["key9", large]]))
   expect(await pair.target.topic("_mirror").records()).toHaveLength(11)
+})
+
+it("still knows a copied quota after its change has failed", async () => {
+  await using pair = await startPair()
+  const old = { id: "quota", value: 1 }
+  const fail = () => Effect.fail(clientError("closed", "killed"))
+  const change = changeEntries(await pair.open(), new Map([[old.id, old]]), "set", [{ ...old, value: 2 }], fail)
+  await expect(run(change)).rejects.toThrow("killed")
+  expect(isCopy(await pair.open(), old)).toBe(true)
 })
