@@ -2,7 +2,7 @@ import { listOffset } from "@chronik-effect/client/Admin.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { ControlType } from "@chronik-effect/core/record/ControlRecord.ts"
-import { MAX_TIMESTAMP_AT, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
+import { BASE_TIMESTAMP_AT, MAX_TIMESTAMP_AT, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterAll, expect, it } from "vitest"
 import { cutOver } from "./Commands.ts"
 import { batch, type OddLog, oddSource, TIME } from "./OddSource.ts"
@@ -19,8 +19,8 @@ const aborted = [{ producerId: 7, firstOffset: 0 }]
 const control = (baseOffset: number, type: number = ControlType.ABORT) =>
   buildBatch([{ key: Uint8Array.of(0, 0, 0, type) }], { ...TX, baseOffset, control: true })
 
-const stamped = (bytes: Uint8Array, maxTimestamp: bigint) => {
-  new DataView(bytes.buffer, bytes.byteOffset).setBigInt64(MAX_TIMESTAMP_AT, maxTimestamp)
+const stamped = (bytes: Uint8Array, timestamp: bigint, at = MAX_TIMESTAMP_AT) => {
+  new DataView(bytes.buffer, bytes.byteOffset).setBigInt64(at, timestamp)
   updateCrc(bytes, 0)
   return bytes
 }
@@ -56,6 +56,11 @@ it("finds records by time although the source's batch has no largest timestamp",
   const mirror = await oddSource(pair, "unset", { end: 2, batches: [stamped(batch(0, "a"), -1n), batch(1, "b")] })
   await cutOver(mirror)
   expect(await run(listOffset(mirror.target, "unset", 0, TIME))).toBe(0)
+})
+
+it("rejects a timestamp in nanoseconds behind a log append time, which compaction could not rewrite", async () => {
+  const batches = [stamped(batch(0, "a", { logAppendTime: TIME }), NANOSECONDS, BASE_TIMESTAMP_AT)]
+  await expect(cutOver(await oddSource(pair, "nanos", { end: 1, batches }))).rejects.toThrow("a timestamp beyond 2^53")
 })
 
 it("does not skip a gap at the end, which a slow archive resembles, but says what to do", async () => {

@@ -18,6 +18,8 @@ export const BACKLOG_SOURCE = "backlog"
 export const IMPORT_BATCHES_MAX = 4_096
 /** Each 2^31 offsets of a gap take a batch and a file, and offsets must stay far from 2^53. */
 const END_OFFSET_MAX = 2 ** 48
+/** Compaction could not write such a timestamp again. */
+const INEXACT_TIMESTAMP = "has a timestamp beyond 2^53"
 
 /** Returns why the bytes are not consecutive batches that can be imported, or undefined. */
 export const importProblem = (bytes: Uint8Array, codecs: Decompression): string | undefined => {
@@ -46,7 +48,8 @@ const headerProblem = (bytes: Uint8Array, pos: number, expectedOffset: number): 
     return "has a producer id or is transactional"
   if (RecordBatch.isControl(bytes, pos) && readMarker(bytes, pos)?.committed !== true)
     return "is a control batch other than a commit marker"
-  if (!Number.isSafeInteger(RecordBatch.maxTimestamp(bytes, pos))) return "has a timestamp beyond 2^53"
+  if (![RecordBatch.baseTimestamp(bytes, pos), RecordBatch.maxTimestamp(bytes, pos)].every(Number.isSafeInteger))
+    return INEXACT_TIMESTAMP
   return RecordBatch.recordsCount(bytes, pos) < 0 ? "has a negative number of records" : undefined
 }
 
@@ -57,6 +60,7 @@ const recordsProblem = (bytes: Uint8Array, pos: number, codecs: Decompression): 
   for (let previous = -1; reader.next(); previous = reader.offsetDelta) {
     if (reader.offsetDelta <= previous || reader.offsetDelta > lastOffsetDelta)
       return `has a misplaced record with offset ${reader.offset}`
+    if (reader.timestamp > Number.MAX_SAFE_INTEGER) return INEXACT_TIMESTAMP
   }
   return reader.malformed ? `is malformed: ${reader.problem}` : undefined
 }
