@@ -48,13 +48,13 @@ export const planGroups = Effect.fnUntraced(function* (mirror: Mirror): Effect.f
   for (const { groupId, protocolType } of groups) {
     if (protocolType === "streams")
       differences.push(
-        `Group ${groupId} uses the streams protocol, which is not supported here. Its offsets are copied. ` +
-          "Start the application here with group.protocol=classic."
+        `Group ${groupId} uses the streams protocol, which is not supported here. Its offsets are copied, ` +
+          "but not its configs. Start the application here with group.protocol=classic."
       )
     if (protocolType === "share")
       differences.push(
-        `Share group ${groupId} gets its start offsets and configs only at the cutover. Records that it has ` +
-          "finished beyond a start offset are delivered again."
+        `Share group ${groupId} gets its start offsets and configs only at the cutover. Let it finish all records ` +
+          "before that. Otherwise, some finished records may be delivered again."
       )
   }
   return { counts: { groups: groups.length }, differences, problems: [] }
@@ -102,7 +102,8 @@ const activeMembers = Effect.fnUntraced(function* (
   return [
     `Group ${groupId} still consumes ${topic === undefined ? "unknown topics" : `topic ${topic}`} on the source` +
       `${names.length > 0 ? ` (${names.join(", ")})` : ""}. Stop its consumers. Static members and Kafka Streams ` +
-      "instances stay in the group until their session times out."
+      "instances stay in the group until their session times out. To avoid that wait, remove stopped members with " +
+      "Java's Admin.removeMembersFromConsumerGroup, or run classic consumers with session.timeout.ms=6000."
   ]
 })
 
