@@ -1,6 +1,7 @@
 /** The two clients of `mirror`, whose errors name their cluster and its flags. */
 import { ClientError, type ClientErrorKind } from "@chronik-effect/client/ClientError.ts"
 import { KafkaClient, type KafkaClientOptions, parseBootstrap } from "@chronik-effect/client/KafkaClient.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"
@@ -18,7 +19,8 @@ function named(name: string, error: ClientError): ClientError {
     name === TARGET
       ? message
       : message.replace("--command-config", "--from-command-config").replace("--advertised-addr", "advertised listener")
-  return new ClientError({ kind, code, retriable, message: name + text })
+  const cause = code === ErrorCode.KAFKA_STORAGE_ERROR ? ". Check whether a disk is full or has failed." : ""
+  return new ClientError({ kind, code, retriable, message: name + text + cause })
 }
 
 /** Adds `name` to `reached` when the cluster has responded. */
