@@ -88,6 +88,7 @@ export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
   `${SERVER}/io/BusyFiles.ts`,
   `${SERVER}/io/Crc.ts`,
   `${SERVER}/io/DirectoryLock.ts`,
+  `${SERVER}/io/HeapGarbage.ts`,
   `${SERVER}/io/Host.ts`,
   `${SERVER}/io/ShellWord.ts`,
   `${SERVER}/observe/MetricPage.ts`,

@@ -190,5 +190,7 @@ const review = Effect.fnUntraced(function* (
 })
 
 /** `user` is the mirror's user in the target, if it is known. */
-export const aclFollower = (mirror: Mirror, user?: string): Follower =>
-  reviewing(mirror, (topics) => review(mirror, user, topics))
+export const aclFollower = (mirror: Mirror, user?: string): Follower => ({
+  ...reviewing(mirror, (topics) => review(mirror, user, topics)),
+  protectsRecords: true
+})

@@ -163,8 +163,7 @@ export const follow = Effect.fnUntraced(function* (
     round(() => (following.active.length === 0 ? Effect.succeed([]) : sync(following.topics)))
   )
   yield* followTopics
-  // Records must not be readable before the ACLs that protect them have arrived.
-  yield* Effect.all(settings, { concurrency: "unbounded", discard: true })
+  yield* Effect.all(settings.filter((_, index) => followers[index]!.protectsRecords))
   const loops = [
     Effect.andThen(round(following.copy), () => pause(following.hasBacklog ? 0 : PAUSES.copy)),
     Effect.andThen(round(following.verify), pause(PAUSES.verify)),

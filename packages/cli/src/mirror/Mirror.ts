@@ -52,6 +52,8 @@ export interface PlanPart {
 
 /** Something besides topics and groups that follows the source: ACLs, quotas or schemas. */
 export interface Follower {
+  /** Whether its first `sync` must come before the first records. */
+  readonly protectsRecords?: boolean
   readonly plan: Effect.Effect<PlanPart, ClientError>
   /** Copies the changes once, and returns the problems that forbid a cutover. */
   readonly sync: (topics: Topics) => Effect.Effect<ReadonlyArray<string>, ClientError>
