@@ -220,3 +220,20 @@ describe("a compacted topic", () => {
     expect(await compareUpTo(203, 1)).toMatchObject({ unmatchedAt: 95 })
   })
 })
+
+it("copies a compacted topic that keeps its tombstones forever", async () => {
+  const configs = new Map([
+    ["cleanup.policy", "compact"],
+    ["delete.retention.ms", "9223372036854775807"]
+  ])
+  await run(createTopic(await pair.connect(pair.source), { name: "c", partitions: 1, configs }))
+  await pair.source.produce("c", [
+    { key: "k", value: "v" },
+    { key: "k", value: null }
+  ])
+  await pair.source.clock.advance("8 days")
+  await cutOver(await pair.open())
+  await pair.target.clock.advance("8 days")
+  await expectSame(pair, "c")
+  expect(await pair.target.topic("c").records()).toMatchObject([{ offset: 1, value: null }])
+})

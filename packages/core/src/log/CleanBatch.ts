@@ -138,10 +138,14 @@ function* cleanMarker(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<
   if (reader instanceof CompressionFault) return { _tag: "Broken", problem: reader.message }
   const allRecords = new RetainedRecords(reader)
   while (reader.next()) allRecords.add(true)
-  const deleteHorizonMillis = rules.nowMillis + rules.deleteRetentionMs
+  const deleteHorizonMillis = horizonOf(rules)
   const rewrittenBytes = yield* rewriteBatch(bytes, pos, allRecords, deleteHorizonMillis, rules.compressionLevel)
   return { _tag: "Rewritten", bytes: rewrittenBytes, deleteHorizonMillis }
 }
+
+/** The limit is over 100,000 years away. It keeps the horizon, and each record's distance from it, exact. */
+const horizonOf = ({ nowMillis, deleteRetentionMs }: CleanRules): number =>
+  Math.min(nowMillis + deleteRetentionMs, 2 ** 52)
 
 function* cleanRecords(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<CleanedBatch> {
   if (RecordBatch.recordsCount(bytes, pos) === 0) return cleanEmptyBatch(bytes, pos, rules)
@@ -159,7 +163,7 @@ function* cleanRecords(bytes: Uint8Array, pos: number, rules: CleanRules): Steps
   if (retained.whole && !needsHorizon) {
     return retained.tombstones === 0 ? KEPT : { _tag: "Kept", deleteHorizonMillis: horizon }
   }
-  const newHorizon = needsHorizon ? rules.nowMillis + rules.deleteRetentionMs : horizon
+  const newHorizon = needsHorizon ? horizonOf(rules) : horizon
   return {
     _tag: "Rewritten",
     bytes: yield* rewriteBatch(bytes, pos, retained, needsHorizon ? newHorizon : undefined, rules.compressionLevel),
