@@ -92,6 +92,11 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
     reason: "chronik-effect rejects the first, and starts at the end of the log for the second."
   },
   {
+    what: "An offset is committed for a classic group after its last member has left.",
+    reason:
+      "Kafka counts the offset's retention from when the group became empty. chronik-effect counts it from the commit."
+  },
+  {
     what: "The first OffsetCommit for a new group has only offsets that are rejected.",
     reason: "Kafka keeps an empty group until its next check for expired offsets. chronik-effect creates no group."
   },
