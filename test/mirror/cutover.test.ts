@@ -3,7 +3,7 @@ import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/GroupAdmin
 import { GroupMember } from "@chronik-effect/client/GroupMember.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { Clock, Duration, Effect, Fiber } from "effect"
+import { Clock, Duration, Effect, Fiber, Latch } from "effect"
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest"
 import { Copies, type OnFailure } from "../../packages/cli/src/mirror/Copies.ts"
 import { cutover } from "../../packages/cli/src/mirror/Cutover.ts"
@@ -136,9 +136,20 @@ it("follows a group, and opens nothing if that is ahead in the target", async ()
   await commit(source, 1)
   await using running = startMirror(await pair.open())
   await expect.poll(() => run(groupOffsets(target, t))).toMatchObject([{ offset: 1 }])
-  await running.stop()
   await commit(target, 2)
+  await running.until({ isCaughtUp: false, problems: [expect.stringContaining("ahead of the source")] })
   await expect(cutOver(await pair.open())).rejects.toThrow("ahead of the source")
+})
+
+it("has not caught up while the first import of schemas runs", async () => {
+  const imported = Latch.makeUnsafe()
+  await using running = startMirror(await pair.open(), midway(Effect.as(imported.await, [])))
+  const copied = () =>
+    running.reports.filter(({ unavailable, lag, unverified }) => unavailable + lag + unverified === 0)
+  await expect.poll(() => copied().length).toBeGreaterThan(5)
+  expect(copied().filter(({ isCaughtUp }) => isCaughtUp)).toEqual([])
+  imported.openUnsafe()
+  await running.caughtUp()
 })
 
 it("waits for the default, the learned or the given idle time", async () => {

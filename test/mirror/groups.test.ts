@@ -64,7 +64,8 @@ const setUp = async (name: string) => {
         )
       ),
     here: async () => (await run(groupOffsets(target, name))).map(({ offset }) => offset),
-    sync: async (ends = [100, 100]) => run(makeGroupSync(await open())(topics, (_, partition) => ends[partition])),
+    sync: async (ends = [100, 100]) =>
+      void pair.warnings.push(...(await run(makeGroupSync(await open())(topics, (_, partition) => ends[partition])))),
     move: async (end = 100) => {
       await run(swapImportSources(target, [[name, following, cutting]]))
       return run(moveGroups(await open(), topics, await read(), () => end))
@@ -242,7 +243,7 @@ test("a share group gets its start offsets and configs", async () => {
   expect(pair.warnings).toEqual(only(/jobs-0. They are delivered again/))
 })
 
-// It is the last test, because nobody can remove its ACLs.
+// It is the last test, because no user can remove its ACLs.
 test("missing permissions are reported, and the commit needs Alter on the cluster", async () => {
   const { source, target, commit, sync, read, here } = await setUp("denied")
   const deny = (client: KafkaClient, resourceType: number, resourceName: string) =>

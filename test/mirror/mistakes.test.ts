@@ -47,6 +47,7 @@ it("does not advise deleting the original if the addresses are swapped", async (
 
 it("gives no advice about flags after a cluster has responded", async () => {
   const flags = { from: [pair.source.bootstrap], "bootstrap-server": [pair.target.bootstrap], timeout: ["1"] }
+  // `withClusters` reads only the flags.
   const parsed = { flags: new Map(Object.entries(flags)) } as unknown as Parsed
   const attempt = () =>
     withClusters(

@@ -36,7 +36,8 @@ type Step = Effect.Effect<ReadonlyArray<string>, ClientError>
 
 class Following {
   readonly copies: Copies
-  readonly problems = new Map<Troubles, ReadonlyArray<string>>()
+  /** By loop. Undefined until its first round has ended. */
+  readonly problems = new Map<Troubles, ReadonlyArray<string> | undefined>()
   topics: Topics = { mirrored: [], moved: [], problems: [] }
   /** The topics that no cutover has taken. */
   active: ReadonlyArray<MirroredTopic> = []
@@ -120,10 +121,12 @@ class Following {
     const partitions = mirrored.reduce((total, topic) => total + topic.partitions, 0)
     const faults = new Map(all.flatMap(({ topic, fault }) => (fault === undefined ? [] : [[topic.name, fault]])))
     const unavailable = partitions - sum(({ bounds }) => (bounds === undefined ? 0 : 1))
-    const problems = [...new Set([...faults.values(), ...[...this.problems.values()].flat()])]
+    const rounds = [...this.problems.values()]
+    const problems = [...new Set([...faults.values(), ...rounds.flatMap((found) => found ?? [])])]
     const isVerified = this.#ticks() < this.#verifiedAt + CAUGHT_UP_TICKS * this.slowdown
     return {
-      isCaughtUp: isVerified && !this.hasBacklog && unavailable === 0 && problems.length === 0,
+      isCaughtUp:
+        isVerified && !this.hasBacklog && unavailable === 0 && problems.length === 0 && !rounds.includes(undefined),
       topics: mirrored.length,
       movedTopics: moved.length,
       partitions,
@@ -146,6 +149,7 @@ export const follow = Effect.fnUntraced(function* (
   const { copies } = following
   const round = (step: (troubles: Troubles) => Step): Effect.Effect<void> => {
     const troubles = new Troubles(now)
+    following.problems.set(troubles, undefined)
     return Effect.suspend(() => step(troubles)).pipe(
       Effect.catch((error) => Effect.succeed([error.message])),
       Effect.map((problems) => following.problems.set(troubles, [...problems, ...troubles.settle()]))
@@ -176,7 +180,7 @@ export const follow = Effect.fnUntraced(function* (
     every(PAUSES.settings, round(following.checkLeaders)),
     every(
       PAUSES.groups,
-      round(() => Effect.as(syncGroups(following.active, copies.copiedEnd), []))
+      round(() => syncGroups(following.active, copies.copiedEnd))
     ),
     ...settings.map((sync) => every(PAUSES.settings, sync)),
     Effect.map(Effect.sleep(tickMs), () => report(following.progress()))

@@ -60,13 +60,16 @@ export const planGroups = Effect.fnUntraced(function* (mirror: Mirror): Effect.f
   return { counts: { groups: groups.length }, differences, problems: [] }
 })
 
-/** Leaves out share groups, because the broker cannot fence a change of their offsets. */
+/** A sync returns its problems. It leaves out share groups, because the broker cannot fence a change of their offsets. */
 export const makeGroupSync = (
   mirror: Mirror
-): ((topics: ReadonlyArray<MirroredTopic>, copiedEnd: CopiedEnd) => Effect.Effect<void, ClientError>) => {
+): ((
+  topics: ReadonlyArray<MirroredTopic>,
+  copiedEnd: CopiedEnd
+) => Effect.Effect<ReadonlyArray<string>, ClientError>) => {
   let renewAtMs = 0
   return Effect.fnUntraced(function* (topics, copiedEnd) {
-    if (topics.length === 0) return
+    if (topics.length === 0) return []
     const nowMs = yield* Clock.currentTimeMillis
     const listed = (yield* mirror.source.atEach(listAt)).flat()
     const groups = yield* withOffsets(
@@ -74,8 +77,9 @@ export const makeGroupSync = (
       listed.filter((one) => mirror.wantsGroup(one.groupId) && !isShare(one))
     )
     const round: Round = { mirror, phase: "mirror", topics: byName(topics), copiedEnd, renews: nowMs >= renewAtMs }
-    for (const problem of (yield* copyOffsets(round, groups)).problems) mirror.warn(problem)
+    const { problems } = yield* copyOffsets(round, groups)
     if (round.renews) renewAtMs = nowMs + RENEW_MS
+    return problems
   })
 }
 
