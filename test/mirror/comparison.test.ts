@@ -2,7 +2,7 @@
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import { expect, it } from "vitest"
-import { Comparison } from "../../packages/cli/src/mirror/Comparison.ts"
+import { Comparison } from "../../packages/cli/src/mirror/records/Comparison.ts"
 
 const batch = (offset: number, value: string | null, timestamp = 1) => {
   const bytes = buildBatch([{ timestamp, key: Buffer.from("k"), value: value === null ? null : Buffer.from(value) }])

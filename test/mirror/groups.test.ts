@@ -26,7 +26,7 @@ import {
   moveGroups,
   planGroups,
   readGroups
-} from "../../packages/cli/src/mirror/Groups.ts"
+} from "../../packages/cli/src/mirror/groups/Groups.ts"
 import type { MirroredTopic } from "../../packages/cli/src/mirror/Mirror.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
 

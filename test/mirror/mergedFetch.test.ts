@@ -5,7 +5,7 @@ import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { fetchMerged } from "../../packages/cli/src/mirror/MergedFetch.ts"
+import { fetchMerged } from "../../packages/cli/src/mirror/records/MergedFetch.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { until } from "../support/Until.ts"
 

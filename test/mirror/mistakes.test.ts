@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from "vitest"
 import type { Parsed } from "../../packages/cli/src/args/Command.ts"
 import { withClusters } from "../../packages/cli/src/commands/MirrorClients.ts"
 import { cutoverKey } from "../../packages/cli/src/mirror/State.ts"
-import { planTopics, syncTopics } from "../../packages/cli/src/mirror/Topics.ts"
+import { planTopics, syncTopics } from "../../packages/cli/src/mirror/topics/Topics.ts"
 import { cutOver, write } from "./Commands.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
 

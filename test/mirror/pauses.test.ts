@@ -1,8 +1,8 @@
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { expect, it } from "vitest"
-import { type Activity, idleMsLeft, withTotal } from "../../packages/cli/src/mirror/Activity.ts"
-import { Throttle } from "../../packages/cli/src/mirror/LogReader.ts"
+import { type Activity, idleMsLeft, withTotal } from "../../packages/cli/src/mirror/records/Activity.ts"
+import { Throttle } from "../../packages/cli/src/mirror/records/LogReader.ts"
 
 it("throttles concurrent reads together", () =>
   Effect.gen(function* () {

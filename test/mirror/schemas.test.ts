@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest"
 import type { Mirror } from "../../packages/cli/src/mirror/Mirror.ts"
-import { schemaFollower } from "../../packages/cli/src/mirror/Schemas.ts"
+import { schemaFollower } from "../../packages/cli/src/mirror/settings/Schemas.ts"
 import { avro, MemoryRegistry } from "../../packages/schemas/test/registry/MemoryRegistry.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
 

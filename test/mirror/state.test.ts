@@ -1,8 +1,8 @@
 import { clientError } from "@chronik-effect/client/ClientError.ts"
 import { Effect, Schema } from "effect"
 import { expect, it } from "vitest"
-import { changeEntries, isCopy } from "../../packages/cli/src/mirror/Entries.ts"
 import { openState } from "../../packages/cli/src/mirror/State.ts"
+import { changeEntries, isCopy } from "../../packages/cli/src/mirror/settings/Entries.ts"
 import { run, startPair } from "./Pair.ts"
 
 it("shares values between commands, but not between sources", async () => {

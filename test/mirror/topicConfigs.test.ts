@@ -1,7 +1,7 @@
 import { LONG_MAX } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { expect, it } from "vitest"
-import { configChanges, translateConfigs } from "../../packages/cli/src/mirror/TopicConfigs.ts"
+import { configChanges, translateConfigs } from "../../packages/cli/src/mirror/topics/TopicConfigs.ts"
 
 const DEFAULTS = Object.fromEntries([...TOPIC_CONFIGS].map(([name, definition]) => [name, definition.default!]))
 const RULES = { defaults: new Map(Object.entries(DEFAULTS)), canTier: false, canValidate: false }

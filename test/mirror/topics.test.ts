@@ -9,8 +9,8 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import type { Mirror } from "../../packages/cli/src/mirror/Mirror.ts"
 import { cutoverKey } from "../../packages/cli/src/mirror/State.ts"
-import { preparing } from "../../packages/cli/src/mirror/TopicSurvey.ts"
-import { makeTopicSync, planTopics, syncTopics } from "../../packages/cli/src/mirror/Topics.ts"
+import { preparing } from "../../packages/cli/src/mirror/topics/TopicSurvey.ts"
+import { makeTopicSync, planTopics, syncTopics } from "../../packages/cli/src/mirror/topics/Topics.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
 
 let pair: Pair

@@ -12,7 +12,7 @@ import type { BrokerAddress, KafkaClient } from "@chronik-effect/client/KafkaCli
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
-import { readBounds } from "../../../packages/cli/src/mirror/Bounds.ts"
+import { readBounds } from "../../../packages/cli/src/mirror/records/Bounds.ts"
 import { killAll } from "../../kafka/Children.ts"
 import { type Candidate, startOurs } from "../Candidates.ts"
 import { cpuMs, peakResidentMb } from "../Host.ts"

@@ -1,9 +1,9 @@
 /** Collects the plan of `mirror` from its parts, and renders it. */
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import * as Effect from "effect/Effect"
-import { planGroups } from "../mirror/Groups.ts"
+import { planGroups } from "../mirror/groups/Groups.ts"
 import type { Follower, Mirror, PlanPart } from "../mirror/Mirror.ts"
-import { planTopics, type TopicRow } from "../mirror/Topics.ts"
+import { planTopics, type TopicRow } from "../mirror/topics/Topics.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { sizeText } from "../render/units.ts"

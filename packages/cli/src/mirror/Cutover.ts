@@ -6,15 +6,15 @@ import { swapImportSources } from "@chronik-effect/server/client/restore/ImportS
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
-import { idleMsLeft } from "./Activity.ts"
-import { type Bounds, type ByPartition, readBounds } from "./Bounds.ts"
-import { Copies, type OnFailure } from "./Copies.ts"
-import { groupChanges, moveGroups, readGroups } from "./Groups.ts"
-import { lateWrites } from "./LateWrites.ts"
+import { groupChanges, moveGroups, readGroups } from "./groups/Groups.ts"
 import type { CutoverReport, Follower, Mirror, MirroredTopic, Topics } from "./Mirror.ts"
-import { requireCurrentLeaders } from "./StaleBrokers.ts"
+import { idleMsLeft } from "./records/Activity.ts"
+import { type Bounds, type ByPartition, readBounds } from "./records/Bounds.ts"
+import { Copies, type OnFailure } from "./records/Copies.ts"
+import { lateWrites } from "./records/LateWrites.ts"
 import { cutoverKey, originKey, saveMoved } from "./State.ts"
-import { syncTopics } from "./Topics.ts"
+import { requireCurrentLeaders } from "./topics/StaleBrokers.ts"
+import { syncTopics } from "./topics/Topics.ts"
 
 export interface CutoverOptions {
   readonly followers: ReadonlyArray<Follower>

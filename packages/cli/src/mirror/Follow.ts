@@ -4,15 +4,15 @@ import { type ClientError, clientError } from "@chronik-effect/client/ClientErro
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import { pollBounds } from "./Bounds.ts"
-import { Copies } from "./Copies.ts"
-import type { PartitionCopy } from "./Copy.ts"
-import { makeGroupSync } from "./Groups.ts"
-import { lateWrites } from "./LateWrites.ts"
+import { makeGroupSync } from "./groups/Groups.ts"
 import type { Follower, Mirror, MirroredTopic, Progress, Topics } from "./Mirror.ts"
-import { requireCurrentLeaders } from "./StaleBrokers.ts"
-import { makeTopicSync } from "./Topics.ts"
+import { pollBounds } from "./records/Bounds.ts"
+import { Copies } from "./records/Copies.ts"
+import type { PartitionCopy } from "./records/Copy.ts"
+import { lateWrites } from "./records/LateWrites.ts"
 import { Troubles } from "./Troubles.ts"
+import { requireCurrentLeaders } from "./topics/StaleBrokers.ts"
+import { makeTopicSync } from "./topics/Topics.ts"
 
 export interface FollowOptions {
   readonly followers: ReadonlyArray<Follower>

@@ -2,8 +2,8 @@
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
-import type { OnFailure } from "./Copies.ts"
-import type { PartitionCopy } from "./Copy.ts"
+import type { OnFailure } from "./records/Copies.ts"
+import type { PartitionCopy } from "./records/Copy.ts"
 
 const RETRY_TICKS = 10
 /** A failover or a cutover ends sooner, and is not worth a report. */

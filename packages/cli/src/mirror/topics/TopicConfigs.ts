@@ -14,8 +14,8 @@ import {
   TOPIC_CONFIGS,
   VALIDATION_CONFIGS
 } from "@chronik-effect/core/config/TopicConfig.ts"
-import { hasPolicy } from "../backup/Manifest.ts"
-import type { Configs } from "../backup/RestoreConfigs.ts"
+import { hasPolicy } from "../../backup/Manifest.ts"
+import type { Configs } from "../../backup/RestoreConfigs.ts"
 
 export interface TopicConfigs {
   /** The effective values. */

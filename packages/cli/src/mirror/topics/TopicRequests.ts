@@ -13,7 +13,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
-import type { Configs } from "../backup/RestoreConfigs.ts"
+import type { Configs } from "../../backup/RestoreConfigs.ts"
 import type { ConfigChanges, TopicConfigs } from "./TopicConfigs.ts"
 
 export type Failures = ReadonlyArray<readonly [topic: string, message: string]>

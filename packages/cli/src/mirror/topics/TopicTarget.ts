@@ -13,9 +13,9 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { requestImport } from "@chronik-effect/server/client/restore/Importer.ts"
 import * as Effect from "effect/Effect"
-import type { Configs } from "../backup/RestoreConfigs.ts"
-import { destinationOf, tierObstacle } from "../backup/RestorePlan.ts"
-import { STATE_TOPIC } from "./State.ts"
+import type { Configs } from "../../backup/RestoreConfigs.ts"
+import { destinationOf, tierObstacle } from "../../backup/RestorePlan.ts"
+import { STATE_TOPIC } from "../State.ts"
 import type { TargetRules } from "./TopicConfigs.ts"
 
 export interface Target extends TargetRules {

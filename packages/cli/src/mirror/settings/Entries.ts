@@ -8,7 +8,7 @@ import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import type { Follower, Mirror, PlanPart, Topics } from "./Mirror.ts"
+import type { Follower, Mirror, PlanPart, Topics } from "../Mirror.ts"
 
 export interface Entry {
   /** The key in the state. */

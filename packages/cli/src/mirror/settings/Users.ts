@@ -6,8 +6,8 @@ import { listUsers } from "@chronik-effect/client/UserAdmin.ts"
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
+import type { Mirror } from "../Mirror.ts"
 import { naming, orRefusal } from "./Entries.ts"
-import type { Mirror } from "./Mirror.ts"
 
 type Lines = Effect.fn.Return<ReadonlyArray<string>, ClientError>
 

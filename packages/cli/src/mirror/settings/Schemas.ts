@@ -20,8 +20,8 @@ import type { Call, RegistryError } from "@chronik-effect/server/client/schemas/
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import type { Follower, Mirror } from "../Mirror.ts"
 import { type Review, reviewing } from "./Entries.ts"
-import type { Follower, Mirror } from "./Mirror.ts"
 
 /** No route lists configs, so the subjects take turns. A cutover reads all. */
 const CONFIGS_PER_POLL = 20

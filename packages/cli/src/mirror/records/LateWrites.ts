@@ -3,9 +3,9 @@
 import { ClientError } from "@chronik-effect/client/ClientError.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import type { Mirror, Topics } from "../Mirror.ts"
+import { cutoverEnds, originKey } from "../State.ts"
 import type { pollBounds } from "./Bounds.ts"
-import type { Mirror, Topics } from "./Mirror.ts"
-import { cutoverEnds, originKey } from "./State.ts"
 
 /** Returns one problem for each such topic. */
 export const lateWrites = (

@@ -19,10 +19,10 @@ import {
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import type { Follower, Mirror, Topics } from "../Mirror.ts"
+import { movedId, STATE_TOPIC } from "../State.ts"
 import { changeEntries, type Entry, isCopy, naming, orRefusal, type Review, readEntries, reviewing } from "./Entries.ts"
 import { lostPermissions } from "./Lockout.ts"
-import type { Follower, Mirror, Topics } from "./Mirror.ts"
-import { movedId, STATE_TOPIC } from "./State.ts"
 
 type Acls = ReadonlyArray<Acl & Entry>
 

@@ -11,7 +11,7 @@ import { placeholderFor, withoutProducer } from "@chronik-effect/server/client/r
 import { countDownloaded, freeBuffer } from "@chronik-effect/server/io/HeapGarbage.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import { type FetchedBatches, fetchBatches } from "../backup/FetchBatches.ts"
+import { type FetchedBatches, fetchBatches } from "../../backup/FetchBatches.ts"
 import { fetchMerged } from "./MergedFetch.ts"
 
 export const FETCH_BYTES = 1024 * 1024

@@ -13,8 +13,8 @@ import {
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
+import type { Follower, Mirror } from "../Mirror.ts"
 import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "./Entries.ts"
-import type { Follower, Mirror } from "./Mirror.ts"
 
 interface Limit extends Entry {
   readonly entity: QuotaEntity

@@ -12,8 +12,8 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import type { Mirror, MirroredTopic } from "../Mirror.ts"
 import { atGroup, type Group, isRefusal, isShare, listAt, PIPELINED, withOffsets } from "./GroupList.ts"
-import type { Mirror, MirroredTopic } from "./Mirror.ts"
 
 export type CopiedEnd = (topic: string, partition: number) => number | undefined
 

@@ -8,12 +8,12 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import * as Semaphore from "effect/Semaphore"
+import type { Mirror, MirroredTopic } from "../Mirror.ts"
+import { Offsets } from "../State.ts"
 import { Activity, withTotal } from "./Activity.ts"
 import { type Bounds, type ByPartition, pollBounds } from "./Bounds.ts"
 import { PartitionCopy } from "./Copy.ts"
 import { FETCH_BYTES, SHORT_READ, Throttle } from "./LogReader.ts"
-import type { Mirror, MirroredTopic } from "./Mirror.ts"
-import { Offsets } from "./State.ts"
 
 /** A partition takes one slot for each started `SLOT_BYTES` that a fetch is expected to return. */
 const SLOTS = 64

@@ -5,9 +5,9 @@ import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"
-import { ownConfigs, SET_ON_GROUP } from "../backup/ShareGroupConfigs.ts"
+import { ownConfigs, SET_ON_GROUP } from "../../backup/ShareGroupConfigs.ts"
+import type { Mirror } from "../Mirror.ts"
 import { type Group, isRefusal, isShare, PIPELINED } from "./GroupList.ts"
-import type { Mirror } from "./Mirror.ts"
 
 /** A failure is a problem only for a share group, whose configs decide which records it gets. */
 export const copyGroupConfigs = Effect.fnUntraced(function* (

@@ -9,13 +9,13 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { baseOffset, endOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type ImportTarget, importBatches, importedEnd } from "@chronik-effect/server/client/restore/Importer.ts"
 import * as Effect from "effect/Effect"
-import { hasPolicy } from "../backup/Manifest.ts"
+import { hasPolicy } from "../../backup/Manifest.ts"
+import type { Mirror, MirroredTopic } from "../Mirror.ts"
+import { requireCurrentLeaders } from "../topics/StaleBrokers.ts"
+import { readConfigs } from "../topics/TopicRequests.ts"
 import type { Bounds } from "./Bounds.ts"
 import { agrees, compare, type Verdict } from "./Compare.ts"
 import { type Log, type Read, readLog, release, Throttle } from "./LogReader.ts"
-import type { Mirror, MirroredTopic } from "./Mirror.ts"
-import { requireCurrentLeaders } from "./StaleBrokers.ts"
-import { readConfigs } from "./TopicRequests.ts"
 
 /** The offsets at the end of a copy that show whether the source still continues it. */
 const TAIL_OFFSETS = 8

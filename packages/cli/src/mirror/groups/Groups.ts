@@ -3,10 +3,10 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { groupOffsetsAt, lookUpGroup, PENDING_OFFSET } from "@chronik-effect/client/GroupAdmin.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import type { Mirror, MirroredTopic, PlanPart } from "../Mirror.ts"
 import { copyGroupConfigs } from "./GroupConfigs.ts"
 import { atGroup, type Group, isRefusal, isShare, listAt, listCompletely, PIPELINED, withOffsets } from "./GroupList.ts"
 import { type CopiedEnd, cannotCopy, copyOffsets, placeOf, type Round } from "./GroupOffsets.ts"
-import type { Mirror, MirroredTopic, PlanPart } from "./Mirror.ts"
 
 export interface SourceGroups {
   /** They have only their offsets of the selected topics. */
