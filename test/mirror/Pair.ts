@@ -14,6 +14,7 @@ export const startPair = async (options: { source?: BrokerOptions; target?: Brok
   const scope = Scope.makeUnsafe()
   const connect = ({ bootstrap }: { bootstrap: string }) => run(Scope.provide(makeKafkaClient({ bootstrap }), scope))
   const warnings: Array<string> = []
+  const warn = (message: string) => void warnings.push(message)
   const close = async () => {
     await run(Scope.close(scope, Exit.void))
     await Promise.all([source.close(), target.close()])
@@ -34,10 +35,10 @@ export const startPair = async (options: { source?: BrokerOptions; target?: Brok
         source: from,
         target: to,
         clusterId,
-        state: await run(openState(to, clusterId)),
+        state: await run(openState(to, clusterId, warn)),
         wantsTopic: () => true,
         wantsGroup: () => true,
-        warn: (message) => void warnings.push(message),
+        warn,
         ...changes
       }
     }

@@ -48,7 +48,7 @@ const open = async (changes: Partial<Mirror> = {}) =>
   pair.open({
     source,
     target,
-    state: await run(openState(target, `${testNumber}`)),
+    state: await run(openState(target, `${testNumber}`, expect.fail)),
     wantsTopic: (name) => name !== "skipped",
     ...changes
   })

@@ -1,6 +1,6 @@
 /** The comparison of a compacted partition with its copy. */
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
+import { endOffset, setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import { expect, it } from "vitest"
 import { Comparison } from "../../packages/cli/src/mirror/records/Comparison.ts"
 
@@ -18,7 +18,7 @@ it.for<[string, Uint8Array | undefined, Uint8Array, Partial<Comparison>]>([
   ["a gap at the end is noted", batch(0, "a"), batch(0, "a"), { gapEnd: 2 }]
 ])("%s", ([, original, copy, expected]) => {
   const comparison = new Comparison(0, { remainder: 0, divisor: 1 })
-  comparison.add(original, copy)
+  comparison.add(original, copy, 0, endOffset(copy, 0))
   comparison.close(2)
   expect(comparison).toMatchObject(expected)
 })

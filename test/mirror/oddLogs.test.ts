@@ -4,7 +4,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { ControlType } from "@chronik-effect/core/record/ControlRecord.ts"
 import { BASE_TIMESTAMP_AT, MAX_TIMESTAMP_AT, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterAll, expect, it } from "vitest"
-import { cutOver } from "./Commands.ts"
+import { cutOver, startMirror } from "./Commands.ts"
 import { batch, type OddLog, oddSource, TIME } from "./OddSource.ts"
 import { run, startPair } from "./Pair.ts"
 
@@ -71,3 +71,32 @@ it("does not skip a gap at the end, which a slow archive resembles, but says wha
   await cutOver(mirror)
   expect(await copied("tail")).toBe("0:a 5:b")
 })
+
+it.each<[string, Record<string, string>, string, RegExp | undefined]>([
+  ["regrouped", {}, "k", undefined],
+  ["regrouped-compacted", COMPACTED, "k", undefined],
+  ["regrouped-changed", {}, "X", /differs from its copy at offset 10/],
+  ["regrouped-compacted-changed", COMPACTED, "X", /differs from its copy at offset 10/],
+  ["regrouped-missing", {}, " ", /differs from its copy at offset 10/],
+  ["regrouped-compacted-missing", COMPACTED, " ", /record at offset 10 on only one side/]
+])(
+  "compares the records of a source that makes a new batch for each fetch: %s",
+  async (topic, configs, tenth, reason) => {
+    let [letters, size] = ["abcdefghijklm", 3]
+    const batches = (offset: number) => {
+      const base = letters[offset] === " " ? offset + 1 : offset
+      return [batch(base, letters.slice(base, base + size).split(" ")[0]!)]
+    }
+    const log = { end: letters.length, batches }
+    const mirror = await oddSource(pair, topic, log, configs)
+    await using running = startMirror(mirror)
+    await running.caughtUp()
+    await running.stop()
+    letters = `abcdefghij${tenth}lmnopqrstuvw`
+    log.end = letters.length
+    size = 7
+    if (reason) return expect(cutOver(mirror)).rejects.toThrow(reason)
+    await cutOver(mirror)
+    expect(await copied(topic)).toBe(Array.from(letters, (letter, offset) => `${offset}:${letter}`).join(" "))
+  }
+)

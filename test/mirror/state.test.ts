@@ -7,7 +7,7 @@ import { run, startPair } from "./Pair.ts"
 
 it("shares values between commands, but not between sources", async () => {
   await using pair = await startPair()
-  const [{ state, target }, other] = [await pair.open(), (await pair.open()).state]
+  const [{ state, target, warn }, other] = [await pair.open(), (await pair.open()).state]
   expect((await run(target.metadata(null))).topics).toEqual([])
   const large = "x".repeat(300_000)
   await run(state.set(Array.from({ length: 10 }, (_, index) => [`key${index}`, large])))
@@ -15,9 +15,11 @@ it("shares values between commands, but not between sources", async () => {
   await run(other.refresh)
   expect(other.get("key0", Schema.String)).toBeUndefined()
   expect(other.get("key9", Schema.String)).toBe(large)
-  expect((await run(openState(target, "another"))).get("key9", Schema.String)).toBeUndefined()
+  expect((await run(openState(target, "another", warn))).get("key9", Schema.String)).toBeUndefined()
   await run(other.set([["key9", large]]))
   expect(await pair.target.topic("_mirror").records()).toHaveLength(11)
+  expect(other.get("key9", Schema.Number)).toBeUndefined()
+  expect(pair.warnings).toEqual([expect.stringContaining("key9 in topic _mirror is invalid")])
 })
 
 it("still knows a copied quota after its change has failed", async () => {

@@ -59,7 +59,7 @@ const open = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClie
   const { clusterId } = from
   if (!clusterId)
     return yield* Effect.fail(new CliFailure("The source reports no cluster id, so it cannot be mirrored."))
-  const state = yield* openState(target, clusterId)
+  const state = yield* openState(target, clusterId, warn)
   return {
     clusters: { source, target, clusterId, state, warn },
     saved: state.get(SELECTION_KEY, Selection),

@@ -26,25 +26,33 @@ const CONFIGS = new Map([
   ["max.message.bytes", "2097152"]
 ])
 
+type Warn = (message: string) => void
+
 export class MirrorState {
   readonly #target: KafkaClient
   readonly #prefix: string
+  readonly #warn: Warn
   readonly #values = new Map<string, string>()
   /** Without it, a slow read could undo a write. */
   readonly #turn = Semaphore.makeUnsafe(1)
   #topicId: string | undefined
   #offset = 0
 
-  constructor(target: KafkaClient, clusterId: string) {
+  constructor(target: KafkaClient, clusterId: string, warn: Warn) {
+    this.#warn = warn
     this.#target = target
     this.#prefix = `${FORMAT}/${encodeURIComponent(clusterId)}/`
   }
 
-  /** A value that does not match the schema counts as missing. */
   get<A>(key: string, schema: Schema.Codec<A, unknown>): A | undefined {
     const text = this.#values.get(key)
     if (text === undefined) return undefined
-    return Option.getOrUndefined(Option.flatMap(parseJson(text), Schema.decodeUnknownOption(schema)))
+    const value = Option.getOrUndefined(Option.flatMap(parseJson(text), Schema.decodeUnknownOption(schema)))
+    if (value === undefined)
+      this.#warn(
+        `The value of ${key} in topic ${STATE_TOPIC} is invalid, and counts as missing. Let no other client write there.`
+      )
+    return value
   }
 
   /** Reads what other commands have written. */
@@ -124,8 +132,12 @@ const createStateTopic = (target: KafkaClient): Effect.Effect<string, ClientErro
     Effect.map(({ topicId }) => topicId)
   )
 
-export const openState = (target: KafkaClient, clusterId: string): Effect.Effect<MirrorState, ClientError> => {
-  const state = new MirrorState(target, clusterId)
+export const openState = (
+  target: KafkaClient,
+  clusterId: string,
+  warn: Warn
+): Effect.Effect<MirrorState, ClientError> => {
+  const state = new MirrorState(target, clusterId, warn)
   return Effect.as(state.refresh, state)
 }
 

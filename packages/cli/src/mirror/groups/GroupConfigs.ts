@@ -1,4 +1,5 @@
 /** Copies the configs that are set on the source's groups. A value that is set here stays. */
+
 import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
 import { alterConfigs, RESOURCE_TYPES } from "@chronik-effect/client/ConfigAdmin.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
@@ -7,7 +8,8 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import * as Effect from "effect/Effect"
 import { ownConfigs, SET_ON_GROUP } from "../../backup/ShareGroupConfigs.ts"
 import type { Mirror } from "../Mirror.ts"
-import { type Group, isRefusal, isShare, PIPELINED } from "./GroupList.ts"
+import { isRefusal } from "../Refusal.ts"
+import { type Group, isShare, PIPELINED } from "./GroupList.ts"
 
 /** A failure is a problem only for a share group, whose configs decide which records it gets. */
 export const copyGroupConfigs = Effect.fnUntraced(function* (

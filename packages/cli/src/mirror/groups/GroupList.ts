@@ -1,4 +1,5 @@
 /** Lists a cluster's groups with their offsets, and checks that the source's list is complete. */
+
 import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/Connection.ts"
 import { type CommittedOffset, type GroupListing, groupOffsetsAt } from "@chronik-effect/client/GroupAdmin.ts"
@@ -10,6 +11,7 @@ import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGro
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
+import { isRefusal } from "../Refusal.ts"
 
 export interface ListedGroup extends GroupListing {
   /** The broker that listed the group, which is normally its coordinator. */
@@ -27,10 +29,6 @@ export const PIPELINED = { concurrency: 64 } as const
 const DEFAULT_OFFSETS_PARTITIONS = 50
 
 export const isShare = ({ protocolType }: GroupListing): boolean => protocolType === "share"
-
-/** Whether a broker has refused a request for good, as opposed to being unavailable. */
-export const isRefusal = ({ kind, retriable }: ClientError): boolean =>
-  !retriable && (kind === "broker" || kind === "unsupported")
 
 export const listAt = (connection: Connection): Effect.Effect<ReadonlyArray<ListedGroup>, ClientError> =>
   Effect.flatMap(connection.request(ListGroupsApi, {}), ({ errorCode, groups }) =>

@@ -2,6 +2,7 @@
  * Writes the source's group offsets here. An offset is lowered or deleted only if the mirror wrote it. To know that
  * after a crash, the state gets the old and the new offset before each commit.
  */
+
 import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/Connection.ts"
 import { BY_NAME_MAX, type CommittedOffset, type TopicPartition } from "@chronik-effect/client/GroupAdmin.ts"
@@ -13,7 +14,8 @@ import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_Offse
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Mirror, MirroredTopic } from "../Mirror.ts"
-import { atGroup, type Group, isRefusal, isShare, listAt, PIPELINED, withOffsets } from "./GroupList.ts"
+import { isRefusal } from "../Refusal.ts"
+import { atGroup, type Group, isShare, listAt, PIPELINED, withOffsets } from "./GroupList.ts"
 
 export type CopiedEnd = (topic: string, partition: number) => number | undefined
 

@@ -1,11 +1,13 @@
 /** Makes the groups follow the source, and checks at a cutover that their consumers have stopped there. */
+
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { groupOffsetsAt, lookUpGroup, PENDING_OFFSET } from "@chronik-effect/client/GroupAdmin.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type { Mirror, MirroredTopic, PlanPart } from "../Mirror.ts"
+import { ifOffered } from "../Refusal.ts"
 import { copyGroupConfigs } from "./GroupConfigs.ts"
-import { atGroup, type Group, isRefusal, isShare, listAt, listCompletely, PIPELINED, withOffsets } from "./GroupList.ts"
+import { atGroup, type Group, isShare, listAt, listCompletely, PIPELINED, withOffsets } from "./GroupList.ts"
 import { type CopiedEnd, cannotCopy, copyOffsets, placeOf, type Round } from "./GroupOffsets.ts"
 
 export interface SourceGroups {
@@ -89,7 +91,7 @@ const activeMembers = Effect.fnUntraced(function* (
   topics: Round["topics"]
 ): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
   if (groupState === "Empty" || groupState === "Dead") return []
-  const group = yield* Effect.catchIf(lookUpGroup(source, groupId), isRefusal, () => Effect.undefined)
+  const group = yield* ifOffered(lookUpGroup(source, groupId))
   if (group?.members.length === 0) return []
   const { members = [], subscribed = [] } = group ?? {}
   const used = [...subscribed, ...members.flatMap(({ assignment }) => assignment.map(({ topic }) => topic))]

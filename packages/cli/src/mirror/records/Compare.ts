@@ -80,10 +80,11 @@ const pass = Effect.fnUntraced(function* (
     }
     const [left, right] = [source.batches.at(-1), target.batches.at(-1)]
     if (left === undefined && right === undefined) break
-    const original = isBefore(right, left) ? undefined : source.batches.pop()
-    const copy = isBefore(left, right) ? undefined : target.batches.pop()
-    const offset = endOffset(original ?? copy!, 0)
-    if (offset > start()) comparison.add(original, copy)
+    const [original, copy] = [isBefore(right, left) ? undefined : left, isBefore(left, right) ? undefined : right]
+    const offset = Math.min(end, endOffset(original ?? copy!, 0), endOffset(copy ?? original!, 0))
+    if (offset > start()) comparison.add(original, copy, start(), offset)
+    if (original && (offset === end || offset === endOffset(original, 0))) source.batches.pop()
+    if (copy && (offset === end || offset === endOffset(copy, 0))) target.batches.pop()
     if (!isCompacted && comparison.differsAt === undefined) range.onAgreed?.(offset)
   }
   comparison.close(end)

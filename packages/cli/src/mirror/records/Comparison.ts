@@ -1,9 +1,9 @@
-/** Decides whether the batches of a partition and of its copy agree, although each side compacts on its own. */
+/** Decides whether the batches of a partition and of its copy agree, although each side compacts and may group its records on its own. */
 import { recordsOf } from "@chronik-effect/client/Fetch.ts"
 import { equalBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { xxHash32 } from "@chronik-effect/core/base/XxHash32.ts"
-import { baseOffset, crc, endOffset, isControl, recordsCount } from "@chronik-effect/core/record/RecordBatch.ts"
+import { baseOffset, crc, isControl, recordsCount } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
 
 /** A pass over a compacted log follows the keys whose hash has this remainder. */
@@ -16,8 +16,16 @@ const hashOf = ({ bytes, keyStart, keyLength }: RecordReader): number =>
   (crc32c(bytes, keyStart, keyStart + keyLength) >>> 11) * 2 ** 32 +
   (xxHash32(bytes, keyStart, keyStart + keyLength) >>> 0)
 
-const nextOffsetOf = (reader: RecordReader | undefined): number =>
-  reader?.next() ? reader.offset : Number.POSITIVE_INFINITY
+/** One side's position in its current batch, which can overlap several batches of the other side. */
+class Position {
+  batch: Uint8Array | undefined
+  reader: RecordReader | undefined
+  offset = Number.POSITIVE_INFINITY
+
+  advance(): void {
+    this.offset = this.reader?.next() ? this.reader.offset : Number.POSITIVE_INFINITY
+  }
+}
 
 export class Comparison {
   /** The first offset at which the sides contradict each other. */
@@ -29,6 +37,8 @@ export class Comparison {
   /** The offsets of the records that only one side has, by the hash of their key, until a later record replaces them. */
   readonly unmatched = new Map<number, number>()
   readonly #keys: KeyShare | undefined
+  readonly #original = new Position()
+  readonly #copy = new Position()
   #next: number
 
   /** `keys` is undefined unless the topic is compacted. */
@@ -37,29 +47,37 @@ export class Comparison {
     this.#keys = keys
   }
 
-  /** Takes the next batch of one side, or of both if they overlap. */
-  add(original: Uint8Array | undefined, copy: Uint8Array | undefined): void {
+  /** Takes the next batch of one side, or of both if they overlap, up to `end`. A side may lack the records below `start`. */
+  add(original: Uint8Array | undefined, copy: Uint8Array | undefined, start: number, end: number): void {
     const [first, second] = [original ?? copy!, copy ?? original!]
     const base = Math.min(baseOffset(first, 0), baseOffset(second, 0))
-    const end = Math.max(endOffset(first, 0), endOffset(second, 0))
     const hasBoth = original !== undefined && copy !== undefined
     const hasControl = isControl(first, 0) || isControl(second, 0)
-    const records = Math.max(recordsCount(first, 0), recordsCount(second, 0))
-    if (base > this.#next || (!hasControl && records < end - base)) this.gapEnd = end
-    this.#next = end
+    if (base > this.#next) this.gapEnd = end
     this.largestBatch = Math.max(this.largestBatch, first.length)
     if (hasBoth && baseOffset(first, 0) === baseOffset(second, 0) && crc(first, 0) === crc(second, 0)) {
       this.hasCommon = true
+      if (!hasControl && recordsCount(first, 0) < end - base) this.gapEnd = end
       this.replaceWith(first)
-    } else if (this.#keys === undefined || (hasBoth && hasControl)) this.differsAt ??= base
-    else if (!hasControl) this.#addRecords(this.#open(original), this.#open(copy), this.#keys)
+    } else if (!hasControl)
+      this.#addRecords(
+        this.#enter(this.#original, original),
+        this.#enter(this.#copy, copy),
+        Math.max(start, this.#next),
+        end
+      )
+    else if (hasBoth || this.#keys === undefined) this.differsAt ??= base
+    this.#next = end
   }
 
-  /** Forgets the unmatched records that this later batch replaces. */
+  /** Forgets the unmatched records that a later record of this batch replaces. */
   replaceWith(batch: Uint8Array): void {
     if (this.unmatched.size === 0 || isControl(batch, 0)) return
-    for (const reader = this.#open(batch); reader?.next(); )
-      if (reader.keyLength >= 0) this.unmatched.delete(hashOf(reader))
+    for (const reader = this.#open(batch); reader?.next(); ) {
+      if (reader.keyLength < 0) continue
+      const hash = hashOf(reader)
+      if (reader.offset > (this.unmatched.get(hash) ?? 0)) this.unmatched.delete(hash)
+    }
   }
 
   /** Notes that the compared range ends here. */
@@ -67,24 +85,37 @@ export class Comparison {
     if (end > this.#next) this.gapEnd = end
   }
 
-  #addRecords(original: RecordReader | undefined, copy: RecordReader | undefined, keys: KeyShare): void {
-    for (let [left, right] = [nextOffsetOf(original), nextOffsetOf(copy)]; Number.isFinite(Math.min(left, right)); ) {
-      const record = left <= right ? original! : copy!
+  #addRecords(original: Position, copy: Position, start: number, end: number): void {
+    const keys = this.#keys
+    while (Math.min(original.offset, copy.offset) < end) {
+      const record = (original.offset <= copy.offset ? original : copy).reader!
       const { offset } = record
-      if (left === right) {
+      const isCommon = original.offset === copy.offset
+      if (offset > this.#next) this.gapEnd = end
+      this.#next = Math.max(this.#next, offset + 1)
+      if (isCommon) {
         this.hasCommon = true
-        if (record.timestamp !== copy!.timestamp || !equalBytes(record.content(), copy!.content()))
+        if (record.timestamp !== copy.reader!.timestamp || !equalBytes(record.content(), copy.reader!.content()))
           this.differsAt ??= offset
-      }
+      } else if (keys === undefined && offset >= start) this.differsAt ??= offset
       // Compaction also removes records without a key.
-      if (record.keyLength >= 0) {
+      if (keys !== undefined && record.keyLength >= 0) {
         const hash = hashOf(record)
-        if (left === right || record.valueLength < 0) this.unmatched.delete(hash)
-        else if (hash % keys.divisor === keys.remainder) this.unmatched.set(hash, offset)
+        if (isCommon || record.valueLength < 0) this.unmatched.delete(hash)
+        else if (offset >= start && hash % keys.divisor === keys.remainder) this.unmatched.set(hash, offset)
       }
-      if (left === offset) left = nextOffsetOf(original)
-      if (right === offset) right = nextOffsetOf(copy)
+      if (original.offset === offset) original.advance()
+      if (copy.offset === offset) copy.advance()
     }
+    this.close(end)
+  }
+
+  #enter(position: Position, batch: Uint8Array | undefined): Position {
+    if (position.batch === batch) return position
+    position.batch = batch
+    position.reader = this.#open(batch)
+    position.advance()
+    return position
   }
 
   #open(batch: Uint8Array | undefined): RecordReader | undefined {

@@ -1,4 +1,5 @@
 /** Makes the target's ACLs follow the source's. */
+
 import { authorizerOptions, createAcls, deleteAcls, listAcls } from "@chronik-effect/client/AclAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -20,8 +21,9 @@ import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Follower, Mirror, Topics } from "../Mirror.ts"
+import { orRefusal } from "../Refusal.ts"
 import { movedId, STATE_TOPIC } from "../State.ts"
-import { changeEntries, type Entry, isCopy, naming, orRefusal, type Review, readEntries, reviewing } from "./Entries.ts"
+import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "./Entries.ts"
 import { lostPermissions } from "./Lockout.ts"
 
 type Acls = ReadonlyArray<Acl & Entry>

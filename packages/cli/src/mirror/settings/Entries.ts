@@ -2,6 +2,7 @@
  * What ACLs and quotas share. The state records an entry before it is written and until it is removed, so no crash
  * makes a copy look like one of the target's own entries, which never change.
  */
+
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -9,6 +10,7 @@ import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Follower, Mirror, PlanPart, Topics } from "../Mirror.ts"
+import { orRefusal } from "../Refusal.ts"
 
 export interface Entry {
   /** The key in the state. */
@@ -31,14 +33,6 @@ export const naming = (what: string, items: ReadonlyArray<string>, advice = ""):
     ? []
     : [`${what}: ${items.toSorted().slice(0, NAMED_MAX).join(", ")}${rest}. ${advice}`.trim()]
 }
-
-/** Returns the error as a value if the cluster denies or lacks the call. */
-export const orRefusal = <A>(call: Effect.Effect<A, ClientError>): Effect.Effect<A | ClientError, ClientError> =>
-  Effect.catchIf(
-    call,
-    ({ kind, retriable }) => kind === "unsupported" || (kind === "broker" && !retriable),
-    Effect.succeed
-  )
 
 /** Makes a follower that states each difference once: in the plan, or else as a warning. */
 export function reviewing(mirror: Mirror, review: (topics?: Topics) => Effect.Effect<Review, ClientError>): Follower {

@@ -1,4 +1,5 @@
 /** Finds the differences in access that the mirror cannot copy: passwords, and the authorizer's configs. */
+
 import { authorizerOptions, listAcls } from "@chronik-effect/client/AclAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { describeConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
@@ -7,7 +8,8 @@ import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import type { Mirror } from "../Mirror.ts"
-import { naming, orRefusal } from "./Entries.ts"
+import { orRefusal } from "../Refusal.ts"
+import { naming } from "./Entries.ts"
 
 type Lines = Effect.fn.Return<ReadonlyArray<string>, ClientError>
 

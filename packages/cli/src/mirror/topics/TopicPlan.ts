@@ -1,4 +1,5 @@
 /** The topics' part of the plan: their sizes, what will differ, and what is in the way. It changes nothing. */
+
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -11,12 +12,13 @@ import type { Configs } from "../../backup/RestoreConfigs.ts"
 import { fewReplicasWarning, hasFewReplicas } from "../../render/fewReplicas.ts"
 import { sizeText } from "../../render/units.ts"
 import type { Mirror, PlanPart } from "../Mirror.ts"
+import { ifOffered } from "../Refusal.ts"
 import { pollBounds } from "../records/Bounds.ts"
 import { STATE_TOPIC } from "../State.ts"
 import { PINNED } from "./TopicConfigs.ts"
 import { createCopies, describeAt } from "./TopicRequests.ts"
 import { type Survey, surveyTopics, type Wanted } from "./TopicSurvey.ts"
-import { brokerConfigs, CHECK_TOPIC, ifOffered } from "./TopicTarget.ts"
+import { brokerConfigs, CHECK_TOPIC } from "./TopicTarget.ts"
 
 export interface TopicRow {
   readonly name: string

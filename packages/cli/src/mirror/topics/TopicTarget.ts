@@ -1,4 +1,5 @@
 /** Finds out what the target can do. It changes nothing. */
+
 import { validateTopic } from "@chronik-effect/client/Admin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import { nodeCount } from "@chronik-effect/client/ClusterAdmin.ts"
@@ -15,6 +16,7 @@ import { requestImport } from "@chronik-effect/server/client/restore/Importer.ts
 import * as Effect from "effect/Effect"
 import type { Configs } from "../../backup/RestoreConfigs.ts"
 import { destinationOf, tierObstacle } from "../../backup/RestorePlan.ts"
+import { ifOffered } from "../Refusal.ts"
 import { STATE_TOPIC } from "../State.ts"
 import type { TargetRules } from "./TopicConfigs.ts"
 
@@ -88,10 +90,6 @@ function mayImport(client: KafkaClient): Effect.Effect<boolean, ClientError> {
     )
   )
 }
-
-/** Returns undefined if the cluster lacks or denies the request. */
-export const ifOffered = <A>(request: Effect.Effect<A, ClientError>): Effect.Effect<A | undefined, ClientError> =>
-  Effect.catch(request, (error) => (error.kind === "broker" || error.kind === "unsupported" ? Effect.undefined : error))
 
 export const brokerConfigs = (client: KafkaClient, node: number): Effect.Effect<Configs | undefined, ClientError> =>
   describeConfigs(client, { kind: "broker", name: `${node}` }).pipe(
