@@ -53,14 +53,17 @@ export const topicEntries = (
   overrides: ReadonlyMap<string, string>,
   broker: BrokerConfig
 ): ReadonlyArray<ConfigEntry> =>
-  inheritedTopicEntries(broker).flatMap((inherited) => {
-    const { name } = inherited
-    const value = overrides.get(name)
-    if (value === undefined)
-      return name === IMPORT_SOURCE || VALIDATION_CONFIGS.some((one) => one === name) ? [] : inherited
-    const synonyms = [{ name, value, source: ConfigSource.TOPIC }, ...inherited.synonyms]
-    return { ...inherited, value, configSource: ConfigSource.TOPIC, synonyms }
-  })
+  inheritedTopicEntries(broker)
+    .filter(({ name }) => overrides.has(name) || !LISTED_ONLY_IF_SET.has(name))
+    .map((inherited) => {
+      const { name } = inherited
+      const value = overrides.get(name)
+      if (value === undefined) return inherited
+      const synonyms = [{ name, value, source: ConfigSource.TOPIC }, ...inherited.synonyms]
+      return { ...inherited, value, configSource: ConfigSource.TOPIC, synonyms }
+    })
+
+const LISTED_ONLY_IF_SET: ReadonlySet<string> = new Set([IMPORT_SOURCE, ...VALIDATION_CONFIGS])
 
 /**
  * A cache of the entries that all topics inherit from a broker configuration. Tools often describe all topics at once.

@@ -118,13 +118,13 @@ const pendingOffsets = Effect.fnUntraced(function* (
   { source }: Mirror,
   group: Group,
   topics: Round["topics"],
-  checksAll: boolean
+  searched: "all topics" | "its topics" | "no topics"
 ): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
   if (isShare(group)) return []
   const known = Map.groupBy(group.offsets, ({ topic }) => topic)
-  const asked = [...topics.values()]
+  const asked = (searched === "no topics" ? [] : [...topics.values()])
     .filter(({ name, partitions }) =>
-      known.has(name) ? known.get(name)!.length < partitions : checksAll || known.size === 0
+      known.has(name) ? known.get(name)!.length < partitions : searched === "all topics" || known.size === 0
     )
     .map(({ name, partitions }) => ({ name, partitionIndexes: Array.from({ length: partitions }, (_, i) => i) }))
   const more =
@@ -139,9 +139,11 @@ const pendingOffsets = Effect.fnUntraced(function* (
   ]
 })
 
+/** The search for pending first offsets is costly, and only the last read of a cutover needs it. */
 export const readGroups = Effect.fnUntraced(function* (
   mirror: Mirror,
-  selected: ReadonlyArray<MirroredTopic>
+  selected: ReadonlyArray<MirroredTopic>,
+  isLast: boolean = true
 ): Effect.fn.Return<SourceGroups, ClientError> {
   const topics = byName(selected)
   const listed = yield* listCompletely(mirror.source)
@@ -151,10 +153,11 @@ export const readGroups = Effect.fnUntraced(function* (
     listed.groups.filter(({ groupId }) => mirror.wantsGroup(groupId)),
     true
   )
-  const checksAll = all.length * selected.reduce((sum, { partitions }) => sum + partitions, 0) <= CHECKED_PAIRS
+  const pairs = all.length * selected.reduce((sum, { partitions }) => sum + partitions, 0)
+  const searched = !isLast ? "no topics" : pairs <= CHECKED_PAIRS ? "all topics" : "its topics"
   const active = yield* Effect.forEach(
     all.filter(({ error }) => error === undefined),
-    (group) => Effect.all([activeMembers(mirror, group, topics), pendingOffsets(mirror, group, topics, checksAll)]),
+    (group) => Effect.all([activeMembers(mirror, group, topics), pendingOffsets(mirror, group, topics, searched)]),
     PIPELINED
   )
   const wants = (topic: string): boolean => topics.has(topic)

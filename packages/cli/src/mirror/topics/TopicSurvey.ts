@@ -175,10 +175,10 @@ const addWanted = Effect.fnUntraced(function* (
     const [known, configs] = [settled.get(sides.name), urgent(sides.name)]
     if (known === undefined || typeof configs === "string" || known.signature !== signatureOf(sides, configs))
       return true
-    wanted.push(known)
+    wanted.push(known.mark === sides.mark ? known : { ...known, mark: sides.mark, state: mirrorPhase(sides.mark)! })
     return false
   })
-  for (const some of chunksOf(changed, TOPICS_PER_REQUEST)) {
+  const add = Effect.fnUntraced(function* (some: ReadonlyArray<Sides>) {
     const existing = some.filter(({ copy }) => copy !== undefined)
     const ofCopy = yield* readConfigs(mirror.target, names(existing), null)
     const ofOriginal = yield* readConfigs(mirror.source, names(some), null)
@@ -195,12 +195,20 @@ const addWanted = Effect.fnUntraced(function* (
       else if (use !== undefined) problems.push(problemOf(name, use))
       else wanted.push(found)
     }
-  }
+  })
+  // One cluster works on a request while the other's response is decoded.
+  yield* Effect.forEach(chunksOf(changed, TOPICS_PER_REQUEST / 2), add, { concurrency: 2, discard: true })
   wanted.sort((a, b) => (a.name < b.name ? -1 : 1))
 })
 
+/** It leaves out the phase, so that a cutover makes no command read all configs again. */
 const signatureOf = ({ original, copy, mark }: Sides, { all }: TopicConfigs): string =>
-  [mark, copy?.topicId, original.partitions.length, ...URGENT.map((name) => all[name])].join(" ")
+  [
+    mark.slice(mirrorPhase(mark)?.length),
+    copy?.topicId,
+    original.partitions.length,
+    ...URGENT.map((name) => all[name])
+  ].join(" ")
 
 /** Uses the smallest count, because a partition that is being reassigned has extra replicas. */
 const factorOf = ({ partitions }: TopicMetadata): number =>
