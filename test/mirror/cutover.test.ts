@@ -4,11 +4,13 @@ import { GroupMember } from "@chronik-effect/client/GroupMember.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { Clock, Duration, Effect, Fiber, Latch } from "effect"
+import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest"
 import { cutover } from "../../packages/cli/src/mirror/Cutover.ts"
 import { follow } from "../../packages/cli/src/mirror/Follow.ts"
 import type { Follower } from "../../packages/cli/src/mirror/Mirror.ts"
 import { Copies, type OnFailure } from "../../packages/cli/src/mirror/records/Copies.ts"
+import { alterCopies } from "../../packages/cli/src/mirror/topics/TopicRequests.ts"
 import { syncTopics } from "../../packages/cli/src/mirror/topics/Topics.ts"
 import { cutOver, expectSame, mirrorOnce, startMirror, write } from "./Commands.ts"
 import { narrowed, type Pair, run, startPair } from "./Pair.ts"
@@ -45,10 +47,10 @@ const openCopies = async () => {
 }
 
 /** Stops the time at `nowMs`. `instead` can replace a sleep. */
-const at = (nowMs: number, instead?: (ms: number) => Effect.Effect<unknown> | undefined) => {
+const at = (nowMs: number | (() => number), instead?: (ms: number) => Effect.Effect<unknown> | undefined) => {
   const real = Effect.runSync(Clock.clockWith(Effect.succeed))
   const stopped: Clock.Clock = Object.assign(Object.create(real), {
-    currentTimeMillis: Effect.succeed(nowMs),
+    currentTimeMillis: typeof nowMs === "number" ? Effect.succeed(nowMs) : Effect.sync(nowMs),
     sleep: (time: Duration.Duration) => instead?.(Duration.toMillis(time)) ?? real.sleep(time)
   })
   return Effect.provideService(Clock.Clock, stopped)
@@ -101,6 +103,20 @@ it.for<[RegExp, () => Promise<unknown>]>([
 ])("opens nothing after a change in the source: %s", async ([problem, change]) => {
   await expect(cutOver(await pair.open(), midway(Effect.as(Effect.promise(change), [])))).rejects.toThrow(problem)
   expect([await phaseOf(t), await phaseOf(u)]).toEqual(["mirror", "mirror"])
+})
+
+it("opens nothing while a group's first offset of a topic is in an open transaction", async () => {
+  await commit(source, 1)
+  const kafka = new Kafka({ brokers: [pair.source.bootstrap], logLevel: logLevel.NOTHING })
+  const producer = kafka.producer({ transactionalId: t })
+  await producer.connect()
+  await using _ = { [Symbol.asyncDispose]: () => producer.disconnect() }
+  const transaction = await producer.transaction()
+  await transaction.sendOffsets({
+    consumerGroupId: t,
+    topics: [{ topic: u, partitions: [{ partition: 0, offset: "0" }] }]
+  })
+  await expect(cutOver(await pair.open())).rejects.toThrow(`offset of ${u}-0 in an open transaction`)
 })
 
 it("opens nothing if the schemas or ACLs have a problem", async () => {
@@ -230,4 +246,19 @@ it("obeys the throttle", async () => {
       )
     )
   ).toBe("paused")
+})
+
+it("copies a config that changes during a long cutover", async () => {
+  // These topics take all turns of a repeated sync.
+  const names = Array.from({ length: 200 }, (_, index) => `a${index}${t}`)
+  await run(Effect.forEach(names, (name) => createTopic(source, { name, partitions: 1 }), { concurrency: 50 }))
+  let nowMs = Date.now()
+  const change = Effect.map(alterCopies(source, [{ name: u, changes: [["retention.ms", "-1"]] }]), () => {
+    nowMs += 5_000
+    return []
+  })
+  await run(at(() => nowMs)(cutover(await pair.open(), { ...midway(change), idleMs: 0, inform: () => {} })))
+  expect(await run(topicConfigs(target, u))).toContainEqual(
+    expect.objectContaining({ name: "retention.ms", value: "-1" })
+  )
 })

@@ -85,12 +85,15 @@ export const move = async (
   await java("source trim")
   await java("source stop-producers")
 
-  const killed = run.mirror("cutover", "--idle", "60")
-  await java("target await-phase cutover")
-  await pause(random.below(500))
-  say("kill -9 of a cutover")
-  await killed.kill()
-  assert.doesNotMatch(await java("target phases"), /open/)
+  // Without this kill, the measured cutover has to do all the work.
+  if (rounds > 0) {
+    const killed = run.mirror("cutover", "--idle", "60")
+    await java("target await-phase cutover")
+    await pause(random.below(500))
+    say("kill -9 of a cutover")
+    await killed.kill()
+    assert.doesNotMatch(await java("target phases"), /open/)
+  }
   const beganMs = performance.now()
   await run.mirror("cutover").exits(0)
   say(`the cutover took ${Math.round(performance.now() - beganMs)} ms`)
