@@ -68,6 +68,12 @@ const open = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClie
   }
 })
 
+/** On a large host, V8 lets the garbage of polling grow to several times the live heap. */
+function limitHeapGrowth(): void {
+  if ("Bun" in globalThis || "Deno" in globalThis) return
+  process.getBuiltinModule("node:v8").setFlagsFromString("--heap-growing-percent=100")
+}
+
 export function mirror(parsed: Parsed): Promise<number> {
   const [isJson, isDryRun, selection] = [isSet(parsed, "json"), isSet(parsed, "dry-run"), selectionOf(parsed)]
   const bytesPerSecond = quantity(parsed, "throttle", "bytes", 1_024, 2 ** 40)
@@ -127,7 +133,7 @@ export function mirror(parsed: Parsed): Promise<number> {
       ...deleted.map((name) => [movedKey(name), undefined] as const)
     ])
     hasStarted = true
-    return yield* follow(mirror, { followers, bytesPerSecond, report })
+    return yield* Effect.andThen(Effect.sync(limitHeapGrowth), follow(mirror, { followers, bytesPerSecond, report }))
   })
   return withClusters(parsed, output.inform, program).catch((error: unknown) => {
     output.clear()
