@@ -2,7 +2,7 @@ import type { Connection } from "@chronik-effect/client/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Effect } from "effect"
-import { afterEach, beforeEach, describe, expect, it } from "vitest"
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { Copies, type OnFailure } from "../../packages/cli/src/mirror/records/Copies.ts"
 import { alterCopies } from "../../packages/cli/src/mirror/topics/TopicRequests.ts"
 import { syncTopics } from "../../packages/cli/src/mirror/topics/Topics.ts"
@@ -35,6 +35,16 @@ it("copies the other topics while one keeps getting a retriable error", async ()
   expect(running.reports.filter(({ isCaughtUp }) => isCaughtUp)).toEqual([])
   fault.remove()
   await running.caughtUp()
+})
+
+it("gives the first turn of a round to the partition with the most lag", async () => {
+  await write(pair.source, "u", "a", "b", "c", "d")
+  const mirror = await pair.open()
+  const copies = new Copies(mirror)
+  copies.select((await run(syncTopics(mirror))).mirrored)
+  const [t, u] = copies.all.map((copy) => vi.spyOn(copy, "copySome"))
+  await run(Effect.andThen(copies.observe(abort), copies.copy(abort)))
+  expect(u).toHaveBeenCalledBefore(t!)
 })
 
 it("opens nothing after a second cutover has released a topic", async () => {

@@ -22,6 +22,8 @@ const SLOT_BYTES = 275 * 1024
 const OVERBOOKING = 8
 /** After this time, a round gives each remaining partition only one fetch. */
 const ROUND_MS = 2_000
+/** Each partition that is behind adds this time. */
+const PARTITION_MS = 1
 
 const Checkpoint = Schema.Struct({
   verified: Offsets,
@@ -124,9 +126,11 @@ export class Copies {
   ): Effect.Effect<boolean, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const clock = yield* Clock.Clock
-      const endMs = clock.currentTimeMillisUnsafe() + ROUND_MS
       let hasMore = false
       const behind = this.all.filter((copy) => copy.isBehind && isDue(copy))
+      // A busy partition would never catch up if thousands of others used up the round before its turn.
+      behind.sort((a, b) => b.bounds!.stable - b.end - (a.bounds!.stable - a.end))
+      const endMs = clock.currentTimeMillisUnsafe() + ROUND_MS + behind.length * PARTITION_MS
       yield* this.#each(behind, onFailure, (copy, { pace }) =>
         Effect.gen({ self: this }, function* () {
           while (copy.isBehind) {
