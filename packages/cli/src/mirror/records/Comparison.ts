@@ -12,9 +12,13 @@ export interface KeyShare {
   readonly divisor: number
 }
 
-const hashOf = ({ bytes, keyStart, keyLength }: RecordReader): number =>
-  (crc32c(bytes, keyStart, keyStart + keyLength) >>> 11) * 2 ** 32 +
-  (xxHash32(bytes, keyStart, keyStart + keyLength) >>> 0)
+/** Returns undefined unless the record has a key of this share. */
+const hashOf = ({ bytes, keyStart, keyLength }: RecordReader, keys: KeyShare | undefined): number | undefined => {
+  if (keys === undefined || keyLength < 0) return undefined
+  const low = xxHash32(bytes, keyStart, keyStart + keyLength) >>> 0
+  if (low % keys.divisor !== keys.remainder) return undefined
+  return (crc32c(bytes, keyStart, keyStart + keyLength) >>> 11) * 2 ** 32 + low
+}
 
 /** One side's position in its current batch, which can overlap several batches of the other side. */
 class Position {
@@ -74,9 +78,8 @@ export class Comparison {
   replaceWith(batch: Uint8Array): void {
     if (this.unmatched.size === 0 || isControl(batch, 0)) return
     for (const reader = this.#open(batch); reader?.next(); ) {
-      if (reader.keyLength < 0) continue
-      const hash = hashOf(reader)
-      if (reader.offset > (this.unmatched.get(hash) ?? 0)) this.unmatched.delete(hash)
+      const hash = hashOf(reader, this.#keys)
+      if (hash !== undefined && reader.offset > (this.unmatched.get(hash) ?? 0)) this.unmatched.delete(hash)
     }
   }
 
@@ -99,10 +102,10 @@ export class Comparison {
           this.differsAt ??= offset
       } else if (keys === undefined && offset >= start) this.differsAt ??= offset
       // Compaction also removes records without a key.
-      if (keys !== undefined && record.keyLength >= 0) {
-        const hash = hashOf(record)
+      const hash = hashOf(record, keys)
+      if (hash !== undefined) {
         if (isCommon || record.valueLength < 0) this.unmatched.delete(hash)
-        else if (offset >= start && hash % keys.divisor === keys.remainder) this.unmatched.set(hash, offset)
+        else if (offset >= start) this.unmatched.set(hash, offset)
       }
       if (original.offset === offset) original.advance()
       if (copy.offset === offset) copy.advance()
