@@ -88,6 +88,13 @@ const killedAfter = async (reads: number) => {
   return open({ target: client })
 }
 
+test("a prefixed ACL follows if it covers any of the mirrored topics", async () => {
+  const prefixed = (name: string): Acl => ({ ...acl(`allow x read ${name}`), patternType: PatternType.PREFIXED })
+  await run(createAcls(source, ["A", "Z", "c", "c1", "c2", "d", "e", "f", "g"].map(prefixed)))
+  await run(aclFollower(await open({ wantsTopic: () => false }), "ANONYMOUS").sync(mirrored("f1", "c1", "e", "Z1")))
+  expect(new Set(await run(listAcls(target, EVERY_ACL)))).toEqual(new Set(["Z", "c", "c1", "e", "f"].map(prefixed)))
+})
+
 test("ACLs follow, except the target's own and those of skipped or moved topics", async () => {
   await add(target, "allow own read a")
   await add(

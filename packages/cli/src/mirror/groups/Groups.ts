@@ -122,10 +122,10 @@ const pendingOffsets = Effect.fnUntraced(function* (
 ): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
   if (isShare(group)) return []
   const known = Map.groupBy(group.offsets, ({ topic }) => topic)
-  const asked = (searched === "no topics" ? [] : [...topics.values()])
-    .filter(({ name, partitions }) =>
-      known.has(name) ? known.get(name)!.length < partitions : searched === "all topics" || known.size === 0
-    )
+  const names = searched === "no topics" ? [] : (searched === "all topics" || known.size === 0 ? topics : known).keys()
+  const asked = [...names]
+    .flatMap((name) => topics.get(name) ?? [])
+    .filter(({ name, partitions }) => (known.get(name)?.length ?? 0) < partitions)
     .map(({ name, partitions }) => ({ name, partitionIndexes: Array.from({ length: partitions }, (_, i) => i) }))
   const more =
     asked.length === 0 ? [] : yield* atGroup(source, group, (at) => groupOffsetsAt(at, group.groupId, true, asked))

@@ -86,10 +86,16 @@ const differencesOf = (selected: Acls, revoked: ReadonlyArray<string>): Readonly
   ...naming("These permissions are revoked in the target too", revoked, undo("add"))
 ]
 
-const coversAny = (acl: Acl, names: ReadonlySet<string>): boolean =>
-  acl.patternType === PatternType.LITERAL && acl.resourceName !== WILDCARD
-    ? names.has(acl.resourceName)
-    : [...names].some((name) => covers(acl, name))
+/** If an ACL covers any name, it covers the first one that is not below its own. */
+const coversAny = (acl: Acl, sorted: ReadonlyArray<string>): boolean => {
+  let low = 0
+  for (let high = sorted.length - 1; low < high; ) {
+    const middle = (low + high) >>> 1
+    if (sorted[middle]! < acl.resourceName) low = middle + 1
+    else high = middle
+  }
+  return sorted.length > 0 && covers(acl, sorted[low]!)
+}
 
 /** Returns the mirrored topics, or those that the plan expects, those that are cut over, and all topics of the target. */
 const topicNames = Effect.fnUntraced(function* (mirror: Mirror, topics: Topics | undefined) {
@@ -106,9 +112,9 @@ const topicNames = Effect.fnUntraced(function* (mirror: Mirror, topics: Topics |
     topics?.mirrored ??
     (yield* read(mirror.source)).filter(({ name }) => !moved.has(name!) && mirror.wantsTopic(name!, false))
   return {
-    mirrored: new Set(mirrored.map(({ name }) => name!)),
-    moved,
-    present: new Set(present.map(({ name }) => name!))
+    mirrored: mirrored.map(({ name }) => name!).sort(),
+    moved: [...moved].sort(),
+    present: present.map(({ name }) => name!).sort()
   }
 })
 
@@ -153,7 +159,7 @@ const review = Effect.fnUntraced(function* (
   const added = wanted.filter(({ id }) => !target.has(id))
   const gone = [...target.values()].filter((acl) => !source.has(acl.id) && isCopy(mirror, acl) && follows(acl))
   // Cleaning up the source must not lock out the clients that have moved.
-  const mayBeInUse = (acl: Acl) => (isForTopics(acl) ? coversAny(acl, moved) : moved.size > 0)
+  const mayBeInUse = (acl: Acl) => (isForTopics(acl) ? coversAny(acl, moved) : moved.length > 0)
   const removed = gone.filter((acl) => !mayBeInUse(acl))
   const { differences = [], problems = [] } = yield* lockout(mirror, user, [...target.values()], added, mirrored)
   const granted = new Set(wanted.map(textOf))
@@ -164,7 +170,8 @@ const review = Effect.fnUntraced(function* (
   const create = (acls: Acls) => changeEntries(mirror, target, "set", acls, (some) => createAcls(mirror.target, some))
   const remove = (acls: Acls) =>
     changeEntries(mirror, target, "remove", acls, (some) => deleteAcls(mirror.target, some))
-  const others = new Set([...present].filter((name) => !mirrored.has(name) && !name.startsWith("_")))
+  const copies = new Set(mirrored)
+  const others = present.filter((name) => !copies.has(name) && !name.startsWith("_"))
   const wide = [...added, ...removed].filter((acl) => isForTopics(acl) && coversAny(acl, others))
   return {
     counts: { acls: wanted.length },
