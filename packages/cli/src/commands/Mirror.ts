@@ -1,6 +1,7 @@
 /** `mirror` and `mirror cutover`. The implementation is in `../mirror`. */
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { limitHeapGrowth } from "@chronik-effect/server/io/HeapGarbage.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
@@ -67,12 +68,6 @@ const open = Effect.fnUntraced(function* (source: KafkaClient, target: KafkaClie
     targetNames: new Set(namesOf(to.topics))
   }
 })
-
-/** On a large host, V8 lets the garbage of polling grow to several times the live heap. */
-function limitHeapGrowth(): void {
-  if ("Bun" in globalThis || "Deno" in globalThis) return
-  process.getBuiltinModule("node:v8").setFlagsFromString("--heap-growing-percent=100")
-}
 
 export function mirror(parsed: Parsed): Promise<number> {
   const [isJson, isDryRun, selection] = [isSet(parsed, "json"), isSet(parsed, "dry-run"), selectionOf(parsed)]

@@ -42,6 +42,12 @@ export const countGarbage = (bytes: number): void => {
   freedBytes = 0
 }
 
+/** Lets the heap double between full collections. V8 allows less on a small host, and several times more on a large one. */
+export const limitHeapGrowth = (): void => {
+  if ("Bun" in globalThis || "Deno" in globalThis) return
+  process.getBuiltinModule("node:v8").setFlagsFromString("--heap-growing-percent=100")
+}
+
 /** Reports received bytes. V8 would run full collections for their buffers, which cost more than the download. */
 export const countDownloaded = (bytes: number): void => {
   countGarbage(bytes)
@@ -49,8 +55,7 @@ export const countDownloaded = (bytes: number): void => {
   if (downloadedBytes < DOWNLOADED_BYTES_MAX || "Bun" in globalThis || "Deno" in globalThis) return
   downloadedBytes = 0
   // A small heap gets so little room to grow that every few downloads would still start a full collection.
-  if (!hasDownloaded && Number.isFinite(MEMORY.garbageBytes))
-    process.getBuiltinModule("node:v8").setFlagsFromString("--heap-growing-percent=100")
+  if (!hasDownloaded && Number.isFinite(MEMORY.garbageBytes)) limitHeapGrowth()
   hasDownloaded = true
   collect ??= exposeCollector()
   collect({ type: "minor" })
