@@ -1,10 +1,12 @@
 /** One `serve --testing` process, controlled through JSON, the command line and `connectBroker`. */
+
 import { once } from "node:events"
 import { readdirSync, rmSync, statSync } from "node:fs"
 import { request } from "node:http"
 import { createRequire } from "node:module"
 import { text } from "node:stream/consumers"
 import { TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import { UNREAD_MS_MAX } from "@chronik-effect/server/io/HttpResponse.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest"
 import { clientSettings, connectBroker, type RemoteBroker } from "../../packages/cli/src/testing.ts"
@@ -74,6 +76,13 @@ describe("reset and restart", () => {
   })
 
   it("do not wait for a client that has stopped reading", async () => {
+    // On a slow host, the broker would drop this client before the reset.
+    const patient = `const [timers, set] = [process.getBuiltinModule("node:timers"), setTimeout]
+      timers.setTimeout = setTimeout = (run, ms, ...rest) => set(run, ms === ${UNREAD_MS_MAX} ? 2 ** 30 : ms, ...rest)`
+    vi.stubEnv("NODE_OPTIONS", `--import=data:text/javascript,${encodeURIComponent(patient)}`)
+    const served = await serve("--testing", "--topic", "orders").finally(() => vi.unstubAllEnvs())
+    onTestFinished(async () => void (await served.stop("SIGKILL")))
+    const broker = await connectBroker(served.admin)
     const records = Array.from({ length: 10 }, () => ({ value: "x".repeat(60_000) }))
     for (let batch = 0; batch < 40; batch++) await broker.produce("orders", records)
     const call = {
@@ -88,10 +97,9 @@ describe("reset and restart", () => {
       "response"
     )
     // Reading the topic twice takes long enough to fill the buffers of the unread response.
-    await values()
-    await values()
+    await broker.topic("orders").records()
+    await broker.topic("orders").records()
     await broker.reset()
-    // A broker that waits cuts the connection in the end, and the last line is lost.
     expect((await text(response)).slice(-200)).toContain('"_tag":"Interrupt"')
   })
 })
