@@ -47,10 +47,10 @@ const openCopies = async () => {
 }
 
 /** Stops the time at `nowMs`. `instead` can replace a sleep. */
-const at = (nowMs: number | (() => number), instead?: (ms: number) => Effect.Effect<unknown> | undefined) => {
+const at = (nowMs: number, instead?: (ms: number) => Effect.Effect<unknown> | undefined) => {
   const real = Effect.runSync(Clock.clockWith(Effect.succeed))
   const stopped: Clock.Clock = Object.assign(Object.create(real), {
-    currentTimeMillis: typeof nowMs === "number" ? Effect.succeed(nowMs) : Effect.sync(nowMs),
+    currentTimeMillis: Effect.succeed(nowMs),
     sleep: (time: Duration.Duration) => instead?.(Duration.toMillis(time)) ?? real.sleep(time)
   })
   return Effect.provideService(Clock.Clock, stopped)
@@ -248,16 +248,9 @@ it("obeys the throttle", async () => {
   ).toBe("paused")
 })
 
-it("copies a config that changes during a long cutover", async () => {
-  // These topics take all turns of a repeated sync.
-  const names = Array.from({ length: 200 }, (_, index) => `a${index}${t}`)
-  await run(Effect.forEach(names, (name) => createTopic(source, { name, partitions: 1 }), { concurrency: 50 }))
-  let nowMs = Date.now()
-  const change = Effect.map(alterCopies(source, [{ name: u, changes: [["retention.ms", "-1"]] }]), () => {
-    nowMs += 5_000
-    return []
-  })
-  await run(at(() => nowMs)(cutover(await pair.open(), { ...midway(change), idleMs: 0, inform: () => {} })))
+it("copies a config that changes during the cutover", async () => {
+  const change = alterCopies(source, [{ name: u, changes: [["retention.ms", "-1"]] }])
+  await cutOver(await pair.open(), midway(Effect.as(change, [])))
   expect(await run(topicConfigs(target, u))).toContainEqual(
     expect.objectContaining({ name: "retention.ms", value: "-1" })
   )

@@ -14,7 +14,7 @@ import { Copies, type OnFailure } from "./records/Copies.ts"
 import { lateWrites } from "./records/LateWrites.ts"
 import { cutoverKey, originKey, saveMoved } from "./State.ts"
 import { requireCurrentLeaders } from "./topics/StaleBrokers.ts"
-import { makeTopicSync, syncTopics } from "./topics/Topics.ts"
+import { syncTopics } from "./topics/Topics.ts"
 
 export interface CutoverOptions {
   readonly followers: ReadonlyArray<Follower>
@@ -25,8 +25,6 @@ export interface CutoverOptions {
 
 const IDLE_MS = 2_000
 const LEARNED_IDLE_MS_MAX = 60_000
-/** A cutover that takes longer reads all configs again before it ends. */
-const CONFIG_AGE_MS_MAX = 5_000
 const INFORM_MS = 3_000
 const LINES_MAX = 20
 const AT_ONCE = { concurrency: "unbounded" } as const
@@ -120,7 +118,6 @@ const copyAndVerify = (
 const prepare = Effect.fnUntraced(function* (
   mirror: Mirror,
   found: Topics,
-  syncAgain: Effect.Effect<Topics, ClientError>,
   { followers, idleMs, inform }: CutoverOptions
 ): Effect.fn.Return<Pick<CutoverReport, "partitions" | "groups" | "copiedBytes">, Failure> {
   const topics = found.mirrored.map((topic): MirroredTopic => ({ ...topic, phase: "cutover" }))
@@ -157,7 +154,7 @@ const prepare = Effect.fnUntraced(function* (
     AT_ONCE
   )
   const [[endsNow, groupsNow], topicsNow] = yield* Effect.all(
-    [readSource(true), syncAgain, requireCurrentLeaders(mirror.source, topics)],
+    [readSource(true), syncTopics(mirror), requireCurrentLeaders(mirror.source, topics)],
     AT_ONCE
   )
   yield* requireNone([
@@ -187,10 +184,7 @@ export const cutover = Effect.fnUntraced(function* (
   mirror: Mirror,
   options: CutoverOptions
 ): Effect.fn.Return<CutoverReport, Failure> {
-  const sync = makeTopicSync(mirror)
-  const found = yield* sync
-  const outdatedMs = (yield* Clock.currentTimeMillis) + CONFIG_AGE_MS_MAX
-  const syncAgain = Effect.flatMap(Clock.currentTimeMillis, (nowMs) => (nowMs < outdatedMs ? sync : syncTopics(mirror)))
+  const found = yield* syncTopics(mirror)
   const { mirrored, moved, problems } = found
   const names = { topics: mirrored.map(({ name }) => name), earlierTopics: moved.map(({ name }) => name) }
   const late = yield* lateWrites(mirror, moved, readBounds)
@@ -205,7 +199,7 @@ export const cutover = Effect.fnUntraced(function* (
   const release = Effect.catch(changePhase(mirror, mirrored, "cutover", "mirror"), ({ message }) =>
     Effect.sync(() => mirror.warn(`Some topics may not be mirrored until you run "mirror cutover" again. ${message}`))
   )
-  const counts = yield* Effect.onError(prepare(mirror, found, syncAgain, options), () => release)
+  const counts = yield* Effect.onError(prepare(mirror, found, options), () => release)
   yield* changePhase(mirror, mirrored, "cutover", "").pipe(
     Effect.andThen(saveMoved(mirror.state, mirrored)),
     Effect.mapError(
