@@ -1,7 +1,7 @@
 /**
  * Builds the published package: `npm run build` → `packages/cli/dist`. npm runs the build with `--if-changed` before it
- * packs the repository, which includes installs from git. That flag skips the build unless a source file is newer than
- * the last build.
+ * packs the repository, which includes installs from git. That flag skips the build if the bundle is current
+ * (`buildStamp.cjs`).
  *
  * The `prepare` script belongs to this workspace, and the root package has `prepack`. npm warns every user who installs a package
  * that has its own `prepare` script.
@@ -21,7 +21,7 @@
  * bundled, so the package has no dependencies; optional native addons are looked up at run time. The build fails if an
  * import remains that is neither a Node module nor such an addon. `npm run installed` checks the packed size.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { builtinModules } from "node:module"
 import { dirname, join, relative } from "node:path"
 import { type OutputChunk, rolldown } from "rolldown"
@@ -38,6 +38,7 @@ import {
   STARTUP_BUILTINS,
   threadPrograms
 } from "./buildPlugins.ts"
+import { beginBuild, isCurrent } from "./buildStamp.cjs"
 import { realTime } from "./buildTimers.ts"
 import { buildTypes } from "./buildTypes.ts"
 import { tooOld } from "./src/embedding/NodeVersion.ts"
@@ -45,8 +46,6 @@ import { tooOld } from "./src/embedding/NodeVersion.ts"
 const ROOT = import.meta.dirname
 const REPOSITORY = join(ROOT, "../..")
 const DIST = join(ROOT, "dist")
-/** Written last, so its presence marks a complete build. */
-const STAMP = join(DIST, "LICENSES.txt")
 /**
  * The modules of the `line` chunk: the command line and the few effect modules that it needs. A help page or `cluster
  * dev` loads nothing else.
@@ -125,38 +124,19 @@ function packageOf(moduleId: string): string | undefined {
   return match?.[1]
 }
 
-function licenses(moduleIds: ReadonlyArray<string>): void {
-  const folders = new Set<string>()
-  for (const id of moduleIds) {
-    const folder = packageOf(id)
-    if (folder !== undefined) folders.add(folder)
-  }
-  const notices = [...folders].sort().map((folder) => {
+function licenses(folders: ReadonlyArray<string>): void {
+  const notices = folders.map((folder) => {
     const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))
     const file = readdirSync(folder).find((entry) => /^licen[cs]e/i.test(entry))
     const text =
       file === undefined ? "(the package has no license file)" : readFileSync(join(folder, file), "utf8").trim()
     return `${name} ${version} (${license})\n${"-".repeat(60)}\n${text}\n`
   })
-  writeFileSync(STAMP, `chronik-effect bundles these packages.\n\n${notices.join("\n")}`)
+  writeFileSync(join(DIST, "LICENSES.txt"), `chronik-effect bundles these packages.\n\n${notices.join("\n")}`)
 }
 
-/** Whether all build inputs are older than the last build's output. */
-function upToDate(): boolean {
-  if (!existsSync(STAMP)) return false
-  const builtMs = statSync(STAMP).mtimeMs
-  const scripts = readdirSync(ROOT).filter((name) => name.endsWith(".ts"))
-  const sources = ["package.json", "package-lock.json", ...scripts.map((name) => `packages/cli/${name}`)]
-  for (const folder of ["core/src", "schemas/src", "client/src", "server/src", "cli/src", "console"].map(
-    (name) => `packages/${name}`
-  )) {
-    const files = readdirSync(join(REPOSITORY, folder), { recursive: true, encoding: "utf8" })
-    sources.push(folder, ...files.map((file) => join(folder, file)))
-  }
-  return sources.every((path) => statSync(join(REPOSITORY, path)).mtimeMs < builtMs)
-}
-
-if (process.argv.includes("--if-changed") && upToDate()) process.exit()
+if (process.argv.includes("--if-changed") && isCurrent()) process.exit()
+const endBuild = beginBuild()
 rmSync(DIST, { recursive: true, force: true })
 mkdirSync(DIST, { recursive: true })
 const chunks = await bundle()
@@ -166,7 +146,10 @@ await buildEntries(DIST, chunks)
 buildTypes(DIST, TYPED_ENTRIES)
 const adminModules = await buildAdmin(join(DIST, "admin"))
 const queueModules = await buildQueue(DIST)
-licenses([...chunks.flatMap(({ moduleIds }) => moduleIds), ...consoleModules, ...adminModules, ...queueModules])
+const modules = [...chunks.flatMap(({ moduleIds }) => moduleIds), ...consoleModules, ...adminModules, ...queueModules]
+const dependencies = [...new Set(modules.flatMap((id) => packageOf(id) ?? []))].sort()
+licenses(dependencies)
+endBuild(dependencies.map((folder) => relative(REPOSITORY, join(folder, "package.json"))))
 for (const chunk of chunks) {
   const path = join(DIST, chunk.fileName)
   console.log(`${(statSync(path).size / 1_000).toFixed(1).padStart(8)} kB  ${relative(dirname(DIST), path)}`)

@@ -20,4 +20,4 @@ process.on("SIGUSR2", () => {
   for (const one of found) one.enabled = !one.enabled
 })
 
-await import("../../packages/cli/bin/chronik-effect.js")
+await import("../../packages/cli/src/Main.ts")

@@ -2,7 +2,7 @@
 /*
  * The launcher. It uses only Node 4 syntax (no const, arrow functions or import statements), so that an old Node can
  * parse it and report which version is needed. On a supported Node it enables the V8 compile cache and loads the
- * program: the sources in a checkout, or the bundle in the published package (which has no sources).
+ * bundle. In a checkout whose sources have changed since the last build, it loads the sources instead.
  */
 "use strict"
 var NEEDED = [22, 19]
@@ -49,7 +49,8 @@ if (cacheFolder && enableCompileCache) enableCompileCache(cacheFolder)
 var root = path.join(__dirname, "..")
 var source = path.join(root, "src", "Main.ts")
 var bundle = path.join(root, "dist", "main.cjs")
-var entry = fs.existsSync(source) ? source : bundle
+var isStale = fs.existsSync(source) && !(fs.existsSync(bundle) && require("../buildStamp.cjs").isCurrent())
+var entry = isStale ? source : bundle
 if (!fs.existsSync(entry)) {
   process.stderr.write(
     "The chronik-effect installation is incomplete: " +

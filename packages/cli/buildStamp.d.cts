@@ -1,0 +1,2 @@
+export function isCurrent(): boolean
+export function beginBuild(): (manifests: ReadonlyArray<string>) => void
