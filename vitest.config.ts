@@ -4,9 +4,9 @@
  */
 import { globSync, readFileSync } from "node:fs"
 import { defineConfig } from "vitest/config"
+import { addProgramsToPath, isPresent, maySkip, PROGRAMS, TEST_PROGRAMS } from "./test/ci/Programs.ts"
 import ClustersFirst from "./test/support/ClustersFirst.ts"
 import ClosingLine from "./test/support/closingLine.ts"
-import { isShortRun } from "./test/support/ShortRun.ts"
 
 /** Tests that open no socket, start no process and change no global state. */
 const UNIT = [
@@ -39,6 +39,17 @@ const ISOLATED = globSync(PROCESS, { cwd: import.meta.dirname, exclude: NOT_PROC
   PROCESS_WIDE.test(readFileSync(`${import.meta.dirname}/${file}`, "utf8"))
 )
 
+addProgramsToPath()
+const missing = maySkip() ? TEST_PROGRAMS.filter((name) => !isPresent(PROGRAMS[name])) : []
+const tags = [
+  { name: "full", description: "Too costly for every commit. `.ci/run --full` runs it." },
+  ...TEST_PROGRAMS.map((name) => ({
+    name,
+    description: `Needs ${name}.`,
+    ...(missing.includes(name) && { skip: true })
+  }))
+]
+
 const shared = {
   // These limits only catch hangs. No test may depend on the speed of the host.
   testTimeout: 120_000,
@@ -48,16 +59,7 @@ const shared = {
 }
 /** Node loads the sources itself. Vite's module runner, which `vi.mock` needs, turns every use of an import into a getter call. */
 const native = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } }
-const brokers = {
-  ...native,
-  globalSetup: isShortRun ? ["test/support/threadBuildSetup.ts"] : [],
-  setupFiles: [...shared.setupFiles, ...(isShortRun ? ["test/support/shortRunSetup.ts"] : [])]
-}
-const bundled = {
-  ...brokers,
-  testTimeout: 240_000,
-  globalSetup: [...brokers.globalSetup, "test/support/bundleSetup.ts"]
-}
+const bundled = { ...native, testTimeout: 240_000, globalSetup: ["test/support/bundleSetup.ts"] }
 /** A worker that runs many brokers has a large heap. By default, V8 would collect all of it after every 64 MB of new buffers. */
 const longLived = {
   isolate: false,
@@ -66,14 +68,15 @@ const longLived = {
 
 export default defineConfig({
   test: {
+    tags,
     maxWorkers: 2,
     sequence: { sequencer: ClustersFirst },
-    reporters: ["default", new ClosingLine()],
+    reporters: ["default", new ClosingLine(missing)],
     projects: [
       { test: { ...native, name: "unit", include: UNIT, exclude: UNIT_ISOLATED, isolate: false } },
       { test: { ...shared, name: "unit-isolated", include: UNIT_ISOLATED } },
       { test: { ...native, name: "smoke", include: SMOKE } },
-      { test: { ...brokers, ...longLived, name: "testkit", include: TEST_KIT, exclude: ISOLATED } },
+      { test: { ...native, ...longLived, name: "testkit", include: TEST_KIT, exclude: ISOLATED } },
       // The longest of these tests computes for about a minute.
       { test: { ...native, ...longLived, name: "simulation", include: SIMULATION, testTimeout: 600_000 } },
       {

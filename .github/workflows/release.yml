@@ -30,8 +30,12 @@ jobs:
     needs: pack
     uses: ./.github/workflows/test.yml
 
+  full:
+    needs: pack
+    uses: ./.github/workflows/full.yml
+
   ghcr:
-    needs: test
+    needs: [test, full]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

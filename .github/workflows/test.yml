@@ -12,20 +12,11 @@ permissions:
 jobs:
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with: { persist-credentials: false, fetch-depth: 0 }
-      - uses: actions/setup-node@v6
-        with: { node-version: 26 }
-      - uses: actions/setup-python@v6
-        with: { python-version: "3.12" }
-      - name: Install the programs that some tests need
-        run: |
-          sudo apt-get update
-          sudo apt-get install --yes --no-install-recommends kcat prometheus
-          pip install pytest confluent-kafka
-      - run: .ci/run
+      - uses: ./.github/actions/checks
 
   platforms:
     strategy:
@@ -43,7 +34,7 @@ jobs:
       - run: npm ci --no-audit --no-fund
       - run: npm run test:platforms
       - if: matrix.os == 'ubuntu-24.04'
-        run: npm run test:platforms -- fallbacks bun deno
+        run: npm run test:platforms -- bun deno
 
   image:
     strategy:

@@ -9,7 +9,7 @@ import { Nodes } from "../durability/cluster/Nodes.ts"
 import type { Writer } from "../durability/cluster/Writer.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { PATIENCE_MS } from "../support/DevCluster.ts"
-import { WRITER_PACE_MS, WRITES_PER_STEP } from "../support/ShortRun.ts"
+import { WRITER_PACE_MS, WRITES_PER_STEP } from "./Pace.ts"
 
 const TOPIC = "orders"
 const THIRD = 2

@@ -11,7 +11,6 @@ import { FrameType, frame } from "@chronik-effect/server/peer/PeerFrames.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 
 const MEMBER = 1
 let member: BrokerProcess
@@ -100,7 +99,7 @@ describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
     }
   })
 
-  it.skipIf(isShortRun)("an empty node that would create a second cluster at a member's address", async () => {
+  it("an empty node that would create a second cluster at a member's address", async () => {
     const [port, missed] = [await freePort(), await freePort()]
     const alone = await first(6, port, temporaryDirectory())
     await alone.start()
@@ -117,24 +116,21 @@ describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
     }
   })
 
-  it.skipIf(isShortRun)(
-    "a member that restarts at an address unknown to the others, and logs why it waits",
-    async () => {
-      const [port, old] = [await freePort(), await freePort()]
-      const other = await first(8, port, temporaryDirectory(), `9@127.0.0.1:${old}`)
-      const moved = await first(9, old, temporaryDirectory(), `8@127.0.0.1:${port}`)
-      try {
-        await Promise.all([other.start(), moved.start()])
-        await moved.end("SIGKILL")
-        const alone = new BrokerProcess(moved.port, moved.dataDir, ["--node-id", "9"])
-        await expect(alone.start()).rejects.toThrow("start it with --peer")
-        stranger = begin(await first(9, await freePort(), moved.dataDir, `8@127.0.0.1:${port}`))
-        await says(stranger, "This node can connect to node 8 but receives no connection in return")
-      } finally {
-        await Promise.all([other.dispose(), moved.dispose()])
-      }
+  it("a member that restarts at an address unknown to the others, and logs why it waits", async () => {
+    const [port, old] = [await freePort(), await freePort()]
+    const other = await first(8, port, temporaryDirectory(), `9@127.0.0.1:${old}`)
+    const moved = await first(9, old, temporaryDirectory(), `8@127.0.0.1:${port}`)
+    try {
+      await Promise.all([other.start(), moved.start()])
+      await moved.end("SIGKILL")
+      const alone = new BrokerProcess(moved.port, moved.dataDir, ["--node-id", "9"])
+      await expect(alone.start()).rejects.toThrow("start it with --peer")
+      stranger = begin(await first(9, await freePort(), moved.dataDir, `8@127.0.0.1:${port}`))
+      await says(stranger, "This node can connect to node 8 but receives no connection in return")
+    } finally {
+      await Promise.all([other.dispose(), moved.dispose()])
     }
-  )
+  })
 
   it("a node that was not added", async () => {
     stranger = begin(await node(4, "ours"))

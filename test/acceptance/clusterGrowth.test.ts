@@ -1,6 +1,6 @@
 /**
  * A cluster that grows from one node to three to five and shrinks to one again, while idempotent producers write
- * continuously. The short run grows to four.
+ * continuously.
  *
  * The first node starts alone, without peers, and keeps its data directory. No node is restarted when other nodes join
  * or leave. At the end, every acknowledged record must be at its offset exactly once, although none of the nodes that
@@ -18,9 +18,9 @@ import { Writer } from "../durability/cluster/Writer.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { commandLine, PATIENCE_MS, STATUS_PAUSE_MS } from "../support/DevCluster.ts"
-import { isShortRun, WRITER_PACE_MS } from "../support/ShortRun.ts"
+import { WRITER_PACE_MS } from "./Pace.ts"
 
-const NODES = isShortRun ? 4 : 5
+const NODES = 5
 /** The last three nodes, which replace the earlier ones. */
 const LAST = [NODES - 2, NODES - 1, NODES] as const
 const PARTITIONS = 3
@@ -30,7 +30,7 @@ const PARTITIONS = 3
 const OFFSETS_PARTITIONS = 4
 const TOPIC = "orders"
 /** The number of records per partition that must be acknowledged in each step. */
-const RECORDS_A_STEP = isShortRun ? 5 : 20
+const RECORDS_A_STEP = 20
 
 interface Status {
   readonly healthy: boolean

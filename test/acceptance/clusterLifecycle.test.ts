@@ -13,7 +13,6 @@ import { compareDisks } from "../durability/cluster/Disks.ts"
 import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
 import { clusterFailover } from "../durability/clusterFailover.ts"
 import { readPartition } from "../durability/readPartition.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 
 const PATIENCE_MS = 120_000
 
@@ -97,7 +96,7 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
     await expect.poll(stored).toEqual(["-1", "0", "1"])
   })
 
-  const counts = [1_000, isShortRun ? 100_000 : 1_000_000]
+  const counts = [1_000, 1_000_000]
   it.each(counts)("hold each of %i records once, read back from each leader", async (count) => {
     const topic = `records-${count}`
     await makeTopic(nodes, topic, NODES)
@@ -135,7 +134,7 @@ describe("three nodes", { timeout: PATIENCE_MS }, () => {
   })
 })
 
-describe.skipIf(isShortRun)("a node that is killed under load", () => {
+describe("a node that is killed under load", { tags: ["full"] }, () => {
   it(
     "loses nothing, and every partition accepts records again while the node is down",
     async () => {

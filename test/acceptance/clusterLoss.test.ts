@@ -9,7 +9,7 @@ import { ask, makeWriters, statusOf, untilHealthy } from "../durability/cluster/
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
-import { WRITER_PACE_MS, WRITES_PER_STEP } from "../support/ShortRun.ts"
+import { WRITER_PACE_MS, WRITES_PER_STEP } from "./Pace.ts"
 
 const TOPIC = "orders"
 /** One partition per pair of nodes. Each node leads one. */

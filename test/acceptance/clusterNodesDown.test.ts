@@ -24,7 +24,7 @@ import { Nodes } from "../durability/cluster/Nodes.ts"
 import { heldByAll } from "../durability/cluster/Produced.ts"
 import type { Writer } from "../durability/cluster/Writer.ts"
 import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
-import { isShortRun, WRITER_PACE_MS, WRITES_PER_STEP } from "../support/ShortRun.ts"
+import { WRITER_PACE_MS, WRITES_PER_STEP } from "./Pace.ts"
 
 const TOPIC = "orders"
 const PARTITIONS = 2
@@ -140,7 +140,7 @@ it(
   PATIENCE_MS
 )
 
-it.skipIf(isShortRun)(
+it(
   "a node that is behind the metadata snapshot and the log starts is rebuilt while clients continue",
   async () => {
     await writes(WRITES_PER_STEP)

@@ -14,9 +14,8 @@ import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 
-const TOPICS = isShortRun ? 50 : 1_000
+const TOPICS = 1_000
 const NODES = 3
 
 let cluster: DevCluster

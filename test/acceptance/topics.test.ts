@@ -8,9 +8,8 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 
-const TOPICS = isShortRun ? 50 : 1_000
+const TOPICS = 1_000
 
 let broker: Awaited<ReturnType<typeof startEmbedded>>
 

@@ -8,7 +8,6 @@ import { ROUTES } from "@chronik-effect/schemas/registry/Router.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
 import { Context } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { adminUserCases } from "./AdminUserCases.ts"
 import { ADMIN_ROWS } from "./matrix/AdminRows.ts"
 import { CLUSTER_ROWS } from "./matrix/ClusterRows.ts"
@@ -91,7 +90,7 @@ describe("the Kafka API", () => {
   for (const row of ROWS) {
     it(titleOf(row.api, row), async () => {
       const { basic, single } = trialsOf(row.needs)
-      const versions = versionsOf(row).filter((_, at, all) => !isShortRun || at === 0 || at === all.length - 1)
+      const versions = versionsOf(row)
       const trials = versions.flatMap((version, at, all) =>
         [...basic, ...(at === all.length - 1 ? single : [])].map((trial) => ({ ...trial, version }))
       )
@@ -146,7 +145,7 @@ describe("the admin API", () => {
   for (const row of ADMIN_ROWS) {
     it(titleOf(row.tag, row), async () => {
       const { basic, single } = trialsOf(row.needs)
-      await runTrials(row, isShortRun ? basic : [...basic, ...single], async (f, { lacks }) => {
+      await runTrials(row, [...basic, ...single], async (f, { lacks }) => {
         const { status, body: text } = await node.adminAs("guest").send(`POST /api/${row.tag}`, row.input(f))
         const expected = lacks === undefined ? "allowed" : row.lists ? "hidden" : `denied on ${lacks}`
         const named = /"Forbidden".*the permission (?:\S+ on the|to read one of its) (transaction|subject|\w+)/.exec(

@@ -1,8 +1,7 @@
 /**
  * Full disks, corrupt files and foreign data directories, with real processes on real files.
  *
- * The full disk is a small tmpfs. If it cannot be mounted (not root, or no such file system), those tests are skipped
- * with a note.
+ * The full disk is a small tmpfs.
  */
 import { execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -117,13 +116,9 @@ const serve = async (
   return { code, output }
 }
 
-const tmpfs = (mebibytes: number): string | undefined => {
+const tmpfs = (mebibytes: number): string => {
   const path = directory()
-  try {
-    execFileSync("mount", ["-t", "tmpfs", "-o", `size=${mebibytes}m`, "tmpfs", path], { stdio: "ignore" })
-  } catch {
-    return undefined
-  }
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${mebibytes}m`, "tmpfs", path])
   cleanups.push(() => execFileSync("umount", ["-l", path]))
   return path
 }
@@ -149,12 +144,11 @@ const fillToTheBrim = (path: string): void => {
 /** These tests write and read hundreds of megabytes, which is slow on a busy host. */
 const FULL_DISK_MS_MAX = 120_000
 
-describe("a full disk", () => {
+describe("a full disk", { tags: ["root"] }, () => {
   test(
     "rejects produce requests, serves all others, loses nothing, and resumes when there is space",
-    async ({ skip }) => {
+    async () => {
       const disk = tmpfs(400)
-      if (disk === undefined) return skip("a tmpfs cannot be mounted here")
       const dataDir = join(disk, "data")
       mkdirSync(dataDir)
       const broker = await brokerOn(dataDir)
@@ -222,9 +216,8 @@ describe("a full disk", () => {
     FULL_DISK_MS_MAX
   )
 
-  test("at the first start gives a clear error", async ({ skip }) => {
+  test("at the first start gives a clear error", async () => {
     const disk = tmpfs(8)
-    if (disk === undefined) return skip("a tmpfs cannot be mounted here")
     fill(join(disk, "filler"), 7)
     const { code, output } = await serve(join(disk, "data"), await freePort())
     expect(code).not.toBe(0)

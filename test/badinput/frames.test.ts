@@ -20,7 +20,6 @@ import fc from "fast-check"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { ConnectionClosed, Peer } from "./Peer.ts"
 import { batchOf, createTopic, produce, produceRequest, type Topic } from "./Requests.ts"
@@ -234,7 +233,7 @@ const hostile = (prng: Prng, valid: () => Buffer): Uint8Array => {
 }
 
 describe("noise", () => {
-  test.each(isShortRun ? [1] : [1, 2, 3, 4])("1,000 connections with random bytes, seed %i", (seed) =>
+  test.each([1, 2, 3, 4])("1,000 connections with random bytes, seed %i", (seed) =>
     besideGoodWork(async () => {
       const prng = new Prng(seed)
       const valid = () =>
@@ -329,7 +328,7 @@ describe("every supported API in every version", () => {
       for (const api of await served()) {
         for (let version = api.request.versions.first; version <= api.maxVersion; version++) {
           const values = fc.sample(valueArbitrary(api.request, version), {
-            numRuns: isShortRun ? 1 : 6,
+            numRuns: 6,
             seed: 100 * api.key + version
           })
           const frames: Array<Uint8Array> = []

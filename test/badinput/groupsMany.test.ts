@@ -12,15 +12,14 @@ import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGro
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { ConsumerClient } from "./ConsumerClient.ts"
 import { findCoordinator, GroupClient } from "./GroupClient.ts"
 import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import { createTopic, utf8 } from "./Requests.ts"
 
-const GROUPS = isShortRun ? 2_000 : 10_000
-const MEMBERS = isShortRun ? 100 : 500
+const GROUPS = 10_000
+const MEMBERS = 500
 /** The number of in-flight requests per connection. */
 const PIPELINE = 100
 

@@ -1,16 +1,11 @@
 /**
  * kcat on the host's librdkafka, which covers the older versions of the APIs and librdkafka's consumer groups.
- *
- * If kcat is missing, the tests are skipped with a note. CI installs it.
  */
-import { spawn, spawnSync } from "node:child_process"
+import { spawn } from "node:child_process"
 import { randomUUID } from "node:crypto"
 import { once } from "node:events"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type ClientBroker, clientBroker } from "../support/ClientBroker.ts"
-
-const missing = spawnSync("kcat", ["-V"]).error !== undefined
-if (missing) process.stdout.write("kcat is not installed (Debian package kcat): its tests are skipped\n")
 
 let broker: ClientBroker
 
@@ -37,7 +32,7 @@ const kcat = async (args: ReadonlyArray<string>, input = ""): Promise<string> =>
 
 const lines = (n: number) => Array.from({ length: n }, (_, i) => `line ${i} ${"y".repeat(i % 50)}.`)
 
-describe.skipIf(missing)("kcat", () => {
+describe("kcat", { tags: ["kcat"] }, () => {
   it("lists the broker and its topics", async () => {
     const topic = randomUUID()
     await kcat(["-P", "-t", topic], "x\n")

@@ -1,4 +1,4 @@
-/** A headless browser for tests, if the host has one. */
+/** A headless browser for tests. */
 import { existsSync } from "node:fs"
 import { readFile } from "node:fs/promises"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
@@ -6,11 +6,8 @@ import axe from "axe-core"
 import { type Browser, chromium, type Locator, type Page } from "playwright-core"
 import { expect } from "vitest"
 import { call } from "../../packages/server/test/admin/Node.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 
 const PROGRAM = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"].find(existsSync)
-
-export const hasBrowser = PROGRAM !== undefined
 
 /** Launches the browser without its sandbox, which the system does not allow for root in a container. */
 export const openBrowser = (): Promise<Browser> =>
@@ -37,9 +34,8 @@ export async function openPage(browser: Browser, url: string): Promise<WatchedPa
   return { page, errors, requestedUrls }
 }
 
-/** Runs axe-core's default rules, and its color rules in the dark theme. The short run checks only `isCore` views. */
-export async function expectAccessible(page: Page, isCore = false): Promise<void> {
-  if (isShortRun && !isCore) return
+/** Runs axe-core's default rules, and its color rules in the dark theme. */
+export async function expectAccessible(page: Page): Promise<void> {
   if (await page.evaluate("typeof axe === 'undefined'")) await page.evaluate(axe.source)
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme })

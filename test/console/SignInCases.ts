@@ -4,7 +4,6 @@ import { afterAll, beforeAll, expect, it } from "vitest"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { type Fixture, prepare, SECRET } from "../access/matrix/Fixture.ts"
 import { ADMIN_KEY, type SecuredNode, startSecuredNode } from "../access/matrix/SecuredNode.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 import { expectAccessible, openPage } from "./Browser.ts"
 
 /** Each view with an element that shows that it has loaded, and the buttons of its dialogs. */
@@ -45,11 +44,11 @@ async function signIn(user: string, password: string): Promise<void> {
 async function servesOneTopic(): Promise<void> {
   await signIn("guest", "wrong")
   await page.getByText("the user name or the password is wrong").waitFor()
-  await expectAccessible(page, true)
+  await expectAccessible(page)
   await signIn("guest", "guest-secret")
   await page.locator("nav").getByText("User:guest").waitFor()
   await page.getByText('lacks the permission "describe" on the cluster').waitFor()
-  await expectAccessible(page, true)
+  await expectAccessible(page)
   await open("topics")
   await expect.poll(() => page.locator("tbody a").allTextContents()).toEqual([f.topic])
   await open(`topics/${f.topic}`)
@@ -57,22 +56,20 @@ async function servesOneTopic(): Promise<void> {
   await click("Produce")
   await click("Send")
   await page.getByText('lacks the permission "write" on the topic').waitFor()
-  await expectAccessible(page, true)
+  await expectAccessible(page)
   await click("Close")
-  for (const route of isShortRun
-    ? []
-    : [
-        "topics/a",
-        "groups/a",
-        "requests",
-        "fibers",
-        "configs",
-        "users",
-        "acls",
-        "schemas/subjects/a",
-        "schemas/ids/1",
-        "transactions/a"
-      ]) {
+  for (const route of [
+    "topics/a",
+    "groups/a",
+    "requests",
+    "fibers",
+    "configs",
+    "users",
+    "acls",
+    "schemas/subjects/a",
+    "schemas/ids/1",
+    "transactions/a"
+  ]) {
     await open(route)
     await page
       .getByText(/(lacks|requires) the permission/)
@@ -143,9 +140,9 @@ export function signInCases(browser: () => Browser): void {
     await node?.close()
   })
   it("shows a user with one topic that topic, explains each denial, and signs out", servesOneTopic)
-  it.skipIf(isShortRun)(
+  it(
     "shows a read-only user every view and dialog, without axe-core violations",
-    servesReadOnlyUser,
-    600_000
+    { tags: ["full"], timeout: 600_000 },
+    servesReadOnlyUser
   )
 }

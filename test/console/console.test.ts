@@ -8,7 +8,7 @@ import type { Browser, Route } from "playwright-core"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
 import { accessCases } from "./AccessCases.ts"
-import { hasBrowser, MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
+import { MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
 import { recordCases } from "./RecordCases.ts"
 import { schemaCases } from "./SchemaCases.ts"
 import { shareCases } from "./ShareCases.ts"
@@ -29,7 +29,7 @@ async function consume(node: RunningNode, groupId: string, topic: string, record
   await consumer.disconnect()
 }
 
-describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
+describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
   let node: RunningNode
   let browser: Browser
   beforeAll(async () => {

@@ -7,8 +7,7 @@ import { Kafka, logLevel } from "kafkajs"
 import type { Page } from "playwright-core"
 import { expect, it } from "vitest"
 import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
-import { isShortRun } from "../support/ShortRun.ts"
-import { hasBrowser, openBrowser, openPage, urlOf } from "./Browser.ts"
+import { openBrowser, openPage, urlOf } from "./Browser.ts"
 
 const MANY = 10_000
 const ROWS_MAX = 500
@@ -41,7 +40,7 @@ async function openAndSearch(page: Page, key: string, first: string, last: strin
   await page.keyboard.press("Escape")
 }
 
-it.skipIf(isShortRun || !hasBrowser)("opens and searches among 10,000 topics and 10,000 groups", async () => {
+it("opens and searches among 10,000 topics and 10,000 groups", { tags: ["full", "chromium"] }, async () => {
   const node = await startNode({ admin: ANY_PORT })
   const browser = await openBrowser()
   try {

@@ -1,9 +1,8 @@
 import { describe, expect, it } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { measure, sweep } from "./CrashSweep.ts"
 import { cleaning } from "./cleanEverywhere.ts"
 
-const POINTS = isShortRun ? 15 : 30
+const POINTS = 30
 
 describe("a crash at disk operation boundaries during compaction", () => {
   it("is tested on a run that has cleaner passes and replaces files", async () => {
@@ -15,7 +14,7 @@ describe("a crash at disk operation boundaries during compaction", () => {
   })
 
   it("keeps the newest value of every key, moves no offset, and leaves one version of every file", async () => {
-    for (const seed of isShortRun ? [1] : [1, 2]) {
+    for (const seed of [1, 2]) {
       const report = await sweep(cleaning, { seed, points: POINTS })
       expect(report.failures).toEqual([])
       expect(report.runs).toBeGreaterThanOrEqual(POINTS - 1)

@@ -1,8 +1,7 @@
 import { describe, expect, it } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { clusterRounds } from "./clusterRounds.ts"
 
-describe.skipIf(isShortRun)("three nodes, one of which crashes, pauses or is isolated", () => {
+describe("three nodes, one of which crashes, pauses or is isolated", { tags: ["full"] }, () => {
   it("never lose, duplicate, reorder or move an acknowledged record, stay available, and end up identical", async () => {
     const report = await clusterRounds({
       seed: 20_261_218,

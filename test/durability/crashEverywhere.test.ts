@@ -1,9 +1,8 @@
 import { describe, expect, it } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { measure, sweep } from "./CrashSweep.ts"
 import { appending } from "./crashEverywhere.ts"
 
-const POINTS = isShortRun ? 40 : 120
+const POINTS = 120
 
 describe("a crash at disk operation boundaries", () => {
   it("is tested on a run that flushes, relocates, recycles and snapshots", async () => {
@@ -17,7 +16,7 @@ describe("a crash at disk operation boundaries", () => {
   })
 
   it("never loses, moves, duplicates or invents a record, across two crashes with every kind of loss", async () => {
-    for (const seed of isShortRun ? [1] : [1, 2]) {
+    for (const seed of [1, 2]) {
       const report = await sweep(appending, { seed, points: POINTS })
       expect(report.failures).toEqual([])
       expect(report.runs).toBeGreaterThanOrEqual(POINTS - 1)

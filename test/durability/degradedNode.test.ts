@@ -13,7 +13,6 @@ import * as PeerLinks from "@chronik-effect/server/peer/PeerLinks.ts"
 import { Peers } from "@chronik-effect/server/peer/Peers.ts"
 import { Deferred, Effect } from "effect"
 import { afterEach, describe, expect, it } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { ask, makeWriters, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { Nodes } from "./cluster/Nodes.ts"
@@ -103,17 +102,14 @@ const throughTrouble = async (nodes: Nodes, begin: () => void, end: () => void):
   expect(logs.get("large-0")!.end + logs.get("large-1")!.end).toBeGreaterThanOrEqual(BATCHES)
 }
 
-describe("a degraded node", { timeout: 2 * PATIENCE_MS }, () => {
-  it("with a full disk does not affect the others, and catches up when there is space again", async ({ skip }) => {
-    skip(isShortRun)
+describe("a degraded node", { tags: ["full"], timeout: 2 * PATIENCE_MS }, () => {
+  it("with a full disk does not affect the others, and catches up when there is space again", {
+    tags: ["root"]
+  }, async () => {
     const nodes = await Nodes.make({ links: false, args: SOON_BEHIND })
     cleanups.push(() => nodes.dispose())
     const { dataDir } = nodes.processes[TROUBLED]!
-    try {
-      execFileSync("mount", ["-t", "tmpfs", "-o", "size=700m", "tmpfs", dataDir], { stdio: "ignore" })
-    } catch {
-      return skip("a tmpfs cannot be mounted here")
-    }
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=700m", "tmpfs", dataDir])
     cleanups.push(() => execFileSync("umount", ["-l", dataDir]))
     await nodes.start()
     const ballast = join(dataDir, "ballast")
@@ -122,8 +118,7 @@ describe("a degraded node", { timeout: 2 * PATIENCE_MS }, () => {
     await throughTrouble(nodes, fill, () => rmSync(ballast))
   })
 
-  it("that reads only occasionally costs the others bounded memory", async ({ skip }) => {
-    skip(isShortRun)
+  it("that reads only occasionally costs the others bounded memory", async () => {
     const nodes = await Nodes.make({ links: true, args: SOON_BEHIND })
     cleanups.push(() => nodes.dispose())
     await nodes.start()
@@ -144,8 +139,7 @@ describe("a degraded node", { timeout: 2 * PATIENCE_MS }, () => {
     await throughTrouble(nodes, begin, end)
   })
 
-  it("that floods the others with records costs them bounded memory and does not affect clients", async ({ skip }) => {
-    skip(isShortRun)
+  it("that floods the others with records costs them bounded memory and does not affect clients", async () => {
     const nodes = await Nodes.make({ links: true })
     cleanups.push(() => nodes.dispose())
     await nodes.start()

@@ -8,7 +8,6 @@ import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, latestOffset, produce } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { LAUNCHER } from "../support/Launcher.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 import { imageOf } from "./DirectoryImage.ts"
 import { NO_EXPIRATION, OLD_FORMATS, setClockBack, TIMES, unpack } from "./OldDirectories.ts"
 
@@ -30,12 +29,9 @@ it.each([[2, "clean"] as const, ...OLD_FORMATS.map((format) => [format, "killed"
     const root = temporaryDirectory()
     onTestFinished(() => rmSync(root, { recursive: true }))
     const { directory, image } = unpack(oldFormat, root, name)
-    const isThorough = !isShortRun || name === "clean" || oldFormat === OLD_FORMATS.at(-1)
-    if (isThorough) {
-      execFileSync(process.execPath, [LAUNCHER, "salvage", "--data-dir", directory, "--to", join(root, "new")])
-      expect(await servedFrom(join(root, "new"), "SIGKILL")).toEqual(image)
-      for (const end of ["SIGKILL", "SIGTERM"] as const) expect(await servedFrom(directory, end)).toEqual(image)
-    }
+    execFileSync(process.execPath, [LAUNCHER, "salvage", "--data-dir", directory, "--to", join(root, "new")])
+    expect(await servedFrom(join(root, "new"), "SIGKILL")).toEqual(image)
+    for (const end of ["SIGKILL", "SIGTERM"] as const) expect(await servedFrom(directory, end)).toEqual(image)
     expect(await servedFrom(directory, "SIGKILL")).toEqual(image)
     const { format, upgradingFrom } = JSON.parse(readFileSync(join(directory, "node.json"), "utf8"))
     expect({ format, upgradingFrom }).toEqual({ format: FORMAT })

@@ -1,9 +1,8 @@
 import { describe, expect, it } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { clusterRounds } from "./clusterRounds.ts"
 
 describe("kill -9", () => {
-  it.skipIf(isShortRun)("never loses, moves or duplicates an acknowledged record", async () => {
+  it("never loses, moves or duplicates an acknowledged record", async () => {
     const report = await clusterRounds({ workloads: ["producers"], rounds: 5, seed: 20_261_121 })
     expect(report.producers!.acknowledged).toBeGreaterThan(50)
   })
@@ -11,7 +10,7 @@ describe("kill -9", () => {
   it("never loses, moves or duplicates a record in a mix of large and small records", async () => {
     const report = await clusterRounds({
       workloads: ["producers"],
-      rounds: isShortRun ? 3 : 5,
+      rounds: 5,
       seed: 20_261_223,
       largeEvery: 3
     })

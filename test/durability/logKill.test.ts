@@ -15,7 +15,6 @@ import { afterEach, expect, it, vi } from "vitest"
 import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, fetchOne, produce, utf8 } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 import { readPartition } from "./readPartition.ts"
 
 /** Compacts immediately, even small logs, and removes the replaced files at once. */
@@ -24,8 +23,8 @@ const EAGER = [
   ...["--set", "log.segment.delete.delay.ms=0"]
 ]
 
-const ROUNDS = isShortRun ? 2 : 4
-const COMMITS = isShortRun ? 300 : 1_500
+const ROUNDS = 4
+const COMMITS = 1_500
 
 let broker: BrokerProcess | undefined
 

@@ -12,7 +12,6 @@ import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_Dele
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { makeTopic, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { Nodes } from "./cluster/Nodes.ts"
@@ -21,7 +20,7 @@ import { heldByAll, produced } from "./cluster/Produced.ts"
 const PATIENCE_MS = 120_000
 const ROUNDS = 3
 /** The number of records per partition and round. */
-const RECORDS_A_ROUND = isShortRun ? 50 : 150
+const RECORDS_A_ROUND = 150
 const KEYS = 20
 const PARTITIONS = 2
 const SEGMENTS: ReadonlyArray<readonly [string, string]> = [
@@ -30,7 +29,7 @@ const SEGMENTS: ReadonlyArray<readonly [string, string]> = [
 ]
 const NAMES = ["expiring", "shortened", "compacted"] as const
 const TOPICS: Readonly<Record<(typeof NAMES)[number], ReadonlyArray<readonly [string, string]>>> = {
-  expiring: [...SEGMENTS, ["retention.bytes", isShortRun ? "2048" : "8192"]],
+  expiring: [...SEGMENTS, ["retention.bytes", "8192"]],
   shortened: SEGMENTS,
   compacted: [...SEGMENTS, ["cleanup.policy", "compact"], ["min.cleanable.dirty.ratio", "0"]]
 }

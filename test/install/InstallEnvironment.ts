@@ -7,7 +7,6 @@ import { once } from "node:events"
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { delimiter, join, resolve } from "node:path"
-import { isShortRun } from "../support/ShortRun.ts"
 
 export const REPOSITORY = resolve(import.meta.dirname, "../..")
 /** The time limit per command. A registry can be slow, but a hanging test must not use up all of CI's time. */
@@ -83,7 +82,7 @@ export async function makeInstallEnvironment(): Promise<Platform> {
   const nodes = new Map([[process.versions.node.split(".")[0]!, resolve(process.execPath, "..")]])
   if (process.platform === "linux" && (process.arch === "x64" || process.arch === "arm64")) {
     const cwd = emptyProject(join(folder, "nodes"))
-    const majors = isShortRun ? ["22"] : ["22", "24"]
+    const majors = ["22", "24"]
     await npmInstall(cwd, undefined, ...majors.map((major) => `node${major}@npm:node-linux-${process.arch}@${major}`))
     for (const major of majors) nodes.set(major, join(cwd, `node_modules/node${major}/bin`))
   }

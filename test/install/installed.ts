@@ -8,7 +8,6 @@
 import { deepStrictEqual, match, ok } from "node:assert"
 import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs"
 import { delimiter, dirname, join } from "node:path"
-import { isShortRun } from "../support/ShortRun.ts"
 import {
   emptyProject,
   environment,
@@ -82,7 +81,7 @@ async function fromGit(setup: Platform): Promise<void> {
   const cwd = emptyProject(join(setup.folder, "git"))
   const blocks = await runReadme(cwd, setup.nodes.get(OLDEST) ?? dirname(process.execPath))
   pass(`the ${blocks} blocks of README.md, npm install git+file://… the first`, beganMs)
-  await onEachNode(isShortRun ? { ...setup, nodes: new Map([...setup.nodes].slice(0, 1)) } : setup, cwd, "git")
+  await onEachNode(setup, cwd, "git")
 }
 
 /** The README and the program's messages point to these files. */

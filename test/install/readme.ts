@@ -16,7 +16,7 @@ import { environment, REPOSITORY, run } from "./InstallEnvironment.ts"
 
 const TESTS = "npm ci && npm test"
 /** The same commands in `.ci/run`: in the foreground, with nothing between them. */
-const CI_TESTS = /^npm ci( --no-audit| --no-fund)*\nnpm test$/m
+const CI_TESTS = /^ *npm ci( --no-audit| --no-fund)*\n *npm test$/m
 const PORT = 9092
 
 interface Block {

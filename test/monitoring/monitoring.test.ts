@@ -42,15 +42,15 @@ it("uses only metrics that a node exports", async () => {
   expect([missing(alerts), missing(dashboard)]).toEqual([[], []])
 })
 
-const withPromtool = it.skipIf(spawnSync("promtool", ["--version"]).error !== undefined)
-
-withPromtool("the alerts fire when nodes are down, jobs are lost or certificates expire, and only then", () => {
+it("the alerts fire when nodes are down, jobs are lost or certificates expire, and only then", {
+  tags: ["promtool"]
+}, () => {
   const cases = fileURLToPath(new URL("./alerts.test.yml", import.meta.url))
   const { stdout, stderr, status } = spawnSync("promtool", ["test", "rules", cases], { encoding: "utf8" })
   expect([stderr.trim(), status], stdout).toEqual(["", 0])
 })
 
-withPromtool("Prometheus accepts every expression", () => {
+it("Prometheus accepts every expression", { tags: ["promtool"] }, () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-rules-"))
   const check = (rules: string) => {
     const file = join(folder.path, "rules.yml")

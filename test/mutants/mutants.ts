@@ -1,5 +1,5 @@
 /**
- * Measures which share of Stryker's mutants the tests of a target kill, and lists the survivors.
+ * Measures which share of Stryker's mutants the tests of a target kill, and lists the survivors. It fails below 90 %.
  *
  *   npm run mutants -- TARGET [--file REGEX] [--tests GLOB] [--survivors] [--sample N] [--budget-ms 500]
  *
@@ -17,6 +17,7 @@ import { TestProcess } from "./TestProcess.ts"
 import type { Measured } from "./worker.ts"
 
 const UNMUTATED_MS_MAX = 120_000
+const KILLED_SHARE_MIN = 0.9
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -119,4 +120,8 @@ for (const [file, ofFile] of Map.groupBy(sample, (mutant) => mutant.file)) {
   }
 }
 console.log(`${positionals[0]}: ${killed} of ${total} mutants killed (${((100 * killed) / total).toFixed(1)} %)`)
+if (!(killed / total >= KILLED_SHARE_MIN)) {
+  console.error(`The tests must kill ${100 * KILLED_SHARE_MIN} % of the mutants. Add tests for the survivors above.`)
+  process.exitCode = 1
+}
 child.stop()

@@ -1,5 +1,5 @@
 /** When `serve --testing` starts, who may call it, and that no other broker has its calls. */
-import { execFile, spawnSync } from "node:child_process"
+import { execFile } from "node:child_process"
 import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import { delimiter, dirname, join } from "node:path"
 import { promisify } from "node:util"
@@ -108,13 +108,10 @@ it("requires the generated admin key if clients must authenticate, also after a 
   expect(existsSync(keyFile)).toBe(false)
 })
 
-it.skipIf(spawnSync("python3", ["-c", "import pytest, confluent_kafka"]).status !== 0)(
-  "runs the pytest recipe",
-  async () => {
-    symlinkSync(LAUNCHER, join(folder, "chronik-effect"))
-    const PATH = [folder, dirname(process.execPath), process.env.PATH].join(delimiter)
-    const pytest = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", join(import.meta.dirname, "python")]
-    const { stdout } = await run("python3", pytest, { cwd: folder, env: { ...process.env, PATH } })
-    expect(stdout).toContain("1 passed")
-  }
-)
+it("runs the pytest recipe", { tags: ["pytest"] }, async () => {
+  symlinkSync(LAUNCHER, join(folder, "chronik-effect"))
+  const PATH = [folder, dirname(process.execPath), process.env.PATH].join(delimiter)
+  const pytest = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", join(import.meta.dirname, "python")]
+  const { stdout } = await run("python3", pytest, { cwd: folder, env: { ...process.env, PATH } })
+  expect(stdout).toContain("1 passed")
+})

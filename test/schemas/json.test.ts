@@ -16,10 +16,9 @@ import {
   times
 } from "../../packages/schemas/test/json/Schemas.ts"
 import type { JarSet } from "../kafka/Jars.ts"
-import { isShortRun } from "../support/ShortRun.ts"
 import { runJava } from "./Java.ts"
 
-const PAIRS = Number(process.env.PAIRS ?? (isShortRun ? 60 : 200))
+const PAIRS = Number(process.env.PAIRS ?? 200)
 const VALIDATORS: JarSet = {
   version: "json-validators",
   artifacts: ["com.github.erosb:everit-json-schema:1.14.6", "com.github.erosb:json-sKema:0.29.0"],

@@ -1,12 +1,13 @@
 /**
- * Checks the Protobuf format against a compiler, on any tree of .proto files:
+ * Checks the Protobuf format against `protoc`, on any tree of .proto files. It leaves out the files that `protoc` rejects.
  *
- *     buf build DIRECTORY --exclude-source-info --exclude-source-retention-options -o set.binpb
- *     node test/schemas/protobufCorpus.ts DIRECTORY set.binpb [OUTPUT]
+ *     node test/schemas/protobufCorpus.ts DIRECTORY [OUTPUT]
  *
- * A descriptor set from `protoc --include_imports` works too. OUTPUT gets the printed files, for other parsers to read.
+ * OUTPUT gets the printed files, for other parsers to read.
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
+import { execFileSync, spawnSync } from "node:child_process"
+import { existsSync, globSync, mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { isDeepStrictEqual } from "node:util"
 import { createFileRegistry, fromBinary, type JsonValue, toBinary, toJson } from "@bufbuild/protobuf"
@@ -14,8 +15,18 @@ import { type FileDescriptorProto, FileDescriptorProtoSchema, FileDescriptorSetS
 import { writeDescriptor } from "@chronik-effect/schemas/protobuf/DescriptorWriter.ts"
 import { protobufFormat } from "@chronik-effect/schemas/protobuf/ProtobufFormat.ts"
 
-const [directory, setPath, output] = process.argv.slice(2) as [string, string, string?]
-const set = fromBinary(FileDescriptorSetSchema, readFileSync(setPath))
+function compile(cwd: string): Buffer {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-protobuf-"))
+  const args = ["--include_imports", "-o", join(folder.path, "set")]
+  const files = globSync("**/*.proto", { cwd }).sort()
+  const accepted = files.filter((file) => spawnSync("protoc", [...args, file], { cwd }).status === 0)
+  console.log(`protoc accepts ${accepted.length} of ${files.length} files.`)
+  execFileSync("protoc", [...args, ...accepted], { cwd })
+  return readFileSync(join(folder.path, "set"))
+}
+
+const [directory, output] = process.argv.slice(2) as [string, string?]
+const set = fromBinary(FileDescriptorSetSchema, compile(directory))
 const registry = createFileRegistry(set)
 const protos = new Map(set.file.map((file) => [file.name, file]))
 const descriptors = new Map(

@@ -19,7 +19,6 @@ import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerPr
 
 const LAUNCHER = join(import.meta.dirname, "../../packages/cli/bin/chronik-effect.js")
 const OTHER_UID = 54_321
-const isRoot = process.platform === "linux" && process.getuid!() === 0
 const folder = temporaryDirectory()
 const made = (name: string) => fs.mkdirSync(join(folder, name), { recursive: true })!
 const modeOf = (path: string) => fs.statSync(path).mode & 0o777
@@ -143,28 +142,27 @@ it.skipIf(process.platform === "win32")("uses a compile cache only in a folder t
   expect(cacheOf()).toBe("undefined\n")
 })
 
-it.runIf(isRoot)(
-  "user add, run by root, writes as the directory's owner and follows no link to a root-owned folder",
-  async () => {
-    const [data, ofRoot] = [made("owned"), made("of-root")]
-    fs.chownSync(data, OTHER_UID, OTHER_UID)
-    const add = (user: string) =>
-      spawnSync(process.execPath, [LAUNCHER, "user", "add", user, "--data-dir", data, "--new-password-file", password])
-        .status
-    const password = join(folder, "password")
-    fs.writeFileSync(password, "secret")
-    expect(add("alice")).toBe(0)
-    const users = join(data, fs.readdirSync(data)[0]!)
-    expect(fs.readdirSync(users).map((name) => fs.statSync(join(users, name)).uid)).toEqual([OTHER_UID])
-    fs.rmSync(users, { recursive: true })
-    fs.symlinkSync(ofRoot, users)
-    expect(add("bob")).toBe(1)
-    expect([fs.statSync(ofRoot).uid, fs.readdirSync(ofRoot)]).toEqual([0, []])
-  },
-  60_000
-)
+it("user add, run by root, writes as the directory's owner and follows no link to a root-owned folder", {
+  tags: ["root"],
+  timeout: 60_000
+}, async () => {
+  const [data, ofRoot] = [made("owned"), made("of-root")]
+  fs.chownSync(data, OTHER_UID, OTHER_UID)
+  const add = (user: string) =>
+    spawnSync(process.execPath, [LAUNCHER, "user", "add", user, "--data-dir", data, "--new-password-file", password])
+      .status
+  const password = join(folder, "password")
+  fs.writeFileSync(password, "secret")
+  expect(add("alice")).toBe(0)
+  const users = join(data, fs.readdirSync(data)[0]!)
+  expect(fs.readdirSync(users).map((name) => fs.statSync(join(users, name)).uid)).toEqual([OTHER_UID])
+  fs.rmSync(users, { recursive: true })
+  fs.symlinkSync(ofRoot, users)
+  expect(add("bob")).toBe(1)
+  expect([fs.statSync(ofRoot).uid, fs.readdirSync(ofRoot)]).toEqual([0, []])
+})
 
-it.runIf(isRoot)("locks a directory although another user has bound the name of its lock", async () => {
+it("locks a directory although another user has bound the name of its lock", { tags: ["root"] }, async () => {
   const data = made("squatted")
   const { dev, ino } = fs.statSync(data, { bigint: true })
   const program = `process.setuid(${OTHER_UID}); require("net").createServer((socket) => socket.end("1")).listen("\\0chronik-effect-${dev}-${ino}", () => console.log("bound"))`

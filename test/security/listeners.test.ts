@@ -2,7 +2,7 @@
  * One broker with two listeners, as in a container: a client of one listener is never sent to the other. Also two
  * brokers that advertise one address, as behind a load balancer, which no client can use.
  */
-import { execFile, spawnSync } from "node:child_process"
+import { execFile } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { promisify } from "node:util"
 import { connect } from "@chronik-effect/client/Connection.ts"
@@ -15,8 +15,6 @@ import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-
-const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined
 
 let broker: Awaited<ReturnType<typeof startEmbedded>>
 beforeAll(async () => {
@@ -61,7 +59,7 @@ describe("a broker with two listeners", () => {
     }
   })
 
-  it.skipIf(kcatIsMissing)("advertises it to librdkafka too", async () => {
+  it("advertises it to librdkafka too", { tags: ["kcat"] }, async () => {
     for (const { bootstrap } of broker.listeners) {
       const { stdout } = await promisify(execFile)("kcat", ["-b", bootstrap, "-L"], { timeout: 20_000 })
       expect(stdout).toContain(`broker 1 at ${bootstrap}`)

@@ -1,5 +1,5 @@
 /** Listeners of one node with different security, stores in every format, and stores that change at run time. */
-import { execFileSync, spawnSync } from "node:child_process"
+import { execFileSync } from "node:child_process"
 import { X509Certificate } from "node:crypto"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -26,7 +26,6 @@ import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 
 type Broker = Awaited<ReturnType<typeof startEmbedded>>
 
-const isMissing = (program: string) => spawnSync("which", [program]).status !== 0
 const directory = mkdtempSync(join(tmpdir(), "chronik-listeners-"))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 const path = (name: string) => join(directory, name)
@@ -384,7 +383,7 @@ it("never shows a password that is set at run time", async () => {
   }
 })
 
-describe.skipIf(isMissing("openssl"))("stores", () => {
+describe("stores", { tags: ["openssl"] }, () => {
   const start = (config: Record<string, string>) =>
     startWith({ A: "SSL" }, { "ssl.client.auth": "required", ...config })
   const issue = (
@@ -442,8 +441,9 @@ describe.skipIf(isMissing("openssl"))("stores", () => {
     expect(readJavaStore("PKCS12", readFileSync(path("pss.p12")), "secret").certificates).toBe(read("pss.crt"))
   })
 
-  it.skipIf(isMissing("keytool")).each(["JKS", "PKCS12"])(
+  it.each(["JKS", "PKCS12"])(
     "in %s as keytool writes them, with one file as key store and trust store",
+    { tags: ["java"], timeout: 60_000 },
     async (type) => {
       const keyPassword = type === "JKS" ? "another" : "secret"
       run("openssl pkcs12 -export -in bob.pem -name own -out own.p12 -passout pass:secret")
@@ -464,7 +464,6 @@ describe.skipIf(isMissing("openssl"))("stores", () => {
         "the password is missing or wrong"
       )
       await expect(start({ ...config, "ssl.truststore.password": "wrong" })).rejects.toThrow("ssl.truststore.password")
-    },
-    60_000
+    }
   )
 })

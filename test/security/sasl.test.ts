@@ -1,5 +1,5 @@
 /** Unmodified clients that authenticate on a SASL listener. */
-import { execFile, spawnSync } from "node:child_process"
+import { execFile } from "node:child_process"
 import { promisify } from "node:util"
 import { Admin } from "@platformatic/kafka"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
@@ -9,7 +9,6 @@ import { closeReasons } from "../support/CloseReasons.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 
 const PASSWORD = 'a "secret" \\ word'
-const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined
 
 let broker: Awaited<ReturnType<typeof startEmbedded>>
 beforeAll(async () => {
@@ -65,7 +64,7 @@ describe.each(["plain", "scram-sha-256", "scram-sha-512"] as const)("%s authenti
     expect(await rejectionOf(platformatic(name, "wrong"))).toContain("SASL_AUTHENTICATION_FAILED")
   })
 
-  it.skipIf(kcatIsMissing)("with librdkafka", async () => {
+  it("with librdkafka", { tags: ["kcat"] }, async () => {
     expect((await kcat(name, PASSWORD)).stdout).toContain("1 brokers")
     await expect(kcat(name, "wrong")).rejects.toThrow("Authentication failed")
   })

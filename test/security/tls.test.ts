@@ -29,8 +29,6 @@ const startEmbedded: typeof startWithDefaults = (options) =>
 
 type Broker = Awaited<ReturnType<typeof startEmbedded>>
 
-const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined
-const opensslIsMissing = spawnSync("openssl", ["version"]).error !== undefined
 const NAMES = ["localhost", "127.0.0.1"]
 const LISTENERS = "SSL://127.0.0.1:0,SASL_SSL://127.0.0.1:0"
 
@@ -170,7 +168,7 @@ describe("other clients", () => {
     await admin.close()
   })
 
-  it.skipIf(kcatIsMissing)("librdkafka", async () => {
+  it("librdkafka", { tags: ["kcat"] }, async () => {
     const settings = {
       "security.protocol": "SASL_SSL",
       "sasl.mechanisms": sasl.mechanism,
@@ -271,7 +269,7 @@ describe("a key in another format", () => {
     startEmbedded({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
   const WRONG = "the password is missing or wrong. Set ssl.key.password for a PEM key"
 
-  it.skipIf(opensslIsMissing)("is accepted with its password: an encrypted PEM key, and PKCS12", async () => {
+  it("is accepted with its password: an encrypted PEM key, and PKCS12", { tags: ["openssl"] }, async () => {
     openssl("pkcs8", "-topk8", "-in", "broker.pem", "-out", "locked.key", "-passout", "pass:secret")
     writeFileSync(path("locked"), readFileSync(join(directory, "locked.key"), "utf8") + certificateIn(pem.broker!))
     openssl("pkcs12", "-export", "-in", "broker.pem", "-out", "store", "-passout", "pass:secret")
@@ -289,7 +287,7 @@ describe("a key in another format", () => {
     await expect(start({ ...store, "ssl.keystore.password": "other" })).rejects.toThrow(WRONG)
   })
 
-  it.skipIf(opensslIsMissing)("authenticates the CLI: PKCS12 in the --command-config file", async () => {
+  it("authenticates the CLI: PKCS12 in the --command-config file", { tags: ["openssl"] }, async () => {
     openssl("pkcs12", "-export", "-in", "alice.pem", "-out", "alice.p12", "-passout", "pass:secret")
     const create = (name: string, type: string) => {
       const config = join(directory, "client.properties")

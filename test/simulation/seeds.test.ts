@@ -4,7 +4,6 @@
  */
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
-import { isShortRun } from "../support/ShortRun.ts"
 import { DEFAULT_WORLD, type Job, loadWorld, runJob } from "./hunt/Jobs.ts"
 import { renderFailure } from "./hunt/Summary.ts"
 
@@ -12,7 +11,7 @@ interface KeptSeed extends Job {
   readonly why: string
 }
 
-const FIRST_SEEDS = isShortRun ? 5 : 25
+const FIRST_SEEDS = 25
 /** Faults that the regression seeds were recorded without. */
 const ADDED_LATER = ["lagsInMove=false", "slowFsyncMs=0"]
 

@@ -4,7 +4,7 @@ import { resolve } from "node:path"
 import { afterAll } from "vitest"
 import "./cachedResolution.ts"
 
-// `.ci/run` puts the same folder in NODE_COMPILE_CACHE, for the processes that tests start.
+// `test/ci/Steps.ts` puts the same folder in NODE_COMPILE_CACHE, for the processes that tests start.
 enableCompileCache(resolve(import.meta.dirname, "../../node_modules/.cache/test-compile"))
 // Node writes the cache on exit, but Vitest kills its workers.
 afterAll(() => flushCompileCache())

@@ -1,6 +1,6 @@
 // @isolated: the kit prints each warning once per process.
 
-import { spawn, spawnSync } from "node:child_process"
+import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { createInterface } from "node:readline"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -62,8 +62,6 @@ const platformatic =
     return { stop }
   }
 
-const hasKcat = spawnSync("kcat", ["-V"]).error === undefined
-
 /** librdkafka, with cooperative rebalances. */
 async function kcat(groupId: string, topic: string, onValue: OnValue): Promise<Running> {
   const settings = [
@@ -120,7 +118,7 @@ describe("waitUntilReady", () => {
     })
   })
 
-  test.skipIf(!hasKcat)("a latest consumer of librdkafka misses no record", { timeout: 30_000 }, async () => {
+  test("a latest consumer of librdkafka misses no record", { tags: ["kcat"], timeout: 30_000 }, async () => {
     const topic = await oldTopic()
     const { all, add } = collector(2)
     await kcat(topic, topic, add)

@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from "node:child_process"
+import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -173,7 +173,7 @@ describe("topic", () => {
     expect(valuesOf(await waiting)).toEqual(["committed", "open"])
   })
 
-  test.skipIf(spawnSync("kcat", ["-V"]).error !== undefined)("reads every codec", async () => {
+  test("reads every codec", { tags: ["kcat"] }, async () => {
     const values = ["gzip", "snappy", "lz4", "zstd"].map((codec) => codec.padEnd(500))
     for (const value of values) {
       const args = ["-b", broker.bootstrap, "-P", "-t", "codecs", "-z", value.trim()]

@@ -105,7 +105,7 @@ describe("chronik-effect", () => {
     expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining(`${reason} the --ready-file`) })
   })
 
-  it.runIf(existsSync("/dev/full"))("fails if its output is lost", () => {
+  it.runIf(process.platform === "linux")("fails if its output is lost", () => {
     const { status, stderr } = spawnSync("sh", ["-c", '"$0" "$1" --version >/dev/full', process.execPath, LAUNCHER])
     expect([status, String(stderr)]).toEqual([1, expect.stringMatching(/^error: Cannot write to stdout: ENOSPC/)])
   })

@@ -21,7 +21,7 @@ const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey }
 /** Only catches hangs. */
 const START_MS = 90_000
 
-export const isInstalled = (server: RealServer): boolean =>
+const isInstalled = (server: RealServer): boolean =>
   (process.env.PATH ?? "").split(delimiter).some((folder) => existsSync(join(folder, PROGRAMS[server])))
 
 interface Launch {

@@ -7,10 +7,9 @@ import type { ObjectStore } from "@chronik-effect/server/client/objects/ObjectSt
 import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
 import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { isShortRun } from "../../support/ShortRun.ts"
 import { BUCKET, type Endpoint } from "./Endpoint.ts"
 import { MemoryStore } from "./MemoryStore.ts"
-import { isInstalled, REAL_SERVERS, startRealServer } from "./RealServers.ts"
+import { REAL_SERVERS, startRealServer } from "./RealServers.ts"
 import { startS3Server } from "./S3Server.ts"
 
 const run = Effect.runPromise
@@ -125,7 +124,7 @@ describe("memory", () => contract(async () => Object.assign(new MemoryStore(), {
 describe("directory", () => contract((prefix) => open(join(folder, prefix))))
 describe("in-process S3", () => bucketContract(async () => Object.assign(await startS3Server(), { pageObjects: 3 })))
 for (const server of REAL_SERVERS) {
-  describe.runIf(isInstalled(server))(server, () =>
-    bucketContract(() => startRealServer(server), isShortRun ? 7 : 1_010)
+  describe(server, { tags: server === "seaweedfs" ? [server] : [server, "full"] }, () =>
+    bucketContract(() => startRealServer(server), 1_010)
   )
 }

@@ -4,6 +4,7 @@
  * A suite first checks its prerequisites in `prepare`, and then runs its cases. It downloads and builds only in the
  * cache directory, never in the repository.
  */
+import { maySkip } from "../../ci/Programs.ts"
 export type Outcome = "passed" | "failed" | "skipped"
 
 export interface Case {
@@ -40,6 +41,8 @@ export interface Context {
   readonly withBroker: <A>(wishes: BrokerOptions, use: (broker: BrokerAddress) => Promise<A>) => Promise<A>
   /** How many processes of a suite may run at once. */
   readonly jobs: number
+  /** Whether `--part` selects the test. */
+  readonly isInPart: (name: string) => boolean
   /** Runs only the cases whose name contains one of these strings. If empty, all cases run. */
   readonly only: ReadonlyArray<string>
   readonly say: (line: string) => void
@@ -54,8 +57,11 @@ export interface Suite {
   readonly run: (context: Context) => Promise<ReadonlyArray<Case>>
 }
 
-/** Skips a case that the client or the host does not support. */
+/** Skips a case that the client does not support. */
 export class Skip extends Error {}
+
+/** Returns the error for a case whose program is missing. */
+export const missingProgram = (reason: string): Error => (maySkip() ? new Skip(reason) : new Error(reason))
 
 /** Runs cases in sequence and collects their results. A case is a function that throws if it fails. */
 export class Cases {

@@ -3,14 +3,17 @@
  *
  * ```
  * npm run conformance -- [--only SUITE[,SUITE]] [--case PART[,PART]] [--nodes N | --bootstrap HOST:PORT]
- *                        [--jobs N] [--list]
+ *                        [--jobs N] [--part 1/2] [--list]
  * ```
- * A suite with a missing prerequisite is skipped with a message. Tools, downloads and builds are kept in the directory
+ * A suite with a missing prerequisite fails in CI, and is otherwise skipped with a message.
+ * Tools, downloads and builds are kept in the directory
  * CHRONIK_CONFORMANCE (default ~/.cache/chronik-conformance). The exit code is 1 if a required case fails.
  */
 import { homedir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
+import { inPart } from "../../ci/Part.ts"
+import { maySkip } from "../../ci/Programs.ts"
 import { externalBroker, ownBrokers } from "./Brokers.ts"
 import { folder } from "./Programs.ts"
 import { type Report, summary } from "./Report.ts"
@@ -27,12 +30,15 @@ const options = () => {
       bootstrap: { type: "string" },
       nodes: { type: "string", default: "1" },
       jobs: { type: "string", default: "2" },
+      part: { type: "string" },
       list: { type: "boolean", default: false }
     }
   })
   const only = list(values.only)
   const unknown = only.filter((name) => !SUITES.some((suite) => suite.name === name))
   if (unknown.length > 0) throw new Error(`Unknown suite: ${unknown.join(", ")}. Run with --list to see the suites.`)
+  if (values.part !== undefined && !(only.length > 0 && only.every((name) => name.startsWith("librdkafka"))))
+    throw new Error("--part splits only the librdkafka suites. Select one with --only.")
   const jobs = Number(values.jobs)
   if (!Number.isInteger(jobs) || jobs < 1)
     throw new Error(`--jobs must be a positive integer, but is "${values.jobs}".`)
@@ -63,6 +69,7 @@ const runSuite = async (suite: Suite, context: Context): Promise<Report> => {
     return broken(error, "during preparation")
   }
   if (missing !== undefined) {
+    if (!maySkip()) return broken(missing, "during preparation")
     context.say(`  skipped: ${missing}`)
     return report([], missing)
   }
@@ -75,7 +82,7 @@ const runSuite = async (suite: Suite, context: Context): Promise<Report> => {
 }
 
 const main = async (): Promise<number> => {
-  const { suites, bootstrap, nodes, jobs, case: cases, list: listing } = options()
+  const { suites, bootstrap, nodes, jobs, part = "1/1", case: cases, list: listing } = options()
   if (listing) {
     for (const suite of suites) process.stdout.write(`${suite.name.padEnd(24)}${suite.about}\n`)
     return 0
@@ -84,6 +91,7 @@ const main = async (): Promise<number> => {
     cache: folder(process.env.CHRONIK_CONFORMANCE ?? join(homedir(), ".cache", "chronik-conformance")),
     withBroker: bootstrap === undefined ? ownBrokers(nodes) : externalBroker(bootstrap),
     jobs,
+    isInPart: inPart(part),
     only: list(cases),
     say: (line) => process.stdout.write(`${line}\n`)
   }

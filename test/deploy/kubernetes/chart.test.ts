@@ -1,5 +1,5 @@
 /** The Helm chart, without a cluster. `npm run test:chart` runs it. */
-import { execFileSync, spawnSync } from "node:child_process"
+import { execFileSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
@@ -15,7 +15,6 @@ const EVERYTHING =
   "enabled=true,auth.enabled=true,tls.existingSecret=tls,schemaRegistry.enabled=true,external.enabled=true," +
   "external.host=kafka-{node}.example.com,config.super.users=User:ops,config.log.retention.ms=604800000," +
   "monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true,monitoring.labels.release=prometheus"
-const withHelm = it.skipIf(spawnSync("helm", ["version"]).error !== undefined)
 
 const read = (path: string): ApiObject => parse(readFileSync(join(CHART, path), "utf8"))
 const helm = (command: string): string =>
@@ -50,9 +49,11 @@ it("has the package's version", () => {
   expect(read("Chart.yaml")).toMatchObject({ version, appVersion: version })
 })
 
-withHelm("passes helm lint", () => expect(helm(`lint --strict --set ${EVERYTHING}`)).toContain("0 chart(s) failed"))
+it("passes helm lint", { tags: ["helm"] }, () =>
+  expect(helm(`lint --strict --set ${EVERYTHING}`)).toContain("0 chart(s) failed")
+)
 
-withHelm("scales without changing the pods, and starts no node that the release lacks", () => {
+it("scales without changing the pods, and starts no node that the release lacks", { tags: ["helm"] }, () => {
   const [one, five] = [render("replicas=1"), render("replicas=5")]
   expect(one("StatefulSet").spec.template).toEqual(five("StatefulSet").spec.template)
   expect(one("StatefulSet").spec.template.spec.containers[0].readinessProbe.httpGet.path).toBe("/caught-up")
@@ -61,7 +62,7 @@ withHelm("scales without changing the pods, and starts no node that the release 
   expect(() => settingsOf(five, "kafka-5")).toThrow("The release has 5 nodes, so kafka-5 does not start")
 })
 
-withHelm("passes the archive and a restore to the nodes, with credentials from a Secret", () => {
+it("passes the archive and a restore to the nodes, with credentials from a Secret", { tags: ["helm"] }, () => {
   const find = render(
     "archive.location=s3://b/new?region=eu,archive.existingSecret=s3,restore.from=s3://b/old,restore.at=2026-01-31T14:05:00Z"
   )
@@ -75,7 +76,7 @@ withHelm("passes the archive and a restore to the nodes, with credentials from a
   expect(() => render("restore.from=s3://b")).toThrow("Set archive.existingSecret")
 })
 
-withHelm("renders secured settings that the broker accepts, and the files of monitoring/", () => {
+it("renders secured settings that the broker accepts, and the files of monitoring/", { tags: ["helm"] }, () => {
   const find = render(EVERYTHING)
   const { values, warnings } = settingsOf(find, "kafka-2")
   expect([values.nodeId, warnings]).toEqual([2, []])
@@ -100,29 +101,29 @@ withHelm("renders secured settings that the broker accepts, and the files of mon
   expect(JSON.parse(dashboard.data["chronik-effect.json"])).toEqual(read("../../monitoring/grafana.json"))
 })
 
-withHelm.each([
+it.each([
   ["192.0.2.1", "0.0.0.0"],
   ["2001:db8::1", "::"]
-])("a pod with the address %s listens on %s", (address, host) => {
+])("a pod with the address %s listens on %s", { tags: ["helm"] }, (address, host) => {
   const { values } = settingsOf(render(EVERYTHING), "kafka-0", address)
   expect(values).toMatchObject({ listeners: [{ host }, { host }], peerHost: host, admin: { host } })
 })
 
-withHelm("keeps the large numbers that Helm reads as floats", () => {
+it("keeps the large numbers that Helm reads as floats", { tags: ["helm"] }, () => {
   const find = render(
     "replicas=1 --set-json config.log.retention.ms=9223372036854775807,config.message.max.bytes=1000000"
   )
   expect([...settingsOf(find, "kafka-0").values.broker.values()]).toEqual(["9223372036854775807", "1000000"])
 })
 
-withHelm("annotates the hooks' pods, and checks a rollback before it resizes", () => {
+it("annotates the hooks' pods, and checks a rollback before it resizes", { tags: ["helm"] }, () => {
   const find = render("podAnnotations.mesh=off")
   const jobs = ["rollback", "pre", "post"].map((phase) => find("Job", `kafka-${phase}-hook`))
   for (const { spec } of jobs) expect(spec.template.metadata.annotations).toEqual({ mesh: "off" })
   expect(jobs.map(({ metadata }) => metadata.annotations["helm.sh/hook-weight"])).toEqual(["2", "3", "4"])
 })
 
-withHelm.each([
+it.each([
   ["enabled=false", "only as the condition of a dependency"],
   ["replicaCount=5", /replicaCount.* not allowed/],
   ["auth.enable=true", /enable.* not allowed/],
@@ -132,4 +133,4 @@ withHelm.each([
   ["external.enabled=true,external.host=a,external.type=LoadBalancer,auth.enabled=true", "must contain {node}"],
   ["config.listeners=x", "The chart sets listeners itself"],
   ["replicas=1,config.min.insync.replicas=2", "needs as many nodes"]
-])("rejects %s", (values, reason) => expect(() => render(values)).toThrow(reason))
+])("rejects %s", { tags: ["helm"] }, (values, reason) => expect(() => render(values)).toThrow(reason))

@@ -2,13 +2,11 @@
  * Applies each mutation and checks that the simulator detects it. Fails if a mutation is not detected within its seeds, or if its
  * text no longer matches the source.
  *
- *   npm run simulate:mutations -- [--server] [--only name] [--eighth 0..7] [--processes 2]
- *
- * A mutation's name decides its eighth, so adding or removing one does not change which others `.ci/run --full` runs.
+ *   npm run simulate:mutations -- [--server] [--only name] [--part 1/8] [--processes 2]
  */
 import { availableParallelism } from "node:os"
 import { parseArgs } from "node:util"
-import { crc32 } from "node:zlib"
+import { inPart } from "../../ci/Part.ts"
 import { DEFAULT_WORLD, SERVER_WORLD } from "../hunt/Jobs.ts"
 import { isGood, renderResult, tryMutations } from "./Harness.ts"
 import { SERVER_MUTATIONS } from "./mutations/server.ts"
@@ -18,19 +16,17 @@ const { values } = parseArgs({
   options: {
     server: { type: "boolean", default: false },
     only: { type: "string" },
-    eighth: { type: "string" },
+    part: { type: "string", default: "1/1" },
     processes: { type: "string", default: String(availableParallelism()) }
   }
 })
 
 const all = values.server ? SERVER_MUTATIONS : MUTATIONS
 const chosen = all.filter(
-  (mutation) =>
-    (values.only === undefined || mutation.name === values.only) &&
-    (values.eighth === undefined || crc32(mutation.name) % 8 === Number(values.eighth))
+  (mutation) => (values.only === undefined || mutation.name === values.only) && inPart(values.part)(mutation.name)
 )
 if (chosen.length === 0) {
-  console.error("No mutation matches. --only takes the exact name of a mutation, and --eighth a number from 0 to 7.")
+  console.error("No mutation matches. --only takes the exact name of a mutation.")
   process.exit(2)
 }
 

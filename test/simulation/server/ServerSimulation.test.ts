@@ -5,7 +5,6 @@
 import { spawnSync } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
-import { isShortRun } from "../../support/ShortRun.ts"
 import { type Job, runJob } from "../hunt/Jobs.ts"
 import { renderFailure } from "../hunt/Summary.ts"
 import type { RunResult } from "../kernel/RunResult.ts"
@@ -17,7 +16,7 @@ interface KeptSeed extends Job {
   readonly why: string
 }
 
-const FIRST_SEEDS = isShortRun ? 1 : 8
+const FIRST_SEEDS = 8
 /** Faults and clients that the regression seeds were recorded without. */
 const ADDED_LATER = [
   "shareWorkers=0",
@@ -53,7 +52,7 @@ describe("the same seed", () => {
     expect(once[0]!.hash).not.toBe(once[1]!.hash)
   })
 
-  it.skipIf(isShortRun)("produces the same trace in another process", () => {
+  it("produces the same trace in another process", () => {
     for (const seed of seeds) {
       const { stdout } = spawnSync(
         process.execPath,

@@ -7,7 +7,6 @@
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
-import { isShortRun } from "../../../../test/support/ShortRun.ts"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/Commands.ts"
 import { defaultGroupConfig } from "../../src/group/GroupConfig.ts"
@@ -344,7 +343,7 @@ test("well-behaved clients eventually form one stable generation again", () => {
       world.crash(kept)
       expect(world.settle()).toBeLessThanOrEqual(SETTLED_MS_MAX)
     }),
-    { numRuns: isShortRun ? 125 : 500 }
+    { numRuns: 500 }
   )
 })
 
@@ -364,6 +363,6 @@ test("after a crash, time alone completes every request and empties the group", 
       expect(world.machine.classicGroup("g")?.members.size ?? 0).toBe(0)
       expect(world.machine.nextDeadline()).toBeUndefined()
     }),
-    { numRuns: isShortRun ? 125 : 500 }
+    { numRuns: 500 }
   )
 })

@@ -7,11 +7,10 @@ import { Reader } from "@chronik-effect/core/protocol/Reader.ts"
 import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
-import { isShortRun } from "../../../../test/support/ShortRun.ts"
 import { allMessages, versionsOf } from "./allMessages.ts"
 import { completed, valueArbitrary } from "./MessageArbitrary.ts"
 
-const RUNS = isShortRun ? 8 : 25
+const RUNS = 25
 const writer = new Writer()
 
 /** Returns a decoder's result as data, so that two decoders can also be compared on invalid bytes. */

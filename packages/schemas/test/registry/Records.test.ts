@@ -1,7 +1,6 @@
 /** The records of `_schemas`: their bytes, the records of other registries, and compaction. */
 import fc from "fast-check"
 import { expect, it } from "vitest"
-import { isShortRun } from "../../../../test/support/ShortRun.ts"
 import { avro, MemoryRegistry } from "./MemoryRegistry.ts"
 
 it("writes keys and values in Confluent's format", () => {
@@ -81,7 +80,7 @@ it("has the same state after compaction, and never gives an id to a second schem
         given.set(key, schema)
       }
     }),
-    { numRuns: isShortRun ? 75 : 300 }
+    { numRuns: 300 }
   )
 })
 

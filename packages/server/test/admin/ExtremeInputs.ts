@@ -1,13 +1,8 @@
 /** Derives inputs for an admin call from its schema. Each is plausible, except for one extreme value. */
 import type { SchemaAST } from "effect"
-import { isShortRun } from "../../../../test/support/ShortRun.ts"
 
-const NUMBERS = isShortRun
-  ? [-1, 2 ** 31, "NaN"]
-  : [-1, -7, 0, 0.5, 2 ** 15, 2 ** 31 - 1, 2 ** 31, -(2 ** 53) + 1, 2 ** 53 - 1, 1e300, "NaN", "Infinity"]
-const TEXTS = isShortRun
-  ? ["", "é".repeat(20_000)]
-  : ["", "\0/..%", "\ud800", "__proto__", "x".repeat(32_767), "é".repeat(20_000)]
+const NUMBERS = [-1, -7, 0, 0.5, 2 ** 15, 2 ** 31 - 1, 2 ** 31, -(2 ** 53) + 1, 2 ** 53 - 1, 1e300, "NaN", "Infinity"]
+const TEXTS = ["", "\0/..%", "\ud800", "__proto__", "x".repeat(32_767), "é".repeat(20_000)]
 
 const PLAUSIBLE: Readonly<Record<string, unknown>> = {
   principal: "User:swept",

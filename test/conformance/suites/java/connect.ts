@@ -7,7 +7,7 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { freePort } from "../../../support/BrokerProcess.ts"
-import { type Cases, Skip } from "../Suite.ts"
+import { type Cases, missingProgram } from "../Suite.ts"
 import { readers, STEP_MS_MAX } from "./committed.ts"
 import type { JavaTools } from "./JavaTools.ts"
 
@@ -55,7 +55,7 @@ const configure = async (port: number, config: Readonly<Record<string, string>>)
 export const connectCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
   await cases.add("Kafka Connect copies each line exactly once if it is killed during a transaction", async () => {
     if (!tools.has("connect-runtime") || !tools.has("connect-file"))
-      throw new Skip("The jar folder does not contain Kafka Connect.")
+      throw missingProgram("The jar folder does not contain Kafka Connect.")
     const create = ["--create", "--topic", "copied", "--partitions", "1"]
     await tools.admin("org.apache.kafka.tools.TopicCommand", ...create)
     const scratch = mkdtempSync(join(tmpdir(), "chronik-connect-"))

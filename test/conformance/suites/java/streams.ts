@@ -10,7 +10,7 @@ import { deepEqual, equal } from "node:assert/strict"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { type Cases, Skip } from "../Suite.ts"
+import { type Cases, missingProgram } from "../Suite.ts"
 import { readers } from "./committed.ts"
 import type { JavaTools } from "./JavaTools.ts"
 
@@ -52,7 +52,7 @@ const countsOf = (printed: string): ReadonlyMap<string, ReadonlyArray<number>> =
 
 export const streamsCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
   await cases.add("Kafka Streams counts each word exactly once if it is killed twice during transactions", async () => {
-    if (!tools.has("kafka-streams")) throw new Skip("The jar folder does not contain kafka-streams.")
+    if (!tools.has("kafka-streams")) throw missingProgram("The jar folder does not contain kafka-streams.")
     for (const topic of ["lines", "counts"]) await tools.admin(TOPIC, "--create", "--topic", topic, "--partitions", "4")
     const say = (part: number) => tools.produce("lines", lines.slice((part * LINES) / 4, ((part + 1) * LINES) / 4))
     const scratch = mkdtempSync(join(tmpdir(), "chronik-streams-"))

@@ -154,7 +154,7 @@ const runAll = async (context: Context, protocol: Protocol): Promise<ReadonlyArr
   const allow = readAllowList()
   const known = new Set(allow.map((test) => test.name))
   const kafkaPath = await kafkaScripts(context)
-  const waiting = [...wanted(context, protocol)]
+  const waiting = wanted(context, protocol).filter((group) => context.isInPart(group.tests[0]!.name))
   const again: Array<Group> = []
   const worker = async () => {
     for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
@@ -174,7 +174,9 @@ const runAll = async (context: Context, protocol: Protocol): Promise<ReadonlyArr
     for (const extra of unlisted(ran, known)) cases.push(extra)
   }
   const ranNames = new Set(cases.all.map((result) => result.name))
-  for (const test of context.only.length > 0 ? [] : allow.filter((one) => !ranNames.has(one.name))) {
+  for (const test of context.only.length > 0
+    ? []
+    : allow.filter((one) => one[protocol] !== true && !ranNames.has(one.name))) {
     cases.push({ name: test.name, outcome: "skipped", reason: String(test[protocol]), seconds: 0 })
   }
   return cases.all

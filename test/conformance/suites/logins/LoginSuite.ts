@@ -8,7 +8,7 @@ import { jars } from "../java/Jars.ts"
 import { JavaTools } from "../java/JavaTools.ts"
 import { describeFailure, type Finished, folder, installed, must, run } from "../Programs.ts"
 import { pythonOf } from "../python/PythonSuite.ts"
-import { type Case, Cases, type Context, Skip, type Suite } from "../Suite.ts"
+import { type Case, Cases, type Context, missingProgram, type Suite } from "../Suite.ts"
 import { PASSWORD, type SecuredBroker, USER, withSecuredBroker } from "./SecuredBroker.ts"
 
 const MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
@@ -51,7 +51,7 @@ const javaLogin = ({ mechanism, secret }: Attempt, tokenUrl: string): ReadonlyAr
 const java: Client = async (attempt) => {
   const { context, door, mechanism, secret, topic } = attempt
   const classpath = await jars(JAVA)
-  if (classpath.missing !== undefined) throw new Skip(classpath.missing)
+  if (classpath.missing !== undefined) throw missingProgram(classpath.missing)
   const [config, token] = [join(door.directory, "client.properties"), join(door.directory, "token")]
   const lines = [
     "security.protocol=SASL_SSL",
@@ -74,7 +74,7 @@ const java: Client = async (attempt) => {
 }
 
 const go: Client = async (attempt) => {
-  if (!installed("go", "version")) throw new Skip("Go is not installed (Debian package golang, or newer).")
+  if (!installed("go", "version")) throw missingProgram("Go is not installed (Debian package golang, or newer).")
   const out = folder(attempt.context.cache, "go", "bin")
   const cwd = join(import.meta.dirname, "../go")
   await must("go", ["build", "-o", `${out}/`, "./login"], { cwd, timeoutMs: 300_000 })

@@ -5,7 +5,7 @@ import { existsSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { addReported, caseFilter } from "../External.ts"
 import { folder, installed, must, run } from "../Programs.ts"
-import { type Case, Cases, type Context, Skip, type Suite } from "../Suite.ts"
+import { type Case, Cases, type Context, missingProgram, type Suite } from "../Suite.ts"
 
 interface Client {
   /** The name of the environment's folder. */
@@ -68,13 +68,13 @@ const prepare = async (context: Context, client: Client): Promise<string | undef
 }
 
 /**
- * Returns the interpreter of a client's environment, and creates the environment if necessary. Throws `Skip` if it
+ * Returns the interpreter of a client's environment, and creates the environment if necessary. Throws if it
  * cannot.
  */
 export const pythonOf = async (context: Context, environment: string): Promise<string> => {
   const client = CLIENTS.find((one) => one.environment === environment)!
   const missing = await prepare(context, client)
-  if (missing !== undefined) throw new Skip(missing)
+  if (missing !== undefined) throw missingProgram(missing)
   return join(environmentOf(context, client), "bin", "python")
 }
 

@@ -68,8 +68,6 @@ module.exports = (test, fake) => {
     }
   })
 
-  // The short run starts a cluster only under Jest, which fakes the most.
-  if (process.env.SHORT_RUN === "1" && process.env.JEST_WORKER_ID === undefined) return
   test("timers are faked during the failover of a cluster", async () => {
     fake.install()
     try {

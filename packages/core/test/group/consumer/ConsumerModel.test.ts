@@ -4,7 +4,6 @@
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
-import { isShortRun } from "../../../../../test/support/ShortRun.ts"
 import { ConsumerModel } from "./ConsumerModel.ts"
 import { ClassicClient, ConsumerClient, type ModelClient } from "./ModelClient.ts"
 
@@ -124,7 +123,7 @@ const histories = (clients: () => ReadonlyArray<ModelClient>, numRuns: number): 
     { numRuns }
   )
 
-const RUNS = Number(process.env.RUNS ?? (isShortRun ? 25 : 100))
+const RUNS = Number(process.env.RUNS ?? 100)
 
 test("any history of consumers keeps the invariants and ends with all members stable", {
   timeout: 120_000

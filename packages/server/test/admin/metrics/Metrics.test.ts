@@ -14,9 +14,6 @@ import parse from "parse-prometheus-text-format"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { rejectionOf } from "../../../../../test/support/Reasons.ts"
 
-const promtool = spawnSync("promtool", ["--version"]).error === undefined
-if (!promtool) process.stdout.write("promtool is not installed (Debian package prometheus): one test is skipped\n")
-
 const scope = Scope.makeUnsafe()
 const build = Layer.build(layer({ ...defaultNodeConfig, kafkaPort: 0, durability: "ephemeral", logLevel: "error" }))
 let page: () => Promise<string>
@@ -97,7 +94,7 @@ it("reports a limited number of topics, the busiest first, and keeps that select
   expect(Number((await samples("chronik_topics_unnamed"))[0]!.value)).toBeGreaterThanOrEqual(TOPICS_MAX)
 })
 
-it.skipIf(!promtool)("is what Prometheus expects, in format and names", async () => {
+it("is what Prometheus expects, in format and names", { tags: ["promtool"] }, async () => {
   const { status, stdout, stderr } = spawnSync("promtool", ["check", "metrics"], {
     input: await page(),
     encoding: "utf8"

@@ -4,7 +4,6 @@ import { Effect, Logger } from "effect"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
-import { isShortRun } from "../../../../../test/support/ShortRun.ts"
 import {
   appendWaiting,
   ModelLog,
@@ -214,7 +213,7 @@ describe("PartitionStore against a list of batches", () => {
       ),
       {
         // Set RUNS=1000 for a longer run.
-        numRuns: Number(process.env.RUNS ?? (isShortRun ? 12 : 40)),
+        numRuns: Number(process.env.RUNS ?? 40),
         endOnFailure: true
       }
     )

@@ -1,0 +1,42 @@
+# Runs the steps that `.ci/run --full` adds, each in a job of its own.
+name: Full
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      levels: ${{ steps.list.outputs.levels }}
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@v6
+        with: { node-version: 26 }
+      - id: list
+        run: |
+          levels=$(.ci/run --list)
+          echo "levels=$levels" >>"$GITHUB_OUTPUT"
+
+  step:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.levels).full }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false, fetch-depth: 0 }
+      - uses: ./.github/actions/checks
+        with:
+          step: ${{ matrix.step }}

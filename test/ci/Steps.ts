@@ -1,0 +1,141 @@
+/** The steps of `.ci/run`. All seeds and numbers of rounds are fixed, so the same code gets the same result. */
+import type { ProgramName } from "./Programs.ts"
+
+export interface Step {
+  readonly name: string
+  /** A Bash command, which runs in the repository's root. */
+  readonly command: string
+  readonly needs: ReadonlyArray<ProgramName>
+}
+
+export const step = (name: string, command: string, ...needs: ReadonlyArray<ProgramName>): Step => ({
+  name,
+  command,
+  needs
+})
+
+/** Runs all commands, and fails if any of them does. */
+export const each = (...commands: ReadonlyArray<string>): string =>
+  `failed=0; ${commands.map((command) => `${command} || failed=1`).join("; ")}; exit $failed`
+
+/** Splits a program that takes `--part` into steps. */
+const inParts = (count: number, { name, command, needs }: Step): ReadonlyArray<Step> =>
+  Array.from({ length: count }, (_, i) => step(`${name}-${i + 1}`, `${command} --part ${i + 1}/${count}`, ...needs))
+
+/** Many short processes load the sources that `npm test` has compiled. The checks of a user's installation do without this. */
+const CACHED = 'export NODE_COMPILE_CACHE="$PWD/node_modules/.cache/test-compile";'
+const VITEST = `${CACHED} npm run test:all --`
+const KILL = "npm run kill:cluster -- --seed 1"
+const LIBRDKAFKA = 'LIBRDKAFKA_PREFIX="$PROGRAMS_HOME/librdkafka"'
+const CONFORMANCE = "npm run conformance -- --nodes 3 --only"
+const EXAMPLE_PROGRAMS = ["librdkafka", "compiler", "python"] as const
+const LIBRDKAFKA_PROGRAMS = ["compiler", "librdkafka-headers", "python", "java", "openssl"] as const
+const SANDBOX_PROGRAMS = ["root", "iproute2", "openssl"] as const
+
+/** The steps for every commit. The lanes run side by side, so that steps that wait overlap with steps that compute. */
+export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
+  [
+    // The README's examples listen on the default ports, so they share a lane with the process tests.
+    step("installed", "npm run installed"),
+    step("smoke", "npm run smoke"),
+    step(
+      "process",
+      `${VITEST} --project process --project isolated --project testkit --tagsFilter '!full' --maxWorkers 3`,
+      ...(["root", "chromium", "helm", "java", "kcat", "openssl", "promtool", "pytest", "seaweedfs"] as const)
+    ),
+    // The examples keep their runner's default timeouts, so they run when the host is least busy.
+    step("examples", `${LIBRDKAFKA} npm run examples`, ...EXAMPLE_PROGRAMS)
+  ],
+  [
+    step("types", "npm run typecheck"),
+    step("lint", "npm run lint"),
+    step("simulation", `${VITEST} --project simulation --tagsFilter '!full' --maxWorkers 1`),
+    step("kill-cluster", `${CACHED} ${KILL} --light --partitions 6 --stands-ms 3000 --rounds 10`),
+    step(
+      "kill-services",
+      `${CACHED} ${KILL} --light --partitions 6 --rounds 4 --workloads queue,schemas ` +
+        "--faults killJobsLeader,killCoordinator,killSchemasLeader,killWorkers"
+    ),
+    step("fallbacks", "npm run test:platforms -- fallbacks"),
+    step("drill", `${CACHED} npm run drill -- --rounds 1`, "seaweedfs"),
+    step("simulate", `${CACHED} npm run simulate -- --runs 200 --from 1000 --processes 1`),
+    step("simulate-server", `${CACHED} npm run simulate:server -- --runs 12 --from 1000 --processes 1`)
+  ]
+]
+
+/** The steps that `--full` adds. They run one at a time, and each takes at most 30 minutes on two quiet cores. */
+export const FULL_STEPS: ReadonlyArray<Step> = [
+  step(
+    "costly-tests",
+    `${VITEST} --tagsFilter full`,
+    ...(["root", "chromium", "go", "otelcol", "minio", "garage"] as const)
+  ),
+  step("mutations", `${CACHED} npm run simulate:mutations`),
+  ...inParts(2, step("server-mutations", `${CACHED} npm run simulate:mutations -- --server`)),
+  step("mutants-core", each(...["log", "share"].map((target) => `npm run mutants -- ${target}`))),
+  step(
+    "mutants-server",
+    each(...["manifest", "failed-replicas", "scrub", "guards", "schema-writer"].map((t) => `npm run mutants -- ${t}`))
+  ),
+  step(
+    "seeds",
+    each(
+      "npm run simulate -- --runs 2000 --from 2000",
+      "npm run simulate:server -- --runs 100 --from 2000",
+      "npm run simulate:server -- --runs 12 --from 3000 --set archives=true",
+      "npm run simulate:server -- --runs 12 --from 4000 --set tiers=true",
+      "npm run simulate:storage -- --seed 2000 --seeds 500"
+    )
+  ),
+  step(
+    "sweeps",
+    each(
+      "node test/durability/crashEverywhere.ts --all",
+      "node test/durability/cleanEverywhere.ts --all",
+      "node test/durability/salvageEverywhere.ts 0"
+    )
+  ),
+  step(
+    "kills",
+    each(
+      `${KILL} --rounds 20`,
+      `${KILL} --rounds 20 --workloads producers,groups`,
+      `${KILL} --rounds 10 --workloads schemas`,
+      "npm run kill:queue -- --seed 1 --rounds 10"
+    )
+  ),
+  step("drills", "npm run drill -- --rounds 20", "seaweedfs"),
+  step(
+    "clients",
+    `${CONFORMANCE} kafkajs,platformatic,kcat,confluent-javascript,kafka-python-2.0,kafka-python-3.0,aiokafka,` +
+      "confluent-kafka,franz-go,sarama,logins",
+    ...([...LIBRDKAFKA_PROGRAMS, "kcat", "go"] as const)
+  ),
+  ...["java-3.9", "java-4.3"].map((suite) => step(suite, `${CONFORMANCE} ${suite}`, "java")),
+  ...["librdkafka", "librdkafka-consumer"].flatMap((suite) =>
+    inParts(2, step(suite, `${CONFORMANCE} ${suite}`, ...LIBRDKAFKA_PROGRAMS))
+  ),
+  step(
+    "schemas",
+    each("npm run clients:schemas", "npm run oracle:avro", "node test/schemas/protobufCorpus.ts /usr/share/grpc-proto"),
+    ...(["python", "go", "java", "protoc"] as const)
+  ),
+  step(
+    "oracle",
+    each(
+      ...["--seeds 2", "--nodes 3", "--access", "--access --scram", "--listeners"].map((f) => `npm run oracle -- ${f}`)
+    ),
+    "java"
+  ),
+  step("queue-kafka", "npm run test:queue:kafka", "java"),
+  // With an even seed, `mirror` keeps running through the cutover.
+  ...["4.3.1", "3.9.2", "2.8.2", "chronik"].map((source, i) =>
+    step(`mirror-${source}`, `npm run test:mirror:kafka -- --kafka ${source} --seed ${i + 1}`, "java")
+  ),
+  step("platforms", "npm run test:platforms -- node bun deno arm64 windows", "qemu", "wine"),
+  step("image", "npm run test:image", ...SANDBOX_PROGRAMS, "mmdebstrap", "buildah"),
+  step("systemd", "npm run test:systemd", ...SANDBOX_PROGRAMS, "mmdebstrap", "systemd"),
+  step("chart", "npm run test:chart", ...SANDBOX_PROGRAMS, "helm", "kubectl", "etcd", "kubernetes")
+]
+
+export const STEPS: ReadonlyArray<Step> = [...COMMIT_LANES.flat(), ...FULL_STEPS]
