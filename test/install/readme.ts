@@ -2,9 +2,10 @@
  * Runs the code blocks of README.md verbatim and in order, in a fresh folder and home directory.
  *
  * A block that ends by starting a broker keeps running in the background, as in the reader's first terminal, until another block starts
- * one. The block that runs the project's tests is skipped, because CI runs the same commands. This file checks that it does.
+ * one. KafkaJS writes to each of these brokers, and reads from it.
+ * The block that runs the project's tests is skipped, because CI runs the same commands. This file checks that it does.
  */
-import { match, ok } from "node:assert"
+import { deepStrictEqual, match, ok } from "node:assert"
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
@@ -12,6 +13,7 @@ import { connect } from "node:net"
 import { basename, join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { pathToFileURL } from "node:url"
+import { kafkaAt, send, WAIT_MS } from "../platforms/Clients.ts"
 import { environment, REPOSITORY, run } from "./InstallEnvironment.ts"
 
 const TESTS = "npm ci && npm test"
@@ -38,6 +40,21 @@ const accepts = (): Promise<boolean> =>
     })
     socket.once("error", () => settle(false))
   })
+
+async function useWithKafkaJs(): Promise<void> {
+  const kafka = kafkaAt(`127.0.0.1:${PORT}`)
+  await send(kafka, { greetings: "hello" })
+  const consumer = kafka.consumer({ groupId: "readers", maxWaitTimeInMs: 100 })
+  const first = Promise.withResolvers<string>()
+  try {
+    await consumer.connect()
+    await consumer.subscribe({ topic: "greetings", fromBeginning: true })
+    await consumer.run({ eachMessage: async ({ message }) => first.resolve(String(message.value)) })
+    deepStrictEqual(await Promise.race([first.promise, pause(WAIT_MS, "no record", { ref: false })]), "hello")
+  } finally {
+    await consumer.disconnect()
+  }
+}
 
 /**
  * Without these addresses in the lockfile, each installation reads the version history of every package. The versions and
@@ -107,8 +124,11 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
         } else await ended
         if (child.exitCode !== (serves ? null : 0))
           throw new Error(`README.md: this block exited with ${child.exitCode}:\n${text}`)
+        if (serves) await useWithKafkaJs()
       }
     }
+    const isCurrent = 'require("./packages/cli/buildStamp.cjs").isCurrent()'
+    match(await run("node", ["-p", isCurrent], { cwd: checkout, node }), /true/, "The clone must run its bundle.")
     return blocks.length
   } finally {
     await stop()
