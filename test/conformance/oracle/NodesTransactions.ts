@@ -41,7 +41,10 @@ const coordinators = async (
     },
     4
   )
-  if (!learnt) throw new Error(`A cluster has no coordinator for ${keys[0]}.`)
+  if (!learnt) {
+    const known = [...found].map(([{ name }, nodes]) => `${name}: ${[...nodes.values()].join()}`)
+    throw new Error(`A cluster lacks a coordinator for ${keys.join()}. The nodes are ${known.join(" and ")}.`)
+  }
   return keys.map((key) => [found.get(run.kafka)!.get(key)!, found.get(run.ours)!.get(key)!])
 }
 

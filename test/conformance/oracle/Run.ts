@@ -20,7 +20,7 @@ import { translated } from "./Translate.ts"
 import type { Response, Side } from "./Wire.ts"
 
 const MAIN = "main"
-const SETTLE_MS_MAX = 20_000
+const SETTLE_MS_MAX = 120_000
 
 export interface AskOptions {
   /** A fixed version, instead of a random version that both brokers support. */

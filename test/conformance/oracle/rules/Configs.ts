@@ -80,6 +80,7 @@ const ADDED: ReadonlyArray<string> = [
   "audit.log.enable",
   "log.scrub.bytes.per.second",
   "log.scrub.interval.ms",
+  "log.verify.recent.reads",
   "metadata.acks",
   "num.tls.threads",
   "schema.registry.enable",
@@ -93,6 +94,7 @@ const ADDED: ReadonlyArray<string> = [
 export const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ["broker.heartbeat.interval.ms", "A node failure is detected in under a second."],
   ["broker.session.timeout.ms", "A node failure is detected in under a second."],
+  ["fetch.max.bytes", "Smaller responses need less memory. A consumer gets the rest with its next fetch."],
   ["group.coordinator.rebalance.protocols", "Streams groups are not supported."],
   ["group.initial.rebalance.delay.ms", "A new consumer gets its first records without a delay."],
   [

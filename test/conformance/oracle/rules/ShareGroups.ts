@@ -15,6 +15,7 @@ interface Acquired {
 }
 
 const GROUP_ONLY = ["share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"]
+const STATE_TOPIC = "__share_group_state"
 const ACQUIRED = "responses.partitions.acquiredRecords"
 
 /** Lists each acquired offset with its delivery count. */
@@ -43,12 +44,32 @@ const omitsOnlyUnusedBatches = (difference: Difference): boolean => {
   return contents(used) === contents(difference.ours as ReadonlyArray<BatchView>)
 }
 
+/** The difference is one element of an unordered list, or the whole of an ordered one. */
+const lacksOnlyStateTopic = ({ place, kafka, ours }: Difference): boolean => {
+  if (ours === undefined) return place.endsWith(`"${STATE_TOPIC}"]`)
+  if (!Array.isArray(kafka) || !Array.isArray(ours)) return false
+  const others = kafka.map(({ name }) => name).filter((name) => name !== STATE_TOPIC)
+  return isDeepStrictEqual(
+    others,
+    ours.map(({ name }) => name)
+  )
+}
+
 const hasBatch = (request: Value, wanted: (batch: Acquired, previous: Acquired | undefined) => boolean): boolean =>
   anyStruct(request, ({ acknowledgementBatches = [] }) =>
     (acknowledgementBatches as ReadonlyArray<Acquired>).some((batch, i, all) => wanted(batch, all[i - 1]))
   )
 
 const deliveryRules: ReadonlyArray<Rule> = [
+  {
+    api: "DescribeShareGroupOffsets",
+    path: "groups.topics.partitions.lag",
+    what: "If the start offset was set beyond the end of the log, Kafka reports a negative lag. chronik-effect reports 0.",
+    // The script does this only to an empty log.
+    when: ({ kafka, ours, kafkaAround }) =>
+      ours === 0 && Number(kafka) < 0 && kafkaAround.at(-1)!.startOffset === -Number(kafka),
+    reason: "No record is waiting, and a lag of -1 would mean that it is unknown."
+  },
   {
     api: "DescribeShareGroupOffsets",
     path: "groups.topics.partitions.startOffset",
@@ -136,7 +157,7 @@ const coordinatorRules: ReadonlyArray<Rule> = [
     api: "*",
     path: /(topics|configResources|replicaElectionResults)\[\]$/,
     what: "chronik-effect has no topic `__share_group_state`.",
-    when: ({ place, ours }) => ours === undefined && place.endsWith('"__share_group_state"]'),
+    when: lacksOnlyStateTopic,
     reason: "The group coordinator stores the delivery state in `__consumer_offsets`."
   },
   {
