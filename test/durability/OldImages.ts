@@ -1,13 +1,9 @@
 /** Starts the storage layers on the image of a format 7 disk, as a node does, and describes the log that they find. */
 import { crc32 } from "node:zlib"
 import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Disk, writeWhole } from "@chronik-effect/server/io/Disk.ts"
-import {
-  FORMAT,
-  openNodeFile,
-  reachedFormat,
-  writeNodeFile
-} from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { openNodeFile, reachedFormat, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
 import { expectedOldWalEnd, importDirectory } from "@chronik-effect/server/storage/legacy/Import.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
@@ -50,10 +46,10 @@ export const startImported = Effect.fnUntraced(
     const wal = WalLayer.layer({ directory: `${DATA}/wal`, durability: "durable", expectedEnd, ...WAL })
     const names = { partitions: NAMES, nextLogId: 3 }
     const { producerExpirationMs } = SETTINGS
-    const imported = importDirectory({ directory: DATA, file, names, hasPeers, syncs: true, producerExpirationMs })
+    const imported = importDirectory({ directory: DATA, names, hasPeers, syncs: true, producerExpirationMs })
     const built = yield* Flusher.layer.pipe(
       Layer.provideMerge(PartitionStores.layer({ dataDir: DATA, decompress, hasPeers })),
-      Layer.provide(reachedFormat(file) < FORMAT ? Layer.effectDiscard(imported) : Layer.empty),
+      Layer.provide(reachedFormat(file) < FORMAT_BASE ? Layer.effectDiscard(imported) : Layer.empty),
       Layer.provide(Layer.provide(wal, events)),
       Layer.build
     )

@@ -94,10 +94,14 @@ const layerOn = (disk: Disk["Service"], options: StackOptions) => {
     startBlocks: START_BLOCKS + 1
   }).pipe(Layer.provideMerge(NodeIdentity.layer({ directory: DATA, nodeId: NODE_ID, lock: false })))
   const Metadata = Layer.unwrap(
-    Effect.map(NodeIdentity, ({ clusterId, nodeId, directoryId }) =>
+    Effect.map(NodeIdentity, ({ clusterId, nodeId, directoryId, directoryFormat }) =>
       MetadataStore.layer({ clusterId }).pipe(
         Layer.provideMerge(
-          MetadataLog.layerSingle({ directory: `${DATA}/metadata`, self: { node: nodeId, directoryId } })
+          MetadataLog.layerSingle({
+            directory: `${DATA}/metadata`,
+            self: { node: nodeId, directoryId },
+            directoryFormat
+          })
         )
       )
     )

@@ -8,6 +8,7 @@ import {
   coordinatorPartitionOfFormat2
 } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionLog } from "@chronik-effect/server/coordinator/CoordinatorLog.ts"
 import { DIRECTORY_STEPS } from "@chronik-effect/server/coordinator/DirectorySteps.ts"
@@ -16,7 +17,7 @@ import { Disk, readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { migrate } from "@chronik-effect/server/storage/directory/Migration.ts"
-import { FORMAT, reachedFormat, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { reachedFormat, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { Deferred, Effect, Exit, Logger } from "effect"
 import { expect, it } from "vitest"
 import { creation } from "./Script.ts"
@@ -125,8 +126,8 @@ const interruptedAt = Effect.fnUntraced(function* (boundary: number, loss: Loss)
     yield* stack.close
   }
   const stack = yield* startStack(disk.service)
-  expect(yield* update(disk, stack)).toBe(FORMAT)
-  expect(formatOf(disk)).toBe(FORMAT)
+  expect(yield* update(disk, stack)).toBe(FORMAT_BASE)
+  expect(formatOf(disk)).toBe(FORMAT_BASE)
   const found = yield* stored(stack)
   const expected = found.map(() => new Map())
   for (const [name, offset] of offsets) {
@@ -147,5 +148,5 @@ it("groups end up in the partitions that Kafka's rule selects, wherever the upgr
     else formats.add(format)
   }
   expect(boundary).toBeGreaterThan(20)
-  expect([...formats].sort((a, b) => a - b)).toEqual(Array.from({ length: FORMAT - 1 }, (_, step) => step + 2))
+  expect([...formats].sort((a, b) => a - b)).toEqual(Array.from({ length: FORMAT_BASE - 1 }, (_, step) => step + 2))
 }, 120_000)

@@ -11,9 +11,9 @@ import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { brotliDecompressSync, crc32 } from "node:zlib"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { maxTimestamp } from "@chronik-effect/core/record/RecordBatch.ts"
 import { readWhole } from "@chronik-effect/server/io/Disk.ts"
-import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { readOldCheckpoint } from "@chronik-effect/server/storage/legacy/OldCheckpoint.ts"
 import { Effect, Logger } from "effect"
 import { expect, it } from "vitest"
@@ -83,7 +83,7 @@ it.each(Object.keys(IMAGES))("the %s disk keeps everything, wherever its import 
     })
     isFinished = left === undefined
     left ??= disk.crash("lost", 0)
-    if (readOldCheckpoint(left.service, "/data") === "imported") expect(formatOf(left)).toBe(FORMAT)
+    if (readOldCheckpoint(left.service, "/data") === "imported") expect(formatOf(left)).toBe(FORMAT_BASE)
     expect(await recover(left), `after a crash at operation ${crashes}`).toEqual(EXPECTED[name])
     const leftovers = [...left.service.list("/data/topics"), ...left.service.list(LOG)]
     expect(leftovers.filter((one) => /deleted|swap|cleaned|^producers\.\d$|epoch|tmp/.test(one))).toEqual([])

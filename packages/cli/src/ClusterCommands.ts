@@ -2,6 +2,7 @@
 
 import type { Argument, Command, Flag } from "./args/Command.ts"
 import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { ADMIN } from "./InsightCommands.ts"
 import { ARCHIVE_SETTINGS } from "./settings/ArchiveSettings.ts"
 
 const DEV_DIRECTORY: Flag = {
@@ -37,13 +38,23 @@ export const cluster: Command = {
   subcommands: [
     {
       name: "status",
-      doc: "Show the nodes, the controller and any problems",
+      doc: "Show the nodes, their versions, the controller and any problems",
       notes: [
         "Problems include nodes that are down, partitions without a leader and under-replicated partitions. Exits with 1 if the cluster is unhealthy. Works with any Kafka-compatible cluster."
       ],
       flags: [JSON_OUTPUT, ...CLUSTER],
       examples: [["Check a remote cluster", "chronik-effect cluster status -b kafka-1:9092,kafka-2:9092"]],
       run: async (parsed) => (await import("./commands/ClusterStatus.ts")).status(parsed)
+    },
+    {
+      name: "finish-upgrade",
+      doc: "End an upgrade that --hold-upgrade has kept open",
+      notes: [
+        "Afterward, the cluster uses the new data format, and no node can return to the previous release. All nodes must be up and run the new release. The command also works on a single node, and you can repeat it."
+      ],
+      flags: ADMIN,
+      examples: [["Keep the new release", "chronik-effect cluster finish-upgrade"]],
+      run: async (parsed) => (await import("./commands/ClusterUpgrade.ts")).finishUpgrade(parsed)
     },
     {
       name: "add-node",

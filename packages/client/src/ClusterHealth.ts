@@ -4,6 +4,13 @@
  *
  * A broker without such a report, such as Apache Kafka, is assessed from the metadata alone.
  */
+
+import {
+  type NodeRelease,
+  type Survey,
+  type UpgradeStatus,
+  upgradeStatus
+} from "@chronik-effect/core/metadata/Upgrade.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type DiskUse, HEALTH_KEY, type HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
@@ -32,8 +39,8 @@ export interface PartitionTrouble extends PartitionStatus {
 }
 
 export interface ClusterHealth extends ClusterStatus {
-  /** A node that returned no report has no `disk`. */
-  readonly nodes: ReadonlyArray<NodeStatus & { readonly disk?: DiskUse }>
+  /** A node that returned no report has no `disk` and no `release`. An older node's `release` is null. */
+  readonly nodes: ReadonlyArray<NodeStatus & { readonly disk?: DiskUse; readonly release?: NodeRelease | null }>
   /** Whether there is a controller, no node has a problem, and every replica has caught up. */
   readonly healthy: boolean
   readonly problems: ReadonlyArray<NodeProblem>
@@ -41,6 +48,8 @@ export interface ClusterHealth extends ClusterStatus {
   /** Nodes whose report this client is not authorized to read. That requires DescribeConfigs on the cluster. */
   readonly unchecked: ReadonlyArray<number>
   readonly archive?: ArchiveHealth
+  /** Absent if no node has reported its release. */
+  readonly upgrade?: UpgradeStatus
 }
 
 const LIVE_NODE_TIMEOUT_MS = 5_000
@@ -84,6 +93,24 @@ const requestReport = (client: KafkaClient, node: NodeStatus) => {
   const duration = Math.min(client.timeoutMs, node.alive ? LIVE_NODE_TIMEOUT_MS : FENCED_NODE_TIMEOUT_MS)
   const orElse = () => Effect.fail(clientError("timeout", `It did not respond within ${duration} ms.`))
   return Effect.result(Effect.timeoutOrElse(readReport(client, node), { duration, orElse }))
+}
+
+/** Adds the nodes' releases, and derives the state of an upgrade from them in the same way as the controller. */
+const withReleases = (
+  nodes: ClusterHealth["nodes"],
+  reports: ReadonlyMap<number, ReadonlyArray<HealthItem>>
+): Pick<ClusterHealth, "nodes" | "upgrade"> => {
+  const items = [...reports.values()].flat().filter((one) => one.item === "release")
+  if (items.length === 0) return { nodes }
+  const described = nodes.map((node) => {
+    const report = reports.get(node.node)
+    return report ? { ...node, release: report.find((one) => one.item === "release")?.release ?? null } : node
+  })
+  const survey: Survey = new Map([
+    ...items.flatMap(({ members }) => members.map((node) => [node, undefined] as const)),
+    ...described.map(({ node, alive, release }) => [node, alive ? release : undefined] as const)
+  ])
+  return { nodes: described, upgrade: upgradeStatus(Math.max(...items.map((one) => one.clusterFormat)), survey) }
 }
 
 const DOWN = "The controller receives no heartbeats from it. Start the node, or check its log and its network."
@@ -133,6 +160,7 @@ export const clusterHealth: (client: KafkaClient) => Effect.Effect<ClusterHealth
       report._tag === "Success" ? [[status.nodes[i]!.node, report.success] as const] : []
     )
     const archive = archiveHealth(new Map(responses), status.controller)
-    return { ...status, nodes, healthy, problems, trouble, unchecked, ...(archive && { archive }) }
+    const releases = withReleases(nodes, new Map(responses))
+    return { ...status, ...releases, healthy, problems, trouble, unchecked, ...(archive && { archive }) }
   }
 )

@@ -56,6 +56,7 @@ import * as ReplicatedPartitions from "./replication/ReplicatedPartitions.ts"
 import { start } from "./Standalone.ts"
 import { nodePrincipal } from "./security/NodeLogin.ts"
 import { acceptUserTunnel } from "./security/UserTunnel.ts"
+import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import { PartitionStores } from "./storage/log/PartitionStores.ts"
 
 /** The peer port, and a connection to each peer. */
@@ -106,8 +107,11 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
         send: (message: Parameters<typeof links.send<"raft">>[2]) => links.send(message.to.node, "raft", message)
       }
       const { listeners } = yield* KafkaPort
+      const { directoryFormat } = yield* NodeIdentity
       return MetadataStore.layer({ clusterId, host, listeners }).pipe(
-        Layer.provideMerge(MetadataLog.layerShared({ directory: `${directory}/metadata`, self, bootstrap, network }))
+        Layer.provideMerge(
+          MetadataLog.layerShared({ directory: `${directory}/metadata`, self, bootstrap, network, directoryFormat })
+        )
       )
     })
   )

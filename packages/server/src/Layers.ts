@@ -1,6 +1,7 @@
 import { ConnectionWatch } from "@chronik-effect/client/ConnectionWatch.ts"
 import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
@@ -12,6 +13,7 @@ import { type RestoreCode, restoreLayers } from "./ClusterRestore.ts"
 import type { ObjectStore } from "./client/objects/ObjectStore.ts"
 import { superviseConnection } from "./client/SupervisedConnection.ts"
 import { layerClusterEvents } from "./cluster/ClusterEvents.ts"
+import { Upgrade } from "./cluster/Upgrade.ts"
 import { usesSasl, usesTls } from "./config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
 import { DIRECTORY_STEPS } from "./coordinator/DirectorySteps.ts"
@@ -58,7 +60,7 @@ import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
 import { migrate } from "./storage/directory/Migration.ts"
-import { FORMAT, markUpgrade, reachedFormat } from "./storage/directory/NodeFile.ts"
+import { markFormat, reachedFormat } from "./storage/directory/NodeFile.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import * as Flusher from "./storage/flush/Flusher.ts"
 import * as PartitionStores from "./storage/log/PartitionStores.ts"
@@ -261,6 +263,7 @@ export const layerIdentity = (config: NodeConfigShape, { locks, startsMin }: Pla
     clusterId: config.clusterId,
     lock: locks,
     startsMin,
+    holdsUpgrade: config.holdsUpgrade,
     hasPeers: config.peers !== undefined
   })
 
@@ -274,14 +277,16 @@ const layerImport = (config: NodeConfigShape) =>
   Layer.effectDiscard(
     Effect.gen(function* () {
       const file = yield* NodeIdentity
-      if (reachedFormat(file) === FORMAT) return
+      if (reachedFormat(file) >= FORMAT_BASE) return
+      yield* Effect.logInfo(
+        `The data directory has format ${reachedFormat(file)} and is converted now, so this node cannot return to its previous release.`
+      )
       const directory = directoryOf(config)
       // Opening the logs writes claims, which older releases cannot read.
-      if (!needsImport(file)) return yield* markUpgrade(directory, file)
+      if (!needsImport(file)) return yield* markFormat(directory, FORMAT_BASE)
       const { readLogNames } = yield* Effect.promise(() => import("./metadata/LogNames.ts"))
       yield* (yield* loadImporter).importDirectory({
         directory,
-        file,
         names: yield* readLogNames(directory),
         hasPeers: config.peers !== undefined,
         syncs: config.durability === "durable",
@@ -303,7 +308,8 @@ const layerWal = (config: NodeConfigShape, platform: Platform) =>
         ...platform.wal,
         directory: `${directory}/wal`,
         durability: config.durability,
-        startBlocks: WAL_START_BLOCKS,
+        // A new standalone node also records its format.
+        startBlocks: WAL_START_BLOCKS + (identity.fresh && identity.format > FORMAT_BASE ? 1 : 0),
         stallMs: config.broker.integer("disk.stall.timeout.ms"),
         expectedEnd,
         isObsolete: yield* obsoleteDamageCheck(directory),
@@ -430,7 +436,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     Layer.provideMerge(ShareGroups.layer),
     Layer.provideMerge(layerArchiveIfUsed(config, platform)),
     Layer.provideMerge(Coordinators),
-    Layer.provideMerge(layerMigration(directory)),
+    Layer.provideMerge(Layer.provideMerge(Upgrade.layer, layerMigration(directory))),
     Layer.provideMerge(Layer.provideMerge(layerTierCheck, Registration))
   )
   const restore = restoreLayers(config, { objectStore: platform.objectStore, rejected }, platform.restoreCode)

@@ -78,11 +78,15 @@ const Registration = Layer.effectDiscard(
 const layerMetadata = (directory: string) =>
   Layer.unwrap(
     Effect.gen(function* () {
-      const { clusterId, nodeId, directoryId } = yield* NodeIdentity
+      const { clusterId, nodeId, directoryId, directoryFormat } = yield* NodeIdentity
       const { listeners } = yield* KafkaPort
       return MetadataStore.layer({ clusterId, listeners }).pipe(
         Layer.provideMerge(
-          MetadataLog.layerSingle({ directory: `${directory}/metadata`, self: { node: nodeId, directoryId } })
+          MetadataLog.layerSingle({
+            directory: `${directory}/metadata`,
+            self: { node: nodeId, directoryId },
+            directoryFormat
+          })
         )
       )
     })

@@ -119,6 +119,7 @@ export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
   rows("SetReplicationFactor", [...ALTER, "DESCRIBE topic"], TOPIC, topic({ replicationFactor: 1 })),
   rows("ResetPartition", [...ALTER, "DESCRIBE topic"], TOPIC, topic({ partition: 0 }), { allowed: "Cannot reset" }),
   rows(["SpreadReplicas", "ElectPreferred"], ALTER),
+  rows("FinishUpgrade", ALTER, [], () => ({})),
   rows("SyncArchive", ALTER, [], () => ({}), { allowed: "has no archive" }),
   rows("TransferLeadership", ALTER, [], () => ({ node: 9 }), { allowed: "not part of a cluster" }),
   rows("ForgetNode", ALTER, [], () => ({ node: 9 }), { allowed: "not registered" }),

@@ -9,6 +9,7 @@ import { ClusterTiming } from "@chronik-effect/server/actor/ClusterTiming.ts"
 import * as archiveCode from "@chronik-effect/server/archive/ArchiveLayer.ts"
 import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
+import type { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
 import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import {
   NodeConfig,
@@ -16,6 +17,7 @@ import {
   type NodeConfigValues,
   type PeerSetting
 } from "@chronik-effect/server/config/NodeConfig.ts"
+import { Release } from "@chronik-effect/server/config/Release.ts"
 import type { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import type { Platform } from "@chronik-effect/server/Layers.ts"
@@ -71,6 +73,7 @@ export type Services =
   | Wal
   | KafkaListener
   | ShareGroups
+  | Upgrade
   | TransactionCoordinator
 
 export class ServerNode {
@@ -95,6 +98,8 @@ export class ServerNode {
   settings: Partial<NodeConfigValues> = {}
   /** The storage sizes and the object store for the next start. */
   sizes: Pick<Platform, "wal" | "directBytesMin" | "objectStore"> = { wal: WAL, directBytesMin: PLACED_BYTES_MIN }
+  /** The release of the next start. */
+  release: Release = Release.defaultValue()
   archiveTuning: Tuning = Tuning.defaultValue()
   /** The amount by which the host's wall clock is off at the next start. */
   wallOffsetMs = 0
@@ -190,6 +195,7 @@ export class ServerNode {
     return Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
       Layer.provideMerge(NodeConfig.layer(values)),
       Layer.provide(Layer.succeedContext(Context.add(Context.make(ClusterTiming, timing), Tuning, this.archiveTuning))),
+      Layer.provide(Layer.succeed(Release, this.release)),
       Layer.provide(Layer.mergeAll(Logger.layer([lines]), Layer.succeed(LogLevels, makeLogLevels("info"))))
     )
   }

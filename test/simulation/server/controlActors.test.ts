@@ -76,6 +76,7 @@ it(
       TransferLeadership: { to: MEMBER, reply: Deferred.makeUnsafe() },
       Durable: {},
       SpaceAvailable: {},
+      FormatRaised: {},
       ResumeApplying: {},
       SnapshotSaved: { snapshot: SNAPSHOT },
       LeaderSnapshotSaved: { snapshot: SNAPSHOT },

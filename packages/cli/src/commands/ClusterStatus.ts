@@ -18,6 +18,7 @@ import { print } from "../render/Output.ts"
 import { nodeList } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { sizeText } from "../render/units.ts"
+import { releaseText, renderUpgrade } from "../render/upgrade.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -61,27 +62,38 @@ export async function status(parsed: Parsed): Promise<number> {
     )
   } else {
     const lines = open.map(({ node, listener }) => `Node ${node} accepts unauthenticated clients on ${listener}.`)
-    print([...renderNodes(found), "", ...renderFindings(found), ...lines])
+    print([...renderNodes(found), "", ...renderFindings(found), ...renderUpgrade(found), ...lines])
   }
   return found.healthy ? 0 : EXIT_FAILED
 }
 
-function renderNodes({ clusterId, controller, nodes, problems }: ClusterHealth): ReadonlyArray<string> {
-  const rows = nodes.map(({ node, host, port, alive, leads, replicas, disk }) => {
+function renderNodes({ clusterId, controller, nodes, problems, upgrade }: ClusterHealth): ReadonlyArray<string> {
+  const rows = nodes.map(({ node, host, port, alive, leads, replicas, disk, release }) => {
     const kinds = new Set(problems.filter((one) => one.node === node && one.kind !== "down").map(({ kind }) => kind))
     const presence = alive ? "up" : kinds.size > 0 ? "fenced" : "down"
     const state = [presence, ...(node === controller ? ["controller"] : []), ...kinds].join(", ")
     const sizes = [disk?.usedBytes, disk?.freeBytes, disk?.totalBytes].map((bytes) =>
       typeof bytes === "number" ? sizeText(bytes) : "-"
     )
-    return [`${node}`, `${host}:${port}`, state, `${leads}`, `${replicas}`, ...sizes]
+    return [
+      `${node}`,
+      `${host}:${port}`,
+      state,
+      `${leads}`,
+      `${replicas}`,
+      ...sizes,
+      ...(upgrade ? [releaseText(release)] : [])
+    ]
   })
   const columns = [{ title: "NODE" }, { title: "ADDRESS" }, { title: "STATE" }] as const
   const counts = ["LEADS", "REPLICAS", "DISK-USED", "FREE", "TOTAL"].map((title) => ({
     title,
     align: "right" as const
   }))
-  return [`Cluster ${clusterId}`, ...renderTable([...columns, ...counts], rows)]
+  return [
+    `Cluster ${clusterId}`,
+    ...renderTable([...columns, ...counts, ...(upgrade ? [{ title: "VERSION" }] : [])], rows)
+  ]
 }
 
 const NO_COPY =

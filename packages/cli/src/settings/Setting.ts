@@ -251,6 +251,14 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     }
   },
   {
+    name: "hold-upgrade",
+    doc: 'Keep the data readable by the previous release until you run "cluster finish-upgrade"',
+    show: ({ holdsUpgrade = false }) => String(holdsUpgrade),
+    read: (text, where, draft) => {
+      draft.holdsUpgrade = readSwitch(text, where)
+    }
+  },
+  {
     name: "accept-data-loss",
     value: "TOPIC[:PARTITION],...",
     doc:

@@ -28,6 +28,20 @@ export const ClusterNode = Schema.Struct({
   /** The number of partitions that the node leads. */
   leads: Schema.Int,
   replicas: Schema.Int,
+  /** Null if the node's release is too old to describe itself. Absent if the node did not respond. */
+  release: Schema.optional(
+    Schema.NullOr(
+      Schema.Struct({
+        version: Schema.String,
+        /** The newest data format that the release supports. */
+        format: Schema.Int,
+        /** The format of the node's data directory. The node can return to any release that supports it. */
+        directoryFormat: Schema.Int,
+        /** Whether the node runs with `--hold-upgrade`. */
+        holdsUpgrade: Schema.Boolean
+      })
+    )
+  ),
   /** Absent if the node did not report it. Older releases omit it. */
   disk: Schema.optional(
     Schema.Struct({
@@ -77,6 +91,21 @@ export const Cluster = Rpc.make("Cluster", {
         problems: Schema.Array(Schema.String)
       })
     ),
+    /** Absent if no node has reported its release. An upgrade does not affect `healthy`. */
+    upgrade: Schema.optional(
+      Schema.Struct({
+        state: openLiterals(["none", "in-progress", "held"]),
+        /** The data format that the cluster uses. */
+        format: Schema.Int,
+        /** The newest data format that a node is known to support. */
+        targetFormat: Schema.Int,
+        /** The nodes whose release does not support `targetFormat`. */
+        older: Schema.Array(Schema.Int),
+        /** The nodes that are down, or have not reported their release. */
+        unknown: Schema.Array(Schema.Int),
+        heldBy: Schema.Array(Schema.Int)
+      })
+    ),
     /** Reassignments in progress, or null if the cluster does not report them. */
     moves: Schema.NullOr(
       Schema.Array(
@@ -94,6 +123,20 @@ export const Cluster = Rpc.make("Cluster", {
 
 /** Waits until the archive has everything that was committed before the call. Fails if an upload fails. */
 export const SyncArchive = Rpc.make("SyncArchive", { success: ArchiveStatus, error: RequestError })
+
+/**
+ * Ends an upgrade that a node holds. Afterward, no node can return to the previous release. Fails if a node is down or
+ * runs an older release.
+ */
+export const FinishUpgrade = Rpc.make("FinishUpgrade", {
+  success: Schema.Struct({
+    /** The data format that the cluster uses now. */
+    format: Schema.Int,
+    /** False if no upgrade was in progress. */
+    changed: Schema.Boolean
+  }),
+  error: RequestError
+})
 
 /** A partition for which a change was rejected. */
 export const Refused = Schema.Struct({ topic: Schema.String, partition: Schema.Int, reason: Schema.String })

@@ -1,10 +1,12 @@
 /** The documents in an archive (docs/internals/archive.md). Each is stored as gzipped JSON, with the format number. */
 import * as Schema from "effect/Schema"
+import { FORMATS, newestOf } from "../metadata/Formats.ts"
 import { ClusterState } from "./ClusterState.ts"
 
 const { Array: List, Boolean: Flag, Int, optionalKey, String: Text, Struct } = Schema
 
-export const ARCHIVE_FORMAT = 2
+/** The newest format that this release reads. It writes the one that the cluster uses (`formatInUse`). */
+export const ARCHIVE_FORMAT: number = newestOf(FORMATS).archive
 
 /** The history of one cluster. A restored cluster starts its own, so it never changes the one that it came from. */
 export const Timeline = Struct({

@@ -43,6 +43,7 @@ export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => 
     case "SetFeature":
     case "CompareAndSet":
     case "AdvanceTiers":
+    case "RaiseFormat":
       return "quorum"
     default:
       return unreachable(command)

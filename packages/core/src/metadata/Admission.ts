@@ -21,12 +21,15 @@ import { desiredMembershipOf, MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import { claimOf, reviewDirectory } from "./DirectoryChange.ts"
 import type { CommandResult, MetadataImage } from "./MetadataImage.ts"
 import { rejected } from "./Outcome.ts"
+import { isSurveyCurrent } from "./Upgrade.ts"
 
 export const checkAdmission = (image: MetadataImage, command: Command): CommandResult | undefined => {
   // A retried command gets its original result.
   if (command.commandId != null && image.appliedCommand(command.commandId) !== undefined) return undefined
   if (command._tag === "RegisterNode") return checkDirectory(image, command)
   if (command._tag === "AlterConfigs") return checkRemoval(image, command)
+  if (command._tag === "RaiseFormat" && !isSurveyCurrent(image, command))
+    return rejected(ErrorCode.STALE_BROKER_EPOCH, "A node has just stopped or started. Try again.").result
   const places = command._tag === "CreateTopic" || command._tag === "CreatePartitions"
   return places ? checkPlacement(image, command) : undefined
 }

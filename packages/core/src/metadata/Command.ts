@@ -195,6 +195,14 @@ export interface CompareAndSet extends Identified {
   readonly value: string | null
 }
 
+/** Ends an upgrade (`Upgrade.ts`). Its encoding never changes, so that every release can tell whether it must stop here. */
+export interface RaiseFormat extends Identified {
+  readonly _tag: "RaiseFormat"
+  readonly format: number
+  /** The offset of the image from before the members were asked for their releases. */
+  readonly surveyedAt: number
+}
+
 export interface TierChange {
   readonly topicId: string
   readonly partition: number
@@ -265,4 +273,5 @@ export type Command =
   | SetFeature
   | CompareAndSet
   | AdvanceTiers
+  | RaiseFormat
   | SecurityCommand

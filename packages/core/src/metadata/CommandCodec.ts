@@ -64,7 +64,8 @@ const TAG = {
   RemoveDelegationTokens: 16,
   ResetPartition: 17,
   CompareAndSet: 18,
-  AdvanceTiers: 19
+  AdvanceTiers: 19,
+  RaiseFormat: 20
 } as const satisfies Record<Command["_tag"], number>
 
 /** The readable versions by tag. Tags that are not listed have only version 1. */
@@ -79,7 +80,8 @@ const readVersions = (tag: number): readonly [first: number, last: number] => RE
 export const encodeCommand = (command: Command): Uint8Array =>
   pack([TAG[command._tag], writtenVersion(command), command.commandId ?? null, ...fieldsOf(command)])
 
-const writtenVersion = (command: Command): number => {
+/** Returns the lowest version that holds the command. The cluster's format must allow it (`Formats.ts`). */
+export const writtenVersion = (command: Command): number => {
   if (command._tag === "AlterConfigs") return configsVersion(command)
   if (command._tag === "PartitionOps") return command.ops.some((op) => op.pending !== undefined) ? 3 : 2
   return readVersions(TAG[command._tag])[1]
@@ -128,6 +130,8 @@ const fieldsOf = (command: Command): ReadonlyArray<unknown> => {
       return [command.name, command.level]
     case "CompareAndSet":
       return [command.name, command.expected, command.value]
+    case "RaiseFormat":
+      return [command.format, command.surveyedAt]
     case "AdvanceTiers":
       return tierFields(command)
     case "CreateAcls":
@@ -147,6 +151,12 @@ const fieldsOf = (command: Command): ReadonlyArray<unknown> => {
  */
 export const mayRegister = (bytes: Uint8Array): boolean =>
   bytes[1] === TAG.RegisterNode || bytes[1] === TAG.UnregisterNode
+
+/** Returns the format of an encoded RaiseFormat. Any other command is not decoded, because it may be of that format. */
+export const raisedFormat = (bytes: Uint8Array): number | undefined => {
+  const command = bytes[1] === TAG.RaiseFormat ? decodeCommand(bytes) : undefined
+  return command?._tag === "RaiseFormat" ? command.format : undefined
+}
 
 export const packEndpoint = (endpoint: EndpointImage): ReadonlyArray<unknown> => [
   endpoint.listener,
@@ -255,6 +265,8 @@ const commandOf = (tag: number, row: Row): Command => {
       return { _tag: "SetFeature", name: row.string(), level: row.number() }
     case TAG.CompareAndSet:
       return compareAndSetOf(row)
+    case TAG.RaiseFormat:
+      return { _tag: "RaiseFormat", format: row.number(), surveyedAt: row.number() }
     case TAG.AdvanceTiers:
       return advanceTiersOf(row)
     case TAG.CreateAcls:

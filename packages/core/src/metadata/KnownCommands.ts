@@ -1,6 +1,6 @@
 /**
- * Tracks which metadata commands every node supports. A node stops if it meets a command that is newer than its
- * release, so a new command is proposed only once all nodes have registered with a release that supports it.
+ * Tracks which metadata commands the releases before format 14 support. A node stops if it meets a command that is newer
+ * than its release, so these commands are proposed only once all nodes have registered with a release that supports them.
  *
  * A node advertises its command level, a number that says which commands it supports, in its registration. The level is
  * the port of a pseudo-endpoint that is never given to clients. This works with older nodes because they preserve
@@ -26,8 +26,8 @@ type GatedCommand =
   | "Mirrors"
 
 /**
- * The level that each command requires. Each release that adds commands raises the level. The first release advertises
- * none.
+ * The level that each command requires. The first release advertises none. This list is closed, because a level ignores
+ * a held upgrade. New commands belong in `Formats.ts`.
  */
 const LEVEL_OF: Readonly<Record<GatedCommand, number>> = {
   CreateAcls: 1,

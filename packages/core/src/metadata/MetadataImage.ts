@@ -12,6 +12,9 @@ import type { DelegationToken, ScramCredential, ScramMechanism } from "../securi
 import type { ClientQuota } from "./ClientQuotas.ts"
 import type { ReassignmentState } from "./ReassignmentState.ts"
 
+/** The format of a cluster that has never raised it. Older data directories are converted to it at startup. */
+export const FORMAT_BASE = 14
+
 export interface PartitionImage {
   readonly partition: number
   /** The id that tags this partition's records in the WAL. It is assigned by `replay` and never reused. */
@@ -127,6 +130,8 @@ export interface MetadataFields {
   /** The end offset: the image includes every metadata log entry below it. */
   readonly offset: number
   readonly clusterId: string
+  /** The data format that the cluster uses (`Formats.ts`). No delta reports it. */
+  readonly format: number
   readonly topicsByName: HashMap.HashMap<string, TopicImage>
   readonly topicsById: HashMap.HashMap<string, TopicImage>
   /** Topic names with `.` replaced by `_`, because those two characters collide in Kafka's metric names. */
@@ -172,6 +177,9 @@ export class MetadataImage {
   }
   get clusterId(): string {
     return this.fields.clusterId
+  }
+  get format(): number {
+    return this.fields.format
   }
   get brokers(): ReadonlyMap<number, BrokerImage> {
     return this.fields.brokers
@@ -267,6 +275,7 @@ export const emptyImage = (clusterId: string): MetadataImage =>
   new MetadataImage({
     offset: 0,
     clusterId,
+    format: FORMAT_BASE,
     topicsByName: HashMap.empty(),
     topicsById: HashMap.empty(),
     normalizedNames: HashMap.empty(),

@@ -115,6 +115,8 @@ const apply = (image: MetadataImage, command: Command, endOffset: number): Outco
     }
     case "CompareAndSet":
       return compareAndSet(image, command)
+    case "RaiseFormat":
+      return { fields: { format: Math.max(image.format, command.format) }, delta: EMPTY_DELTA, result: APPLIED }
     case "AdvanceTiers":
       return advanceTiers(image, command)
     default:

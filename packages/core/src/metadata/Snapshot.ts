@@ -1,11 +1,12 @@
 /**
- * The binary encoding of a whole metadata image: one positional msgpack array, `[version, clusterId, offset,
+ * The binary encoding of a whole metadata image: one positional msgpack array, `[version, format, clusterId, offset,
  * nextLogId, nextProducerId, brokers, brokerConfigs, features, topics, commands, groupConfigs, clientMetrics,
  * clientQuotas, acls, scramUsers, delegationTokens, variables]`.
  *
  * Version 1 has no replica directories, version 2 ends after `commands`, version 3 after `clientQuotas`, and version 4 after
  * `delegationTokens`. The lowest version from 3 that holds the image is written, so that nodes of older releases can read it.
- * Those nodes ignore the optional trailing fields: a partition's `addedAt` and `move`, and a topic's list of `uncleanAt`.
+ * Only version 6 and later have `format`, and they are written only if it is above `FORMAT_BASE`.
+ * Older nodes ignore the optional trailing fields: a partition's `addedAt` and `move`, and a topic's list of `uncleanAt`.
  *
  * Everything is sorted by id or name, so equal images have equal bytes on every node. `server/metadata/SnapshotFile`
  * handles integrity (checksum and atomic replacement).
@@ -20,6 +21,7 @@ import {
   type BrokerImage,
   type CommandResult,
   emptyImage,
+  FORMAT_BASE,
   MetadataImage,
   normalizedName,
   type PartitionImage,
@@ -29,13 +31,17 @@ import type { ReassignmentState } from "./ReassignmentState.ts"
 import { NO_LEARNERS } from "./Replicas.ts"
 import { aclOf, packAcl, packScram, packToken, scramOf, tokenOf } from "./SecurityCodec.ts"
 
-const VERSION = 5
+const VERSION = 6
+const VERSION_WITHOUT_FORMAT = 5
 const VERSION_WITHOUT_VARIABLES = 4
 const VERSION_WITHOUT_SECURITY = 3
 
 export const encodeSnapshot = (image: MetadataImage): Uint8Array => {
   const { acls, scramUsers, delegationTokens, variables } = image
-  if (variables.size > 0) return pack([...rowOf(image, VERSION), ...securityOf(image), sorted(variables)])
+  if (image.format > FORMAT_BASE || variables.size > 0) {
+    const version = image.format > FORMAT_BASE ? VERSION : VERSION_WITHOUT_FORMAT
+    return pack([...rowOf(image, version), ...securityOf(image), sorted(variables)])
+  }
   const hasNoSecurity = HashMap.isEmpty(acls) && HashMap.isEmpty(scramUsers) && HashMap.isEmpty(delegationTokens)
   return pack(
     hasNoSecurity
@@ -44,8 +50,19 @@ export const encodeSnapshot = (image: MetadataImage): Uint8Array => {
   )
 }
 
+/** The first byte of a msgpack array with 16 or more elements. Two bytes of length follow. */
+const LONG_ARRAY = 0xdc
+
+/**
+ * Returns the format of a snapshot without decoding it, so it also works for the snapshots of later releases. Numbers
+ * below 128 take one byte each.
+ */
+export const formatOfSnapshot = ([header, , , version = 0, format = FORMAT_BASE]: Uint8Array): number =>
+  header === LONG_ARRAY && version > VERSION_WITHOUT_FORMAT ? format : FORMAT_BASE
+
 const rowOf = (image: MetadataImage, version: number): ReadonlyArray<unknown> => [
   version,
+  ...(version > VERSION_WITHOUT_FORMAT ? [image.format] : []),
   image.clusterId,
   image.offset,
   image.nextLogId,
@@ -140,6 +157,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
         `to ${VERSION}. Run a newer version.`
     )
   }
+  const format = version > VERSION_WITHOUT_FORMAT ? row.number() : FORMAT_BASE
   const empty = emptyImage(row.string())
   const offset = row.number()
   const nextLogId = row.number()
@@ -165,6 +183,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   const variables = version >= 5 ? row.array(pairOf) : []
   return new MetadataImage({
     ...empty.fields,
+    format,
     offset,
     nextLogId,
     nextProducerId,

@@ -8,6 +8,7 @@
  */
 import type { ArchiveStatus } from "../archive/Status.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
+import type { NodeRelease } from "../metadata/Upgrade.ts"
 import type { HostedReplica } from "./HostedReplica.ts"
 import type { Problem } from "./Problem.ts"
 
@@ -46,6 +47,13 @@ export type HealthItem =
   | ({ readonly item: "disk" } & DiskUse)
   /** The status is null if the cluster has had an archive, and the node lacks the setting. */
   | { readonly item: "archive"; readonly status: ArchiveStatus | null; readonly tiers?: TierHealth }
+  /** `members` includes the nodes that have not registered, which no Metadata response lists. */
+  | {
+      readonly item: "release"
+      readonly release: NodeRelease
+      readonly clusterFormat: number
+      readonly members: ReadonlyArray<number>
+    }
   | ({ readonly item: "problem" } & Problem)
   | ({ readonly item: "partition"; readonly topic: string; readonly partition: number } & PartitionHealth)
 

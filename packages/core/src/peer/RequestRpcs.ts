@@ -65,6 +65,13 @@ export const PlanRebuild = Rpc.make("PlanRebuild", {
   error: PeerUnavailable
 })
 
+/** Returns the node's `NodeRelease`, for the decision to end an upgrade. */
+const DescribeRelease = Rpc.make("DescribeRelease", {
+  payload: {},
+  success: Struct({ version: Text, format: Int, directoryFormat: Int, holdsUpgrade: Flag }),
+  error: PeerUnavailable
+})
+
 /** The admin API's open unions accept every string, but only a plain string has a binary encoding. */
 const asText = <Name extends string>(_: Schema.Codec<Name>) => Text as unknown as Schema.Codec<Name>
 const api = Schema.optional(asText(ApiNameAsked))
@@ -116,6 +123,7 @@ export const RequestRpcs = RpcGroup.make(
   Share,
   WriteSchemas,
   PlanRebuild,
+  DescribeRelease,
   Traces,
   ReplicaWrites,
   OwnInFlight,
@@ -128,3 +136,6 @@ export type CallTag = keyof ByTag
 export type PayloadOf<Tag extends CallTag> = ByTag[Tag]["payloadSchema"]["Type"]
 export type SuccessOf<Tag extends CallTag> = ByTag[Tag]["successSchema"]["Type"]
 export type ErrorOf<Tag extends CallTag> = ByTag[Tag]["errorSchema"]["Type"] | PeerUnavailable
+
+/** The `PEER_REVISION` that added each call. The calls of revision 1 are not listed. */
+export const REVISION_OF: { readonly [Tag in CallTag]?: number } = { DescribeRelease: 2 }

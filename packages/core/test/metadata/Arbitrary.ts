@@ -154,6 +154,12 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     value: fc.constantFrom(null, "", "x")
   }),
   fc.record({
+    _tag: fc.constant("RaiseFormat" as const),
+    commandId,
+    format: fc.constantFrom(15, 16),
+    surveyedAt: fc.nat()
+  }),
+  fc.record({
     _tag: fc.constant("AdvanceTiers" as const),
     commandId,
     tiers: fc.array(

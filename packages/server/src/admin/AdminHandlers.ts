@@ -6,6 +6,7 @@ import { Effect } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { Archive } from "../archive/Archive.ts"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
+import { Upgrade } from "../cluster/Upgrade.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { ShareGroups } from "../share/ShareGroups.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
@@ -30,6 +31,7 @@ import { topicHandlers } from "./TopicHandlers.ts"
 import { transactionHandlers } from "./TransactionHandlers.ts"
 import { inFlightHandlers } from "./traces/InFlight.ts"
 import { traceHandlers } from "./traces/TraceHandlers.ts"
+import { upgradeHandlers } from "./UpgradeHandlers.ts"
 import { type Allows, allowsOf } from "./users/Permissions.ts"
 
 /** Returns the handlers for a user, or for the node. Whatever bypasses `kafka` and `registry` must ask `allows`. */
@@ -45,6 +47,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...(yield* statusHandlers(user)),
     ...clusterHandlers(kafka),
     ...archiveHandlers(yield* Archive),
+    ...upgradeHandlers(yield* Upgrade),
     ...(yield* topicHandlers(kafka, allows)),
     ...configHandlers(kafka),
     ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows, yield* NodeConfig),

@@ -44,7 +44,8 @@ const auditTimelines = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, JournalError> {
   const { timeline } = journal
   const all = yield* readTimelines(store)
-  if (!all.some(({ id }) => id === timeline.id)) yield* putDocument(store, TIMELINES + timeline.id, timeline)
+  if (!all.some(({ id }) => id === timeline.id))
+    yield* putDocument(store, yield* journal.format, TIMELINES + timeline.id, timeline)
   let warning: string | undefined
   for (const { id } of all.filter(({ parent }) => parent === timeline.id)) {
     const { first } = yield* readHistory(store, id, Number.POSITIVE_INFINITY)

@@ -13,6 +13,7 @@ import {
   spareOf,
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
+import { formatInUse } from "@chronik-effect/core/metadata/Formats.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { sourceTimeline } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { type PartitionTier, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
@@ -30,6 +31,7 @@ import {
 import { abandonedAdvice, mayHavePoint, readHistories } from "../client/archive/Points.ts"
 import { isUrl } from "../client/objects/Location.ts"
 import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
+import { Release } from "../config/Release.ts"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
 import {
   commitOwnership,
@@ -71,7 +73,12 @@ const repeated = (log: LogChange): LogChange => ({
   replaces: true
 })
 
+const formatToWrite = ({ metadata }: JournalParts): Effect.Effect<number> =>
+  Effect.map(Release, ({ formats }) => formatInUse(formats, metadata.image()).archive)
+
 export class JournalWriter {
+  /** The archive format of the next document. It rises within a timeline when an upgrade ends. */
+  readonly format: Effect.Effect<number> = Effect.suspend(() => formatToWrite(this.#parts))
   readonly timeline: Timeline
   readonly catalog: Catalog
   readonly draft: Draft
@@ -144,7 +151,8 @@ export class JournalWriter {
 
   /** Call this before a tier grows. */
   *keepSpares(): Effect.fn.Return<void, StoreError> {
-    if (!this.hasSpares) yield* writeEntry(this.#parts.store, spareOf(this.timeline.id), "checkpoints", this.#whole())
+    if (!this.hasSpares)
+      yield* writeEntry(this.#parts.store, yield* this.format, spareOf(this.timeline.id), "checkpoints", this.#whole())
     this.hasSpares = true
   }
 
@@ -196,7 +204,7 @@ export class JournalWriter {
   *#write(folder: "journal" | "checkpoints", entry: Entry): Effect.fn.Return<void, StoreError> {
     const { id } = this.timeline
     for (const timeline of this.hasSpares ? [spareOf(id), id] : [id])
-      yield* writeEntry(this.#parts.store, timeline, folder, entry)
+      yield* writeEntry(this.#parts.store, yield* this.format, timeline, folder, entry)
   }
 }
 
@@ -247,7 +255,7 @@ const resumeTiers = Effect.fnUntraced(function* (
     ...(parent && { parent })
   }
   const journal = new JournalWriter(parts, timeline, yield* register(parts, before, listed.writers), loaded)
-  if (!timelines.includes(timeline)) yield* putDocument(store, TIMELINES + id, timeline)
+  if (!timelines.includes(timeline)) yield* putDocument(store, yield* journal.format, TIMELINES + id, timeline)
   if (exact !== undefined && !exact.isSpare) return journal
   if (exact === undefined) {
     // The previous archiver could extend a tier until this one registered.
@@ -273,7 +281,7 @@ const create = Effect.fnUntraced(function* (parts: JournalParts, image: Metadata
   const ownership = yield* commitOwnership(metadata, unused, { timeline: id, location, writers })
   yield* confirmSince(metadata, image, id)
   const timeline = { id, clusterId: image.clusterId, ...(parent !== undefined && { parent }) }
-  yield* putDocument(store, TIMELINES + id, timeline)
+  yield* putDocument(store, yield* formatToWrite(parts), TIMELINES + id, timeline)
   yield* Effect.logInfo(`Started timeline ${id} in the archive ${location}.`)
   return new JournalWriter(parts, timeline, ownership, blank())
 })

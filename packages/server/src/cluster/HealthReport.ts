@@ -14,6 +14,7 @@ import { NodeHealth } from "../observe/NodeHealth.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import { Wal } from "../storage/wal/Wal.ts"
+import { Upgrade } from "./Upgrade.ts"
 
 const VOTERS_CHANGING: Problem = {
   kind: "voters-changing",
@@ -84,4 +85,10 @@ export const makeDiskReport: Effect.Effect<() => ReadonlyArray<HealthItem>, neve
         return { item: "disk", usedBytes, freeBytes: space?.usableBytes ?? null, totalBytes: space?.totalBytes ?? null }
       })
   }
+)
+
+/** The report is empty without the service. */
+export const makeReleaseReport: Effect.Effect<() => ReadonlyArray<HealthItem>> = Effect.map(
+  Effect.serviceOption(Upgrade),
+  (upgrade) => () => Option.toArray(upgrade).map(({ report }) => report())
 )

@@ -103,6 +103,8 @@ interface NodeSettings {
    * that this node last ran on.
    */
   readonly acceptedLoss?: ReadonlyArray<string> | undefined
+  /** Whether only an operator may end an upgrade, so that nodes can return to the previous release until then. */
+  readonly holdsUpgrade?: boolean | undefined
   /** The bucket URL or the directory of the continuous backup. It contains no credential. */
   readonly archive?: string | undefined
   /** Whether the operator has confirmed that the cluster no longer has an archive. */

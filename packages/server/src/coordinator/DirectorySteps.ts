@@ -1,5 +1,5 @@
 /**
- * The migration steps that upgrade a data directory from each supported format to the next
+ * The migration steps that upgrade a data directory from each format below 14 to the next
  * (`storage/directory/Migration`).
  */
 import { Effect } from "effect"

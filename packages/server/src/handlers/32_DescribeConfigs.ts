@@ -26,7 +26,7 @@ import {
   type DescribeConfigsResponse
 } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { Effect, HashMap, Option } from "effect"
-import { makeDiskReport, makeHealthReport } from "../cluster/HealthReport.ts"
+import { makeDiskReport, makeHealthReport, makeReleaseReport } from "../cluster/HealthReport.ts"
 import { LogLevels } from "../config/LogLevels.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { tooManyResources } from "../metadata/ConfigChanges.ts"
@@ -59,6 +59,7 @@ export const make = Effect.gen(function* () {
   const healthReport = yield* makeHealthReport
   const archiveReport = yield* makeArchiveReport
   const diskReport = yield* makeDiskReport
+  const releaseReport = yield* makeReleaseReport
 
   const describe = ({ resourceType, resourceName: name, configurationKeys: keys }: Resource): Described => {
     switch (resourceType) {
@@ -70,7 +71,7 @@ export const make = Effect.gen(function* () {
           checkNodeId(name, nodeId, `expected ${nodeId} or empty string,`) ?? {
             entries:
               keys?.join() === HEALTH_KEY
-                ? [...healthReport(), ...diskReport(), ...archiveReport()].map(healthEntry)
+                ? [...healthReport(), ...diskReport(), ...archiveReport(), ...releaseReport()].map(healthEntry)
                 : brokerEntries(store.brokerConfig())
           }
         )

@@ -4,7 +4,7 @@
  *
  * A proposal becomes a WAL record with log id 0. Once the record is durable, the Raft state machine can commit it.
  * Committed entries go, in order, to the applier (the `LogSink` that applies them to the metadata). Entries that a
- * snapshot covers may be dropped from the WAL. The log does not interpret its entries.
+ * snapshot covers may be dropped from the WAL. The log interprets its entries only to find their format.
  *
  * **Indexes** are Raft indexes, consecutive from 1. An end offset is the last index plus one. Each startup begins a new
  * term, whose first entry has no command and only advances the applier's offset.
@@ -26,6 +26,7 @@ import { Context, Effect, Layer } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { Disk, type DiskError } from "../io/Disk.ts"
+import type { DirectoryFormat } from "../storage/directory/DirectoryFormat.ts"
 import { SALVAGE_ADVICE } from "../storage/directory/SalvageAdvice.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
 import type { LogSink, RecoveredEntries } from "./LogOutlet.ts"
@@ -42,6 +43,17 @@ export type { LogNetwork, LogSink, QuorumState, RecoveredEntries, SharedLog }
  * term.
  */
 export const START_BLOCKS = 2
+
+interface LogOptions {
+  readonly directory: string
+  readonly self: Member
+  readonly directoryFormat: DirectoryFormat
+}
+
+interface SharedLogOptions extends LogOptions {
+  readonly bootstrap: Configuration
+  readonly network: LogNetwork
+}
 
 export class MetadataLog extends Context.Service<
   MetadataLog,
@@ -98,43 +110,34 @@ export class MetadataLog extends Context.Service<
    * Creates the log of a standalone node. `directory` is the `metadata` folder of the data directory, and `self` holds
    * the node id and directory id.
    */
-  static readonly layerSingle = (options: {
-    readonly directory: string
-    readonly self: Member
-  }): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk> =>
-    Layer.effect(MetadataLog, makeSingle(options.directory, options.self))
+  static readonly layerSingle = (
+    options: LogOptions
+  ): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk> =>
+    Layer.effect(MetadataLog, makeSingle(options))
 
   /**
    * Creates the log of a node with peers. `bootstrap` is the cluster's initial configuration. It must be the same at
    * every startup, on every node that created the cluster.
    */
-  static readonly layerShared = (options: {
-    readonly directory: string
-    readonly self: Member
-    readonly bootstrap: Configuration
-    readonly network: LogNetwork
-  }): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk | Deadlines> =>
+  static readonly layerShared = (
+    options: SharedLogOptions
+  ): Layer.Layer<MetadataLog, MetadataUnreadable | WalFailed, Wal | Disk | Deadlines> =>
     Layer.effect(MetadataLog, makeShared(options))
 }
 
-const makeSingle = Effect.fnUntraced(function* (directory: string, self: Member) {
+const makeSingle = Effect.fnUntraced(function* ({ directory, self, directoryFormat }: LogOptions) {
   const wal = yield* Wal
   const files = SnapshotFile.make(yield* Disk, directory)
   const log = yield* recoverLog(wal, files, { bootstrap: { voters: [self], learners: [] }, isAlone: true })
-  const node = yield* makeRaftNode({ log, files, options: defaultRaftOptions(self) })
+  const node = yield* makeRaftNode({ log, files, directoryFormat, options: defaultRaftOptions(self) })
   yield* requireSoleMember(node.shell.raft, self)
   yield* node.electSoleVoter()
   assert(node.shell.raft.nextDeadline() === Number.POSITIVE_INFINITY, "a sole voter that leads must have no deadline")
   return start(node, wal, files)
 })
 
-const makeShared = Effect.fnUntraced(function* (options: {
-  readonly directory: string
-  readonly self: Member
-  readonly bootstrap: Configuration
-  readonly network: LogNetwork
-}) {
-  const { self, bootstrap, network } = options
+const makeShared = Effect.fnUntraced(function* (options: SharedLogOptions) {
+  const { self, bootstrap, network, directoryFormat } = options
   const wal = yield* Wal
   const deadlines = yield* Deadlines
   const files = SnapshotFile.make(yield* Disk, options.directory)
@@ -142,7 +145,7 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const isAlone = voters.length === 1 && sameMember(voters[0]!, self)
   const log = yield* recoverLog(wal, files, { bootstrap, isAlone: false })
   const raftOptions = { ...defaultRaftOptions(self), ...(yield* ClusterTiming).raft, ...network.options }
-  const node = yield* makeRaftNode({ log, files, options: raftOptions, peers: { network, deadlines } })
+  const node = yield* makeRaftNode({ log, files, directoryFormat, options: raftOptions, peers: { network, deadlines } })
   const others = node.shell.raft.configuration.voters.some((voter) => !sameMember(voter, self))
   if (isAlone && !others) yield* node.electSoleVoter()
   return start(node, wal, files, sharedOf(node, log.recovered.entries))

@@ -10,11 +10,13 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { decodeCommand, encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { commandProblem, type Formats } from "@chronik-effect/core/metadata/Formats.ts"
 import { deltaBetween } from "@chronik-effect/core/metadata/ImageDifference.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { decodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Snapshot } from "@chronik-effect/core/raft/Entry.ts"
 import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import type { ProposalOutcome } from "@chronik-effect/core/raft/Ready.ts"
@@ -77,6 +79,7 @@ export class State {
   readonly #config: BrokerConfig
   readonly #log: MetadataLog["Service"]
   readonly #spans: Spans
+  readonly #formats: Formats
   #effective: { readonly from: MetadataImage["brokerConfigs"]; readonly config: BrokerConfig } | undefined
   #listeners: ReadonlyArray<MetadataListener> = []
   #nextTicket = 0
@@ -86,11 +89,12 @@ export class State {
   #offsetWaiters: Array<{ readonly endOffset: number; readonly wake: () => void }> = []
   #stopped: string | undefined
 
-  constructor(image: MetadataImage, config: BrokerConfig, log: MetadataLog["Service"], spans: Spans) {
+  constructor(image: MetadataImage, config: BrokerConfig, log: MetadataLog["Service"], spans: Spans, formats: Formats) {
     this.image = image
     this.#config = config
     this.#log = log
     this.#spans = spans
+    this.#formats = formats
   }
 
   get pending(): number {
@@ -119,6 +123,17 @@ export class State {
 
   /** Appends a command to this node's log. Returns the proposal's ticket, unless it was rejected immediately. */
   propose(command: Command, acks: MetadataAcks, origin: Origin, end: OnOutcome): number | undefined {
+    const problem = commandProblem(this.#formats, this.image, command)
+    if (problem !== undefined) {
+      // A new leader may not have applied the end of the upgrade yet.
+      if (this.#log.shared?.leadsAndCommittedBelow(this.image.offset) === false) end(Result.fail(notLeader()), -1)
+      else
+        end(
+          Result.succeed({ _tag: "Rejected", errorCode: ErrorCode.UNSUPPORTED_VERSION, message: problem }),
+          this.image.offset
+        )
+      return undefined
+    }
     const waiter = this.#register(command._tag, encodeCommand(command), origin, end)
     if (waiter !== undefined) this.#log.propose(waiter.payload, waiter.ticket, acks)
     return waiter?.ticket

@@ -24,6 +24,7 @@ import { Actor } from "../actor/Actor.ts"
 import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
+import { Release } from "../config/Release.ts"
 import type { DiskError } from "../io/Disk.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
@@ -112,7 +113,8 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
   const snapshotDue = yield* Queue.sliding<void>(1)
   const spans = yield* makeSpans
   const spawn = yield* Actor.spawner
-  const state = new State(yield* recoveredImage(log, clusterId), config, log, spans)
+  const { formats } = yield* Release
+  const state = new State(yield* recoveredImage(log, clusterId), config, log, spans, formats)
   const store = new StoreActor({ state, log, host, snapshotDue, spawn })
   // A shutdown fails the waiting proposals, but does not complete `failure`.
   yield* Effect.addFinalizer(() => Effect.sync(() => store.stop("the node is stopping")))

@@ -7,6 +7,9 @@
  * **Order:** a tick is a message like any other, so it never overtakes a peer's message that arrived before it. Peer
  * messages own their bytes. Other code may read the state machine, and sees it as of the last round.
  *
+ * **Formats:** a write with a newer format waits until `node.json` has that format. If this release does not support the
+ * format, the node stops without storing the write.
+ *
  * **A full mailbox** drops peer messages, as a broken connection does, and drops ticks, which the next round schedules
  * again. It rejects proposals, reads and leadership transfers. All other messages are handled at once, as signals.
  *
@@ -36,12 +39,14 @@ import type { Deadlines } from "../actor/Deadlines.ts"
 import type { DiskError } from "../io/Disk.ts"
 import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
+import type { DirectoryFormat, FormatUnsupported } from "../storage/directory/DirectoryFormat.ts"
 import { isShortage } from "../storage/segment/StorageError.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
 import { Abstention } from "./Abstention.ts"
+import { formatOfLog } from "./FormatOfLog.ts"
 import { Outlet, storedOf } from "./LogOutlet.ts"
 import { ENTRY_HEADER_BYTES } from "./RaftRecords.ts"
-import type { RecoveredLog } from "./RaftRecovery.ts"
+import { MetadataUnreadable, type RecoveredLog } from "./RaftRecovery.ts"
 import { describeWait, RaftReport } from "./RaftReport.ts"
 import { type KeptVote, RaftShell, type ShellPorts } from "./RaftShell.ts"
 import type { SnapshotFiles, StoredSnapshot } from "./SnapshotFile.ts"
@@ -76,6 +81,7 @@ export type RaftMessage =
   | { readonly _tag: "TransferLeadership"; readonly to: Member; readonly reply: Deferred.Deferred<TransferOutcome> }
   | { readonly _tag: "Durable" }
   | { readonly _tag: "SpaceAvailable" }
+  | { readonly _tag: "FormatRaised" }
   | { readonly _tag: "ResumeApplying" }
   | { readonly _tag: "SnapshotSaved"; readonly snapshot: StoredSnapshot }
   | { readonly _tag: "LeaderSnapshotSaved"; readonly snapshot: StoredSnapshot }
@@ -97,6 +103,7 @@ const WRITE_BYTES = 8 * 1024
 interface RaftNodeOptions {
   readonly log: RecoveredLog
   readonly files: SnapshotFiles
+  readonly directoryFormat: DirectoryFormat
   readonly options: RaftOptions
   /** Undefined on a standalone node, which sends nothing and has no timers. */
   readonly peers?: { readonly network: LogNetwork; readonly deadlines: Deadlines["Service"] }
@@ -112,6 +119,11 @@ interface Services {
 
 /** Creates the actor in the current scope. Its fiber starts with its first message. */
 export const makeRaftNode = Effect.fnUntraced(function* (options: RaftNodeOptions) {
+  // A release of format 14 stores the entry that raises the format before it stops, and leaves `node.json` unchanged.
+  yield* Effect.mapError(
+    options.directoryFormat.raise(formatOfLog(options.log.recovered)),
+    ({ message }) => new MetadataUnreadable({ message })
+  )
   const random = new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))
   const { msAt } = yield* ClusterTiming
   const services = { wal: yield* Wal, random, spans: yield* makeSpans, spawn: yield* Actor.spawner }
@@ -132,6 +144,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   readonly #wal: Wal["Service"]
   readonly #nowMillis: () => number
   readonly #files: SnapshotFiles
+  readonly #directoryFormat: DirectoryFormat
   readonly #abstention: Abstention
   readonly #report: RaftReport
   readonly #alarm: Alarm | undefined
@@ -140,16 +153,21 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   /** The effects to run on the actor's fiber after this round. None of them waits. */
   #effects: Array<Effect.Effect<unknown>> = []
   #awaitsSpace = false
+  #raisesFormat = false
   #leader: Member | undefined
   /** Why the last check of a message failed. The peer repeats its message, so the same reason is logged only once. */
   #checkError: string | undefined
   /** What the log waited for after the last round, and since when. */
   #wait: { readonly text: string | undefined; readonly sinceMicros: number } = { text: undefined, sinceMicros: 0 }
 
-  constructor({ log, files, options, peers }: RaftNodeOptions, { wal, random, spans, spawn, nowMillis }: Services) {
+  constructor(
+    { log, files, directoryFormat, options, peers }: RaftNodeOptions,
+    { wal, random, spans, spawn, nowMillis }: Services
+  ) {
     this.#nowMillis = nowMillis
     this.#wal = wal
     this.#files = files
+    this.#directoryFormat = directoryFormat
     this.#abstention = new Abstention(wal.problem, nowMillis)
     this.outlet = new Outlet(log.snapshot, peers !== undefined)
     const raft = new Raft(options, log.recovered, this.outlet, random, nowMillis())
@@ -174,6 +192,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
         assert(network !== undefined, "a sole voter has no peers")
         for (const message of messages) if (this.#abstention.maySend(message)) network.send(message)
       },
+      mayStore: (write) => this.#hasFormat(formatOfLog(write)),
       save: (snapshot) => this.#saveLeaderSnapshot(snapshot),
       stalled: () => this.#awaitSpace(),
       pause: () => {
@@ -245,6 +264,9 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
         return shell.durable()
       case "SpaceAvailable":
         this.#awaitsSpace = false
+        return
+      case "FormatRaised":
+        this.#raisesFormat = false
         return
       case "ResumeApplying":
         return shell.resumeApplying()
@@ -332,14 +354,24 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
     this.#inBackground(Effect.as(this.#wal.awaitSpace, { _tag: "SpaceAvailable" }))
   }
 
+  /** Returns whether the data directory has a format, and otherwise starts to raise it. */
+  #hasFormat(format: number): boolean {
+    if (format <= this.#directoryFormat.current()) return true
+    if (this.#raisesFormat) return false
+    this.#raisesFormat = true
+    const raise = retryWhileDiskFull("its new format", this.#directoryFormat.raise(format))
+    this.#inBackground(Effect.as(raise, { _tag: "FormatRaised" }))
+    return false
+  }
+
   #saveLeaderSnapshot(fromLeader: Snapshot): void {
     const snapshot = storedOf(fromLeader)
-    const save = retryWhileDiskFull(this.#files.save(snapshot))
+    const save = retryWhileDiskFull("the leader's snapshot", this.#files.save(snapshot))
     this.#inBackground(Effect.as(save, { _tag: "LeaderSnapshotSaved", snapshot }))
   }
 
   /** Runs a task on a child fiber, and sends its result to this actor. If the task fails, the log fails. */
-  #inBackground(task: Effect.Effect<RaftMessage, WalFailed | DiskError>): void {
+  #inBackground(task: Effect.Effect<RaftMessage, WalFailed | SaveError>): void {
     const report = Effect.matchCause(task, {
       onSuccess: (message) => this.actor.tell(message),
       onFailure: (cause) => this.actor.signal({ _tag: "Failed", error: { message: reasonOf(Cause.squash(cause)) } })
@@ -390,13 +422,13 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   }
 }
 
+type SaveError = DiskError | FormatUnsupported
+
 /** Retries the save while the disk is full, as the log does for entries. */
-const retryWhileDiskFull = (save: Effect.Effect<void, DiskError>): Effect.Effect<void, DiskError> =>
+const retryWhileDiskFull = (what: string, save: Effect.Effect<void, SaveError>): Effect.Effect<void, SaveError> =>
   Effect.catchIf(save, isShortage, (error) =>
     Effect.andThen(
-      Effect.logWarning(
-        `This node cannot follow the metadata log until it can save the leader's snapshot. ${error.message}`
-      ),
+      Effect.logWarning(`This node cannot follow the metadata log until it can save ${what}. ${error.message}`),
       Effect.retry(save, { while: isShortage, schedule: Schedule.spaced("1 second") })
     )
   )

@@ -58,6 +58,8 @@ export interface ShellPorts {
   readonly committed: (entries: ReadonlyArray<CommittedEntry>) => void
   /** Replaces the applied state with a snapshot from the leader, which covers the log up to its index. */
   readonly restored: (snapshot: Snapshot) => void
+  /** Returns whether the data directory may hold a write. If it may not, call `ready` once it may. */
+  readonly mayStore: (write: Write) => boolean
   /** Starts saving a snapshot from the leader. Call `leaderSnapshotSaved` when it is durable. */
   readonly save: (snapshot: Snapshot) => void
   /** Sends the messages to the peers immediately, in order. */
@@ -274,6 +276,7 @@ export class RaftShell {
   /** Writes the queued writes to the WAL, in order, until the WAL is full. */
   #write(): void {
     for (let write = this.#unwritten[0]; write !== undefined; write = this.#unwritten[0]) {
+      if (!this.#ports.mayStore(write)) return
       if (write.snapshot !== undefined && !this.#isSaved(write, write.snapshot)) return
       const endAddress = this.#put(write)
       if (endAddress < 0) return this.#ports.stalled()

@@ -1,5 +1,5 @@
 /** Chooses the identity of the new directory. `node.json` has no checksum, so the metadata is believed before it. */
-import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { FORMAT_BASE, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Predicate } from "effect"
 import { defaultNodeConfig } from "../config/NodeConfig.ts"
 import { FORMAT, FORMAT_OLDEST, NODE_FILE, type NodeFile } from "../storage/directory/NodeFile.ts"
@@ -53,7 +53,8 @@ export const chooseIdentity = (
     // A volume cannot know what the cluster did after it stopped.
     losses.push({ kind: "replica", message: "Any records and changes that reached only other nodes of the cluster." })
   } else if (oldId === "") losses.push({ kind: "metadata", message: `The cluster ID. It is now ${clusterId}.` })
-  const format = integer(stored.format) ?? FORMAT
+  // The command that raised the format may be among the lost metadata.
+  const format = integer(stored.format) ?? (losses.some(({ kind }) => kind === "metadata") ? FORMAT : image.format)
   if (format < FORMAT_OLDEST || format > FORMAT) {
     const message =
       `${path} has format ${format}, but this version reads formats ${FORMAT_OLDEST} to ${FORMAT}, so data may be ` +
@@ -62,5 +63,7 @@ export const chooseIdentity = (
   }
   const reached = integer(stored.upgradingFrom) ?? format
   const upgradingFrom = reached >= FORMAT_OLDEST && reached < FORMAT_WITH_FINAL_RECORDS ? reached : undefined
-  return { file: { format: FORMAT, upgradingFrom, clusterId, nodeId, directoryId: newId(), incarnation: 0 }, wasMember }
+  // Keep the format, so that a salvage does not end a held upgrade.
+  const kept = Math.max(FORMAT_BASE, image.format, Math.min(format, FORMAT))
+  return { file: { format: kept, upgradingFrom, clusterId, nodeId, directoryId: newId(), incarnation: 0 }, wasMember }
 }

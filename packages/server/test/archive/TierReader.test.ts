@@ -1,6 +1,6 @@
 /** The reader of tiers with little memory, on archives whose layout each test chooses. */
 import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
-import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT, type Extent } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -65,7 +65,7 @@ const setUp = Effect.fnUntraced(function* (layout: Layout, partitions = 1) {
         store.objects.set(keyOf(timeline, "packs", extents.at(-1)!.pack), data)
       }
     }
-    return writeEntry(store, timeline, "journal", { name, state, packsFrom: 0, logs: changes })
+    return writeEntry(store, ARCHIVE_FORMAT, timeline, "journal", { name, state, packsFrom: 0, logs: changes })
   }
   yield* commit(layout)
   // The reader uses only the variables.

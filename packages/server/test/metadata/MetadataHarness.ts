@@ -8,6 +8,8 @@ import { type LogSink, MetadataLog } from "@chronik-effect/server/metadata/Metad
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { METADATA_LOG_ID } from "@chronik-effect/server/metadata/RaftRecords.ts"
 import type { CommittedEntry } from "@chronik-effect/server/metadata/RaftShell.ts"
+import { makeDirectoryFormat } from "@chronik-effect/server/storage/directory/DirectoryFormat.ts"
+import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { Wal, WalEvents, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
@@ -54,7 +56,16 @@ export const startNode = (
       WalLayer.layer({ directory: `${DATA}/wal`, durability: "durable", ...SMALL, ...options.wal }),
       NodeConfig.layer(options.config ?? {})
     ).pipe(Layer.provideMerge(Layer.mergeAll(Layer.succeed(Disk, disk), Layer.succeed(WalEvents, events))))
-    const own = { directory: `${DATA}/metadata`, self: options.self ?? SELF }
+    // These tests have no `node.json`, and a directory of the newest format never changes it.
+    const file = {
+      format: FORMAT,
+      clusterId: CLUSTER,
+      nodeId: SELF.node,
+      directoryId: SELF.directoryId,
+      incarnation: 1
+    }
+    const directoryFormat = yield* Effect.provideService(makeDirectoryFormat(DATA, file), Disk, disk)
+    const own = { directory: `${DATA}/metadata`, self: options.self ?? SELF, directoryFormat }
     const bootstrap = { voters: [own.self, ...(options.others ?? [])], learners: [] }
     const Log =
       options.others === undefined

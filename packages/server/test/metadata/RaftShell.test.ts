@@ -119,6 +119,7 @@ const makeShell = (onCommitted: OnCommitted = () => {}): Shell => {
   const told: Array<string> = []
   const time: Shell["time"] = { nowMs: 0, paused: [] }
   const ports: ShellPorts = {
+    mayStore: () => true,
     committed: (entries) => {
       handed.push(entries.map(describeEntry))
       onCommitted(entries, time)

@@ -79,7 +79,7 @@ const startPair = Effect.fnUntraced(function* (revision = 1) {
   return { network, one, two, hang, untilHanging: (count: number) => until(() => running.count === count) }
 })
 
-describe.each([0, 1])("revision %i", (revision) => {
+describe.each([0, 1, 2])("revision %i", (revision) => {
   it.effect("carries values of every call's schemas", () =>
     Effect.gen(function* () {
       const { one, two } = yield* startPair(revision)
@@ -98,8 +98,8 @@ describe.each([0, 1])("revision %i", (revision) => {
             )
           )
           const result = yield* Effect.catch(one.call(2, _tag, payload), Effect.succeed)
-          const isNewer = _tag === "NewTraces" || _tag.startsWith("Archive")
-          if (revision === 0 && isNewer) expect(result).toMatchObject({ reason: "unsupported" })
+          const addedIn = _tag === "DescribeRelease" ? 2 : Number(_tag === "NewTraces" || _tag.startsWith("Archive"))
+          if (revision < addedIn) expect(result).toMatchObject({ reason: "unsupported" })
           else expect(portable([result, ...received]), _tag).toEqual([results[i], payload, 1])
         }
       }

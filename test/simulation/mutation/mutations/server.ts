@@ -19,6 +19,7 @@ import { STATUS_MUTATIONS } from "./status.ts"
 import { STORAGE_MUTATIONS } from "./storage.ts"
 import { TIER_MUTATIONS } from "./tiers.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
+import { UPGRADE_MUTATIONS } from "./upgrades.ts"
 
 const mutation: typeof defineMutation = (name, rule, file, ...rest) =>
   defineMutation(name, rule, `server/src/${file}`, ...rest)
@@ -308,6 +309,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...SHARE_MUTATIONS,
   ...SLOW_HOST_MUTATIONS,
   ...STATUS_MUTATIONS,
+  ...UPGRADE_MUTATIONS,
   ...DEFAULT_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...RESTORE_MUTATIONS,

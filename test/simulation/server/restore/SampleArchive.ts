@@ -1,7 +1,7 @@
 /** A small archive with two points, written by hand so that it has every case that a restore must handle. */
 import { redriveLogOf } from "@chronik-effect/client/jobs/RedriveLog.ts"
 import { type ClusterState, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
-import type { Extent, LogChange } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT, type Extent, type LogChange } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf, packName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
@@ -104,7 +104,9 @@ export const sampleArchive = (): MemoryStore => {
   const point = (sequence: number, state: ClusterState, logs: ReadonlyArray<LogChange>): void => {
     const chain = { sequence, id: String(sequence), parent: String(sequence - 1) }
     const name = formatEntryName({ ...chain, timeMs: FIRST_MS + sequence - 1, kind: "point", writer: "a" })
-    Effect.runSync(putDocument(store, keyOf(TIMELINE, "journal", name), { name, state, logs, packsFrom: sequence }))
+    Effect.runSync(
+      putDocument(store, ARCHIVE_FORMAT, keyOf(TIMELINE, "journal", name), { name, state, logs, packsFrom: sequence })
+    )
   }
   const orders = (pack: string, baseOffset: number, values: string): LogChange => {
     const records = Array.from(values, (text) => ({ value: Buffer.from(text) }))
@@ -129,7 +131,7 @@ export const sampleArchive = (): MemoryStore => {
     { key: Buffer.from(`${ORDERS} 0 100`), value: Buffer.from("102") },
     { key: Buffer.from(`${ORDERS} 0 104`), value: Buffer.from("999") }
   ])
-  Effect.runSync(putDocument(store, TIMELINES + TIMELINE, { id: TIMELINE, clusterId: "old" }))
+  Effect.runSync(putDocument(store, ARCHIVE_FORMAT, TIMELINES + TIMELINE, { id: TIMELINE, clusterId: "old" }))
   point(1, { ...STATE, brokerConfigs: {} }, [
     orders(packName(1, "a"), 100, "abc"),
     { topicId: OFFSETS, partition: 0, startOffset: 0, extents: commits, committing: [7] },

@@ -166,7 +166,7 @@ it.each([NEWEST, { ...NEWEST, atMs: EPOCH_MS }])(
   (setting) =>
     play(1, (scene) => {
       const name = formatEntryName({ sequence: 3, id: "3", parent: "2", timeMs: EPOCH_MS, kind: "point", writer: "a" })
-      Effect.runSync(writeEntry(scene.store, TIMELINE, "journal", { name, logs: [], packsFrom: 3 }))
+      Effect.runSync(writeEntry(scene.store, ARCHIVE_FORMAT, TIMELINE, "journal", { name, logs: [], packsFrom: 3 }))
       scene.restart(1, setting)
       scene.ready()
       expect(scene.metadata.image().topic("orders")!.configs.has("retention.ms")).toBe("atMs" in setting)

@@ -40,10 +40,12 @@ import { TIER_REPAIR_SCENES } from "./tierRepairs.ts"
 import { TIER_SCENES } from "./tiers.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
 import { UNCLEAN_SCENES } from "./unclean.ts"
+import { UPGRADE_SCENES } from "./upgrades.ts"
 
 export const SCENES: ReadonlyArray<Play> = [
   ...NODE_SCENES,
   ...STATUS_SCENES,
+  ...UPGRADE_SCENES,
   ...METADATA_SCENES,
   ...CREATION_SCENES,
   ...REPLICA_SCENES,

@@ -1,8 +1,8 @@
 /** Scenarios in which a node starts on a directory whose metadata no longer tells the truth about its replicas. */
 
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { Context } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
 import type { Play, Scene } from "./Scene.ts"
@@ -70,6 +70,9 @@ const outdatedCopyAcknowledges = (scene: Scene): void => {
 
 /** The node writes claims when it opens its logs, and may then wait for the cluster for any length of time. */
 const upgradeWithoutCluster = (scene: Scene): void => {
+  // With a newer format in the metadata log, opening that log would already mark the directory.
+  scene.cluster.node(2).settings = { holdsUpgrade: true }
+  scene.begin()
   const volumes = new Volumes(scene, [1, 2, 3])
   for (const id of [2, 3]) volumes.stop(id)
   const nodeFile = (disk: SimulatedDisk) =>
@@ -84,11 +87,16 @@ const upgradeWithoutCluster = (scene: Scene): void => {
   volumes.swap(1, old)
   scene.pass(1_000)
   const { format } = nodeFile(volumes.stop(1).snapshot("lost", 1))
-  scene.must(`older releases reject the directory, but it has format ${format}`, format === FORMAT)
+  scene.must(`older releases reject the directory, but it has format ${format}`, format === FORMAT_BASE)
 }
 
 export const STALE_DIRECTORY_SCENES: ReadonlyArray<Play> = [
   { name: "a returning learner is not counted for a log that it then drops", nodes: 3, play: returningLearner },
   { name: "an outdated copy does not commit a record", nodes: 3, play: outdatedCopyAcknowledges },
-  { name: "a directory gets the new format before its node registers", nodes: 3, play: upgradeWithoutCluster }
+  {
+    name: "a directory gets the new format before its node registers",
+    nodes: 3,
+    startsNodes: true,
+    play: upgradeWithoutCluster
+  }
 ]

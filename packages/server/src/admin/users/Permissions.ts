@@ -99,6 +99,7 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   TransferLeadership: cluster("ALTER"),
   ForgetNode: cluster("ALTER"),
   UpdateFeature: cluster("ALTER"),
+  FinishUpgrade: cluster("ALTER"),
   SyncArchive: cluster("ALTER"),
   AddNode: cluster("ALTER_CONFIGS"),
   RemoveNode: cluster("ALTER_CONFIGS"),

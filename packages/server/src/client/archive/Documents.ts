@@ -38,12 +38,13 @@ export const getExisting = (
 /** `rest` follows in lines of its own. Each line is a gzip member, so that a large document never blocks the event loop. */
 export const putDocument = Effect.fnUntraced(function* (
   store: ObjectStore,
+  format: number,
   key: string,
   document: object,
   rest: ReadonlyArray<object> = []
 ): Effect.fn.Return<void, StoreError> {
   const members: Array<Uint8Array> = []
-  for (const line of [{ format: ARCHIVE_FORMAT, lines: 1 + rest.length, ...document }, ...rest]) {
+  for (const line of [{ format, lines: 1 + rest.length, ...document }, ...rest]) {
     if (members.length > 0) yield* Effect.yieldNow
     const json = new TextEncoder().encode(`${JSON.stringify(line)}\n`)
     assert(json.length <= LINE_BYTES_MAX, "an archive must contain only documents that can be read")

@@ -69,6 +69,7 @@ export const listEntries = Effect.fnUntraced(function* (
 /** A large entry continues in further lines, and a log that is named again there has further extents. */
 export const writeEntry = (
   store: ObjectStore,
+  format: number,
   timeline: string,
   folder: EntryFolder,
   entry: Entry
@@ -90,7 +91,7 @@ export const writeEntry = (
       items++
     } while (end < extents.length)
   }
-  return putDocument(store, keyOf(timeline, folder, entry.name), { ...entry, logs: lines[0] }, lines.slice(1))
+  return putDocument(store, format, keyOf(timeline, folder, entry.name), { ...entry, logs: lines[0] }, lines.slice(1))
 }
 
 const decodeChanges = Schema.decodeUnknownEffect(Schema.Array(LogChange))

@@ -16,6 +16,7 @@ const FIBERS = {
   Share: { name: "share group request", part: "share groups", waits: COMMIT },
   WriteSchemas: { name: "schema write", part: "registry", waits: COMMIT },
   PlanRebuild: { name: "rebuild request", part: "peers", waits: {} },
+  DescribeRelease: { name: "release request", part: "peers", waits: {} },
   Traces: TRACES,
   ReplicaWrites: TRACES,
   OwnInFlight: TRACES,

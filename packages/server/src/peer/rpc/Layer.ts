@@ -1,5 +1,5 @@
 /** Implements `PeerRpc`. The first call to a peer opens a connection, which later calls share. */
-import { PeerUnavailable } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import { PeerUnavailable, REVISION_OF } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Effect, Layer, Scope } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
 import { withoutParent } from "../../observe/Spans.ts"
@@ -9,7 +9,7 @@ import { PeerSwitch } from "../PeerSwitch.ts"
 import { Peers, PeerTunnels } from "../Peers.ts"
 import { acceptConnection, Connection } from "./Connection.ts"
 import { Handlers } from "./Handlers.ts"
-import { bridgeRevision0 } from "./Revision0.ts"
+import { bridgeRevision0, unsupported } from "./Revision0.ts"
 
 const make = Effect.fnUntraced(function* (sessionMs: number) {
   const peers = yield* Peers
@@ -39,6 +39,7 @@ const make = Effect.fnUntraced(function* (sessionMs: number) {
         const message = `node ${node} is not connected to this node`
         return Effect.fail(new PeerUnavailable({ reason: "unreachable", message }))
       }
+      if (peers.revisionOf(node) < (REVISION_OF[tag] ?? 0)) return Effect.fail(unsupported(node))
       return peers.revisionOf(node) === 0 ? callRevision0(node, tag, payload) : connectionTo(node).call(tag, payload)
     })
 

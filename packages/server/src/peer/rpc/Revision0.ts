@@ -41,7 +41,7 @@ const TraceCall = Schema.Union(
 const text = new TextDecoder()
 const parse = <A>(schema: Schema.Codec<A, unknown>, json: string) =>
   Schema.decodeEffect(Schema.fromJsonString(schema))(json)
-const unsupported = (node: number): PeerUnavailable =>
+export const unsupported = (node: number): PeerUnavailable =>
   new PeerUnavailable({ reason: "unsupported", message: `node ${node} runs an older release` })
 const notInRevision0 = (node: number) => Effect.fail(unsupported(node))
 
@@ -80,7 +80,8 @@ export const bridgeRevision0 = Effect.fnUntraced(function* (handlers: Handlers, 
     ArchiveCut: notInRevision0,
     ArchiveUpload: notInRevision0,
     ArchiveReport: notInRevision0,
-    ArchiveSync: notInRevision0
+    ArchiveSync: notInRevision0,
+    DescribeRelease: notInRevision0
   }
   const call: Call = (node, tag, payload) => calls[tag](node, payload)
   return call

@@ -1,7 +1,8 @@
 /**
- * Migrates a data directory from its current format to the format of this version.
+ * Migrates a data directory of an older format to `FORMAT_BASE`. Later formats have no steps, because a cluster
+ * reaches them while it runs (`core/metadata/Formats`).
  *
- * A format change needs a new number in `NodeFile` and one step here, from N to N+1. Pending steps run in order, after
+ * Each step leads from format N to N+1. Pending steps run in order, after
  * all of the node's partitions are open and before any client is served. After each step, `node.json` records the
  * progress in `upgradingFrom`. A step may be interrupted at any point, and running it again must give the same result.
  * Deleting old data must be a separate step, after the step that copies it.
@@ -10,9 +11,10 @@
  * and from then on older releases reject the directory.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect } from "effect"
 import type { Disk, DiskError } from "../../io/Disk.ts"
-import { FORMAT, FORMAT_OLDEST, markUpgrade, type NodeFile, reachedFormat } from "./NodeFile.ts"
+import { FORMAT_OLDEST, markFormat, type NodeFile, reachedFormat } from "./NodeFile.ts"
 
 export interface MigrationStep<R> {
   /** The format that this step starts from. It produces the next format. */
@@ -46,14 +48,14 @@ export const migrate: <R>(
   steps: ReadonlyArray<MigrationStep<R>>
 ) {
   assert(
-    steps.length === FORMAT - FORMAT_OLDEST && steps.every((step, i) => step.from === FORMAT_OLDEST + i),
-    "every supported format needs a migration step to the next format"
+    steps.length === FORMAT_BASE - FORMAT_OLDEST && steps.every((step, i) => step.from === FORMAT_OLDEST + i),
+    "exactly the formats below FORMAT_BASE must have a migration step"
   )
   for (const { from, what, run } of steps) {
     if (from < reachedFormat(file)) continue
     yield* Effect.logInfo(`Upgrading the data directory from format ${from} to ${from + 1}: ${what}.`)
     yield* Effect.mapError(run, ({ message }) => new MigrationFailed({ directory, from, reason: message }))
-    yield* markUpgrade(directory, file, from + 1)
+    yield* markFormat(directory, FORMAT_BASE, from + 1)
   }
-  return FORMAT
+  return Math.max(file.format, FORMAT_BASE)
 })

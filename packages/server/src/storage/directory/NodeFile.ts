@@ -5,20 +5,26 @@
  * the directory is formatted. The incarnation counts startups, and is incremented on disk before the node does anything
  * externally visible. The file is replaced atomically, so a crash leaves either the old or the new version.
  *
- * An upgrade sets `format` before it writes anything new, so that older releases reject the directory. The old number
- * moves to `upgradingFrom`, where `Migration` counts it up and finally removes it.
+ * An upgrade sets `format` before it writes anything new, so that older releases reject the directory. That happens when
+ * the cluster raises its format (`DirectoryFormat`). A directory below `FORMAT_BASE` is converted at startup instead: its
+ * number moves to `upgradingFrom`, where `Migration` counts it up and finally removes it.
  *
  * This module deliberately never repairs the file. It rejects a file that is unreadable, has an unknown format or
  * belongs to another node. Treating the directory as empty instead would make the node forget the leader epochs that it
  * has promised to honor.
  */
+
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
+import { FORMATS, newestOf } from "@chronik-effect/core/metadata/Formats.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect, Predicate, Random } from "effect"
+import { Release } from "../../config/Release.ts"
 import { Disk, DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
 import { SALVAGE_ADVICE } from "./SalvageAdvice.ts"
 
-/** The current format. `Migration` upgrades older directories to it. */
-export const FORMAT = 14
+/** The newest format that this release can open. It writes the one that the cluster uses. */
+export const FORMAT: number = newestOf(FORMATS).format
 /** The oldest format that this version can open. */
 export const FORMAT_OLDEST = 2
 export const NODE_FILE = "node.json"
@@ -57,6 +63,7 @@ export interface NodeIdentity {
   readonly clusterId?: string | undefined
   /** Whether the node is in a cluster. */
   readonly hasPeers?: boolean
+  readonly holdsUpgrade?: boolean | undefined
   /** A start count to exceed, so that this process is newer than the one that last ran on another directory. */
   readonly startsMin?: number | undefined
 }
@@ -84,7 +91,7 @@ export const openNodeFile: (
     disk.makeDirectory(directory)
     return disk.exists(path)
   })
-  const stored = exists ? yield* readNodeFile(disk, path) : yield* newNodeFile(identity)
+  const stored = exists ? yield* readNodeFile(disk, path) : yield* newNodeFile(identity, yield* firstFormat(identity))
   const reason = identityConflict(stored, identity)
   if (reason !== undefined) return yield* new NodeFileRejected({ path, reason })
   const next = { ...stored, incarnation: Math.max(stored.incarnation, identity.startsMin ?? 0) + 1 }
@@ -92,26 +99,33 @@ export const openNodeFile: (
   return next
 })
 
-/** Replaces the file atomically. */
-export const writeNodeFile: (directory: string, file: NodeFile) => Effect.Effect<void, DiskError, Disk> =
-  Effect.fnUntraced(function* (directory: string, file: NodeFile) {
-    const disk = yield* Disk
-    const { format, upgradingFrom, clusterId, nodeId, directoryId, incarnation, replaces } = file
-    const fields = { format, upgradingFrom, clusterId, nodeId, directoryId, incarnation, replaces }
-    const text = `${JSON.stringify(fields, undefined, 2)}\n`
-    yield* tryDisk(() => writeWhole(disk, directory, NODE_FILE, new TextEncoder().encode(text)))
-  })
+const write = (disk: Disk["Service"], directory: string, file: NodeFile): void => {
+  const { format, upgradingFrom, clusterId, nodeId, directoryId, incarnation, replaces } = file
+  const fields = { format, upgradingFrom, clusterId, nodeId, directoryId, incarnation, replaces }
+  writeWhole(disk, directory, NODE_FILE, new TextEncoder().encode(`${JSON.stringify(fields, undefined, 2)}\n`))
+}
 
-/** Returns the format from which the next migration step starts. It is `FORMAT` if no step is left. */
+/** Replaces the file atomically. */
+export const writeNodeFile = (directory: string, file: NodeFile): Effect.Effect<void, DiskError, Disk> =>
+  Effect.flatMap(Disk, (disk) => tryDisk(() => write(disk, directory, file)))
+
+/** Returns the format from which the next migration step starts. It is at least `FORMAT_BASE` if no step is left. */
 export const reachedFormat = (file: NodeFile): number => file.upgradingFrom ?? file.format
 
-/** Makes older releases reject the directory, and records that the migration steps below `reached` are done. */
-export const markUpgrade = (
-  directory: string,
-  file: NodeFile,
-  reached = reachedFormat(file)
-): Effect.Effect<void, DiskError, Disk> =>
-  writeNodeFile(directory, { ...file, format: FORMAT, upgradingFrom: reached < FORMAT ? reached : undefined })
+/**
+ * Makes the releases before `format` reject the directory, and records that the migration steps below `reached` are
+ * done. The migration and the metadata log both call this, so it reads and writes the file without suspending.
+ */
+export const markFormat = (directory: string, format: number, reached?: number): Effect.Effect<void, DiskError, Disk> =>
+  Effect.flatMap(Disk, (disk) =>
+    tryDisk(() => {
+      const file: unknown = JSON.parse(new TextDecoder().decode(readWhole(disk, disk.join(directory, NODE_FILE))))
+      assert(isNodeFile(file), "node.json must stay valid while its node runs")
+      const from = reached ?? reachedFormat(file)
+      const upgradingFrom = from < FORMAT_BASE ? from : undefined
+      write(disk, directory, { ...file, format: Math.max(file.format, format), upgradingFrom })
+    })
+  )
 
 /**
  * Gives the directory a new identity, as if the node had a new disk. The incarnation never decreases, so later startups
@@ -119,7 +133,7 @@ export const markUpgrade = (
  */
 export const replaceNodeFile: (directory: string, old: NodeFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, old: NodeFile) {
-    const next = yield* newNodeFile({ nodeId: old.nodeId, clusterId: old.clusterId })
+    const next = yield* newNodeFile({ nodeId: old.nodeId, clusterId: old.clusterId }, Math.max(old.format, FORMAT_BASE))
     yield* writeNodeFile(directory, { ...next, incarnation: old.incarnation, replaces: old.directoryId })
   })
 
@@ -131,12 +145,13 @@ export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], 
     catch: () => new NodeFileRejected({ path, reason: `it is not valid JSON. ${SALVAGE_ADVICE}` })
   })
   const format = typeof json === "object" && json !== null && "format" in json ? json.format : undefined
-  if (typeof format === "number" && Number.isInteger(format) && !(format >= FORMAT_OLDEST && format <= FORMAT)) {
+  const newest = yield* newestFormat
+  if (typeof format === "number" && Number.isInteger(format) && !(format >= FORMAT_OLDEST && format <= newest)) {
     const advice =
-      format > FORMAT
+      format > newest
         ? "A newer version wrote it: run that version or a later one"
         : "Run the version that wrote it, and use a client to copy the topics to a new directory"
-    const reason = `it has format ${format}, but this version supports formats ${FORMAT_OLDEST} to ${FORMAT}. ${advice}.`
+    const reason = `it has format ${format}, but this version supports formats ${FORMAT_OLDEST} to ${newest}. ${advice}.`
     return yield* new NodeFileRejected({ path, reason })
   }
   if (!isNodeFile(json)) {
@@ -148,10 +163,16 @@ export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], 
   return json
 })
 
-const newNodeFile = Effect.fnUntraced(function* (identity: NodeIdentity) {
+const newestFormat: Effect.Effect<number> = Effect.map(Release, ({ formats }) => newestOf(formats).format)
+
+/** Returns the format of a new directory. A node with peers does not know its cluster's format yet. */
+const firstFormat = ({ hasPeers, holdsUpgrade }: NodeIdentity): Effect.Effect<number> =>
+  hasPeers || holdsUpgrade ? Effect.succeed(FORMAT_BASE) : newestFormat
+
+const newNodeFile = Effect.fnUntraced(function* (identity: NodeIdentity, format: number) {
   const directoryId = yield* uuid
   const clusterId = identity.clusterId ?? (yield* uuid)
-  return { format: FORMAT, clusterId, nodeId: identity.nodeId, directoryId, incarnation: 0 }
+  return { format, clusterId, nodeId: identity.nodeId, directoryId, incarnation: 0 }
 })
 
 const uuid = Effect.gen(function* () {
@@ -168,6 +189,12 @@ const identityConflict = (stored: NodeFile, identity: NodeIdentity): string | un
     )
   }
   if (stored.replaces !== undefined && identity.hasPeers !== true) return MOVE_INTERRUPTED
+  if (identity.holdsUpgrade && stored.format < FORMAT_BASE) {
+    return (
+      `it has format ${stored.format}, and --hold-upgrade can keep only format ${FORMAT_BASE} or later. The data is ` +
+      "unchanged. Take a backup with the previous release, and then start this release without --hold-upgrade."
+    )
+  }
   return clusterIdConflict(stored.clusterId, identity.clusterId)
 }
 

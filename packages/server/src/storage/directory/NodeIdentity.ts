@@ -9,6 +9,7 @@ import { Context, Effect, Layer } from "effect"
 import { type DirectoryLocked, type LockImpossible, lockDirectory } from "../../io/DirectoryLock.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
 import { finishMove } from "./DamagedFiles.ts"
+import { type DirectoryFormat, makeDirectoryFormat } from "./DirectoryFormat.ts"
 import { CHECKPOINT_FILE, SALVAGE_MARKER, TOPICS_DIRECTORY } from "./Entries.ts"
 import { NODE_FILE, type NodeFile, NodeFileRejected, openNodeFile } from "./NodeFile.ts"
 import { freeSpaceForStartup } from "./Reserve.ts"
@@ -37,6 +38,7 @@ export interface NodeIdentityOptions {
   /** Whether to lock the directory. False for an in-memory node, whose directory cannot be shared. */
   readonly lock: boolean
   readonly hasPeers?: boolean
+  readonly holdsUpgrade?: boolean | undefined
   readonly startsMin?: number | undefined
   /**
    * The configured cluster id. In a cluster, the id is stored in another file, and `cluster/ClusterBootstrap` checks
@@ -50,6 +52,8 @@ export class NodeIdentity extends Context.Service<
   NodeFile & {
     /** Whether this startup formatted the directory. */
     readonly fresh: boolean
+    /** The directory's current format. `format` is the one that this startup found. */
+    readonly directoryFormat: DirectoryFormat
     /**
      * Returns why this node no longer owns the directory, or undefined if it still does. Check it before acknowledging
      * a write.
@@ -66,13 +70,14 @@ export class NodeIdentity extends Context.Service<
 const NO_LOCK = { lost: () => undefined }
 
 const make = Effect.fnUntraced(function* (options: NodeIdentityOptions) {
-  const { directory, nodeId, lock, hasPeers = false, startsMin } = options
+  const { directory, nodeId, lock, hasPeers = false, holdsUpgrade, startsMin } = options
   const disk = yield* Disk
   const fresh = yield* prepare(disk, directory)
   const claim = lock ? yield* lockDirectory(directory) : NO_LOCK
   const clusterId = hasPeers && !fresh ? undefined : options.clusterId
-  const file = yield* finishMove(directory, yield* openNodeFile(directory, { nodeId, hasPeers, clusterId, startsMin }))
-  return { ...file, fresh, lockLost: claim.lost }
+  const opened = yield* openNodeFile(directory, { nodeId, hasPeers, holdsUpgrade, clusterId, startsMin })
+  const file = yield* finishMove(directory, opened)
+  return { ...file, fresh, directoryFormat: yield* makeDirectoryFormat(directory, file), lockLost: claim.lost }
 })
 
 const whyNotEmpty = (entries: ReadonlyArray<string>): string => {

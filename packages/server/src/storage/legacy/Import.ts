@@ -12,10 +12,11 @@
  */
 import { LogManifest } from "@chronik-effect/core/log/LogManifest.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect } from "effect"
 import { Disk, DiskError, writeWhole } from "../../io/Disk.ts"
 import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
-import { markUpgrade, type NodeFile } from "../directory/NodeFile.ts"
+import { markFormat } from "../directory/NodeFile.ts"
 import { FAILURE_MARKER } from "../log/FailureMarker.ts"
 import { CheckpointLost, encodeCheckpoint, expectedWalEnd } from "../manifest/Checkpoint.ts"
 import { directoryName, type LogNames, snapshotName } from "../segment/Names.ts"
@@ -37,7 +38,6 @@ const DROPPED_DIRECTORY = /^(\d+)\.(\d+)\.(?:(damaged)|dropped\.deleted)$/
 
 export interface ImportOptions {
   readonly directory: string
-  readonly file: NodeFile
   readonly names: LogNames
   readonly hasPeers: boolean
   /** Whether the WAL uses fsync. */
@@ -129,7 +129,7 @@ export const importDirectory: (
       return readLogs(context, options, old)
     }).pipe(Effect.ensuring(Effect.sync(() => context.handles.closeAll())))
     for (const { warning } of logs.values()) if (warning !== undefined) yield* Effect.logWarning(warning)
-    yield* markUpgrade(directory, options.file)
+    yield* markFormat(directory, FORMAT_BASE)
     // Each startup continues in a new segment, where this process has written only metadata so far.
     const address = Math.ceil((wal.recovered.runs.at(-1)?.end ?? 0) / wal.segmentBytes) * wal.segmentBytes
     yield* write(() => {

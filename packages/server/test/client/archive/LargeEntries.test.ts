@@ -1,5 +1,5 @@
 import { gunzipSync, gzipSync } from "node:zlib"
-import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT, type Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf, packName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
@@ -35,7 +35,7 @@ const entry = { name: NAME, logs, packsFrom: 21 }
 
 const stored = async (change = (bytes: Buffer): Uint8Array => bytes): Promise<MemoryStore> => {
   const store = new MemoryStore()
-  await run(writeEntry(store, "a", "checkpoints", entry))
+  await run(writeEntry(store, ARCHIVE_FORMAT, "a", "checkpoints", entry))
   store.objects.set(KEY, change(Buffer.from(store.objects.get(KEY)!)))
   return store
 }

@@ -1,3 +1,4 @@
+import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
@@ -86,7 +87,7 @@ it("explains a location without a usable archive", () => {
   expect(choose(store.timeline("a", "10+"))).toContain("no restore point yet")
   const name = formatEntryName({ sequence: 2, timeMs: 20, kind: "point", writer: "1", id: "20", parent: "10" })
   for (const key of [keyOf("a".repeat(16), "journal", name), TIMELINES + "b".repeat(16)]) {
-    Effect.runSync(putDocument(store, key, { format: 3 }))
+    Effect.runSync(putDocument(store, ARCHIVE_FORMAT, key, { format: 3 }))
     expect(choose(store)).toMatch(/has format 3.*Use a newer release\.$/)
   }
 })

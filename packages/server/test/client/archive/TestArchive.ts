@@ -1,6 +1,6 @@
 /** Writes archives entry by entry. Each entry adds one record to one log, in a pack of its own. */
 import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
-import type { Extent } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT, type Extent } from "@chronik-effect/core/archive/Format.ts"
 import {
   type EntryKind,
   type EntryName,
@@ -33,7 +33,7 @@ export class TestArchive extends MemoryStore {
    */
   timeline(letter: string, script: string, parent?: string, alter?: (batch: Uint8Array) => void): this {
     const timeline = letter.repeat(16)
-    const put = (key: string, document: object) => Effect.runSync(putDocument(this, key, document))
+    const put = (key: string, document: object) => Effect.runSync(putDocument(this, ARCHIVE_FORMAT, key, document))
     put(TIMELINES + timeline, { id: timeline, clusterId: letter, parent: parent?.repeat(16) })
     let head: EntryName | undefined
     let extents: Array<Extent> = []

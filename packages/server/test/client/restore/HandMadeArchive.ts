@@ -1,7 +1,7 @@
 /** Builds an archive from given batches, so that a test controls every offset and transaction. */
 import { Catalog, endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { type ArchivedTopic, clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
-import type { Extent, LogChange } from "@chronik-effect/core/archive/Format.ts"
+import { ARCHIVE_FORMAT, type Extent, type LogChange } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, formatEntryName, keyOf, packName, TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { concatBytes, utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
@@ -92,9 +92,11 @@ export class HandMadeArchive {
     catalog.apply(entry)
     await Effect.runPromise(
       Effect.all([
-        sequence > 1 ? Effect.void : putDocument(store, TIMELINES + TIMELINE, { id: TIMELINE, clusterId: "source" }),
+        sequence > 1
+          ? Effect.void
+          : putDocument(store, ARCHIVE_FORMAT, TIMELINES + TIMELINE, { id: TIMELINE, clusterId: "source" }),
         store.put(keyOf(TIMELINE, "packs", pack), [all]),
-        putDocument(store, keyOf(TIMELINE, "journal", entry.name), entry)
+        putDocument(store, ARCHIVE_FORMAT, keyOf(TIMELINE, "journal", entry.name), entry)
       ])
     )
     return { timeline: TIMELINE, name, catalog }

@@ -1,12 +1,8 @@
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { make } from "@chronik-effect/server/io/DiskMemory.ts"
 import { type MigrationStep, migrate } from "@chronik-effect/server/storage/directory/Migration.ts"
-import {
-  FORMAT,
-  FORMAT_OLDEST,
-  openNodeFile,
-  writeNodeFile
-} from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { FORMAT_OLDEST, openNodeFile, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 
@@ -14,7 +10,7 @@ const open = openNodeFile("/data", { nodeId: 1 })
 
 /** Creates a step for each format that can be opened. The steps in `failing` fail. */
 const stepsTo = (ran: Array<number>, failing: ReadonlySet<number> = new Set()): ReadonlyArray<MigrationStep<never>> =>
-  Array.from({ length: FORMAT - FORMAT_OLDEST }, (_, i) => FORMAT_OLDEST + i).map((from) => ({
+  Array.from({ length: FORMAT_BASE - FORMAT_OLDEST }, (_, i) => FORMAT_OLDEST + i).map((from) => ({
     from,
     what: "something moves",
     run: Effect.suspend(() => {
@@ -27,15 +23,15 @@ it.effect("a directory goes through the steps that it lacks, in order, each unti
   Effect.gen(function* () {
     yield* writeNodeFile("/data", { ...(yield* open), format: FORMAT_OLDEST })
     const ran: Array<number> = []
-    const last = FORMAT - 1
+    const last = FORMAT_BASE - 1
     const error = yield* Effect.flip(migrate("/data", yield* open, stepsTo(ran, new Set([last]))))
     expect(error.message).toContain(
-      `Cannot upgrade the data directory /data from format ${last} to ${FORMAT}: the disk is full.`
+      `Cannot upgrade the data directory /data from format ${last} to ${FORMAT_BASE}: the disk is full.`
     )
-    expect(yield* open).toMatchObject({ format: FORMAT, upgradingFrom: last })
-    expect(yield* migrate("/data", yield* open, stepsTo(ran))).toBe(FORMAT)
+    expect(yield* open).toMatchObject({ format: FORMAT_BASE, upgradingFrom: last })
+    expect(yield* migrate("/data", yield* open, stepsTo(ran))).toBe(FORMAT_BASE)
     const held = yield* open
-    expect(held).toMatchObject({ format: FORMAT, incarnation: 5 })
+    expect(held).toMatchObject({ format: FORMAT_BASE, incarnation: 5 })
     expect(held.upgradingFrom).toBeUndefined()
     yield* migrate("/data", held, stepsTo(ran))
     expect(ran).toEqual([...stepsTo([]).map(({ from }) => from), last])

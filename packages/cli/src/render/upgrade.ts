@@ -1,0 +1,26 @@
+/** The nodes' releases and the state of an upgrade, for `cluster status`. */
+import type { ClusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
+import { type NodeRelease, upgradeObstacles } from "@chronik-effect/core/metadata/Upgrade.ts"
+import { nodeList } from "./plural.ts"
+
+export const releaseText = (release: NodeRelease | null | undefined): string =>
+  release === undefined ? "unknown" : release === null ? "older" : `${release.version} (format ${release.format})`
+
+export function renderUpgrade({ upgrade, nodes }: Pick<ClusterHealth, "upgrade" | "nodes">): ReadonlyArray<string> {
+  if (upgrade === undefined || upgrade.state === "none") return []
+  const { state, format, targetFormat, heldBy } = upgrade
+  const marked = nodes.filter(({ release }) => (release?.directoryFormat ?? format) > format).map(({ node }) => node)
+  const obstacles = upgradeObstacles(upgrade)
+  const end =
+    state === "held"
+      ? `${obstacles.length > 0 ? "Then run" : "Run"} "chronik-effect cluster finish-upgrade" to end the upgrade.`
+      : "The upgrade ends by itself once all nodes run the new release, unless one has --hold-upgrade."
+  return [
+    `The upgrade from data format ${format} to ${targetFormat} is ` +
+      (state === "held" ? `held by ${nodeList(heldBy)}. ` : "in progress. ") +
+      (marked.length === 0
+        ? "Nodes can return to the previous release."
+        : `The previous release can no longer open the data of ${nodeList(marked)}.`),
+    ...[...obstacles, end].map((line) => `  ${line}`)
+  ]
+}

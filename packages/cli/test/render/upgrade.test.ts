@@ -1,0 +1,31 @@
+import type { NodeRelease, UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
+import { expect, it } from "vitest"
+import { releaseText, renderUpgrade } from "../../src/render/upgrade.ts"
+
+const RELEASE: NodeRelease = { version: "1.2.3", format: 15, directoryFormat: 14, holdsUpgrade: false }
+const NODE = { node: 1, host: "a", port: 1, rack: null, alive: true, leads: 0, replicas: 0 }
+
+const linesOf = (status: Partial<UpgradeStatus>, release = RELEASE): ReadonlyArray<string> =>
+  renderUpgrade({
+    nodes: [{ ...NODE, release }],
+    upgrade: { state: "in-progress", format: 14, targetFormat: 15, older: [], unknown: [], heldBy: [], ...status }
+  })
+
+it("does not guess the version of an older or a silent node", () => {
+  expect([RELEASE, null, undefined].map(releaseText)).toEqual(["1.2.3 (format 15)", "older", "unknown"])
+})
+
+it("lists the remaining steps of an upgrade in order", () => {
+  expect(linesOf({ state: "none" })).toEqual([])
+  expect(linesOf({ state: "held", heldBy: [1], older: [2] })).toEqual([
+    "The upgrade from data format 14 to 15 is held by node 1. Nodes can return to the previous release.",
+    "  Node 2 runs an older release. Upgrade it.",
+    '  Then run "chronik-effect cluster finish-upgrade" to end the upgrade.'
+  ])
+})
+
+it("promises no way back for a node that has marked its directory", () => {
+  expect(linesOf({}, { ...RELEASE, directoryFormat: 15 })[0]).toBe(
+    "The upgrade from data format 14 to 15 is in progress. The previous release can no longer open the data of node 1."
+  )
+})

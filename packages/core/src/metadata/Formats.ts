@@ -1,0 +1,75 @@
+/**
+ * The data formats that this release supports, and what each of them allows a node to write.
+ *
+ * A release does not write its newest format, but the cluster's: `MetadataImage.format`. That number rises only when an
+ * upgrade ends (`Upgrade.ts`), so until then the previous release can read everything. To store anything new, append a
+ * row to `FORMATS`, and write it only if the cluster has reached that row. A row never changes after its release.
+ */
+import { assert } from "../base/Assert.ts"
+import type { Command, RaiseFormat } from "./Command.ts"
+import { writtenVersion } from "./CommandCodec.ts"
+import { FORMAT_BASE, type MetadataImage } from "./MetadataImage.ts"
+
+export interface Format {
+  /** The number in `node.json`. */
+  readonly format: number
+  /** The format of the documents that a cluster with this format writes to its archive. */
+  readonly archive: number
+  /** The metadata commands that this format adds or extends, with the highest version that it allows. */
+  readonly commands: { readonly [Tag in Exclude<Command, RaiseFormat>["_tag"]]?: number }
+}
+
+/** Consecutive formats, from `FORMAT_BASE`. */
+export type Formats = ReadonlyArray<Format>
+
+export const FORMATS: Formats = [
+  {
+    format: FORMAT_BASE,
+    archive: 2,
+    commands: {
+      RegisterNode: 1,
+      FenceNode: 1,
+      UnregisterNode: 1,
+      CreateTopic: 1,
+      DeleteTopic: 1,
+      CreatePartitions: 1,
+      PartitionOps: 3,
+      AlterConfigs: 2,
+      AllocateProducerIds: 1,
+      SetFeature: 1,
+      AlterClientQuotas: 1,
+      CreateAcls: 1,
+      DeleteAcls: 1,
+      AlterScramCredentials: 1,
+      PutDelegationToken: 1,
+      RemoveDelegationTokens: 1,
+      ResetPartition: 1,
+      CompareAndSet: 1,
+      AdvanceTiers: 1
+    }
+  },
+  // The metadata records the cluster's format: the command `RaiseFormat`, and version 6 of the snapshot.
+  { format: 15, archive: 2, commands: {} }
+]
+
+export const newestOf = (formats: Formats): Format => formats.at(-1)!
+
+/** Returns the format that the cluster uses. */
+export const formatInUse = (formats: Formats, image: MetadataImage): Format => {
+  const row = formats[image.format - FORMAT_BASE]
+  assert(row?.format === image.format, "a node must not apply metadata of a format that it does not support")
+  return row
+}
+
+/** Returns why the cluster's format does not allow a command yet, or undefined if it does. */
+export const commandProblem = (formats: Formats, image: MetadataImage, command: Command): string | undefined => {
+  if (command._tag === "RaiseFormat") return undefined
+  const version = writtenVersion(command)
+  const first = formats.find(({ commands }) => (commands[command._tag] ?? 0) >= version)
+  assert(first !== undefined, "a new metadata command, or a new version of one, needs a new row in FORMATS")
+  if (first.format <= image.format) return undefined
+  return (
+    `This change needs data format ${first.format}, but the cluster uses format ${image.format} until its upgrade ` +
+    'ends. "cluster status" shows what the upgrade is waiting for.'
+  )
+}

@@ -1,0 +1,165 @@
+/**
+ * Ends an upgrade: surveys the members' releases, and proposes what `core/metadata/Upgrade` decides.
+ *
+ * A node responds only after it has registered and opened its partitions, so a release that cannot get that far never
+ * ends an upgrade. A standalone node decides at that point. In a cluster, the controller decides in the background.
+ */
+import { newestOf } from "@chronik-effect/core/metadata/Formats.ts"
+import {
+  decideUpgrade,
+  membersOf,
+  type NodeRelease,
+  type UpgradeStatus
+} from "@chronik-effect/core/metadata/Upgrade.ts"
+import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { Context, Data, Effect, Layer, Option, Queue, type Scope } from "effect"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { Release } from "../config/Release.ts"
+import { MetadataLog } from "../metadata/MetadataLog.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { SharedStore } from "../metadata/SharedStore.ts"
+import { asIdle } from "../observe/Fibers.ts"
+import { PeerRpc } from "../peer/PeerRpc.ts"
+import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
+
+/** The limit for each of the three steps of an attempt: the read of the metadata, the survey and the commit. */
+const STEP_TIMEOUT_MS = 3_000
+const RETRY_MS_MIN = 20
+const RETRY_MS_MAX = 5_000
+
+/** An attempt has no known outcome, and can be repeated. */
+export class UpgradeUnconfirmed extends Data.TaggedError("UpgradeUnconfirmed")<{ readonly message: string }> {}
+
+export interface Attempt {
+  /** The status that the survey found. */
+  readonly status: UpgradeStatus
+  /** Whether the cluster has then raised its format to the target. */
+  readonly hasEnded: boolean
+}
+
+export class Upgrade extends Context.Service<
+  Upgrade,
+  {
+    /** Ends the upgrade in spite of any hold, if every member supports the new format. */
+    readonly finish: Effect.Effect<Attempt, UpgradeUnconfirmed>
+    /** Returns the release's item in this node's health report. */
+    readonly report: () => HealthItem
+  }
+>()("chronik/Upgrade") {
+  static readonly layer: Layer.Layer<
+    Upgrade,
+    UpgradeUnconfirmed,
+    NodeConfig | NodeIdentity | MetadataLog | MetadataStore
+  > = Layer.effect(
+    Upgrade,
+    Effect.suspend(() => make())
+  )
+}
+
+interface Parts {
+  readonly nodeId: number
+  readonly own: () => NodeRelease
+  readonly log: MetadataLog["Service"]
+  readonly metadata: MetadataStore["Service"]
+  /** Undefined on a standalone node. */
+  readonly peers: PeerRpc["Service"] | undefined
+}
+
+const make = Effect.fnUntraced(function* () {
+  const { nodeId, holdsUpgrade = false } = yield* NodeConfig
+  const { directoryFormat } = yield* NodeIdentity
+  const { version, formats } = yield* Release
+  const log = yield* MetadataLog
+  const metadata = yield* MetadataStore
+  const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
+  const { format } = newestOf(formats)
+  const own = (): NodeRelease => ({ version, format, directoryFormat: directoryFormat.current(), holdsUpgrade })
+  const parts: Parts = { nodeId, own, log, metadata, peers }
+  const { shared, image } = metadata
+  if (peers !== undefined) yield* peers.serve("DescribeRelease", () => Effect.sync(own))
+  if (holdsUpgrade) yield* Effect.logInfo(holdMessage(own()))
+  else if (image().format < format) {
+    if (shared === undefined) yield* attempt(parts, false)
+    else {
+      const options = { name: "upgrade", part: "metadata", waits: { queue: "the other nodes" }, restart: withBackoff }
+      yield* supervise(options, Effect.scoped(endWhenReady(parts, shared)))
+    }
+  }
+  return Upgrade.of({
+    finish: attempt(parts, true),
+    report: () => ({
+      item: "release",
+      release: own(),
+      clusterFormat: image().format,
+      members: membersOf(image(), log.quorum().configuration)
+    })
+  })
+})
+
+const holdMessage = ({ format, directoryFormat }: NodeRelease): string =>
+  directoryFormat < format
+    ? `The upgrade to data format ${format} is held, so this node can return to a release that supports format ` +
+      `${directoryFormat}. To end the upgrade, run "chronik-effect cluster finish-upgrade".`
+    : `The data directory already has format ${format}, so --hold-upgrade cannot take this node back to an older ` +
+      "release. It will hold the next upgrade."
+
+const releaseOf = ({ nodeId, own, peers }: Parts, node: number): Effect.Effect<NodeRelease | null | undefined> => {
+  if (node === nodeId) return Effect.sync(own)
+  if (peers === undefined) return Effect.undefined
+  return peers.call(node, "DescribeRelease", {}).pipe(
+    Effect.catch(({ reason }) => Effect.succeed(reason === "unsupported" ? null : undefined)),
+    Effect.timeoutOrElse({ duration: STEP_TIMEOUT_MS, orElse: () => Effect.undefined })
+  )
+}
+
+const attempt = Effect.fnUntraced(function* (
+  parts: Parts,
+  isRequested: boolean
+): Effect.fn.Return<Attempt, UpgradeUnconfirmed> {
+  const { log, metadata } = parts
+  const { shared } = metadata
+  if (shared !== undefined && !(yield* shared.awaitCurrent(STEP_TIMEOUT_MS)))
+    return yield* new UpgradeUnconfirmed({ message: 'This node cannot reach a controller. Check "cluster status".' })
+  const image = metadata.image()
+  const members = membersOf(image, log.quorum().configuration)
+  const releases = yield* Effect.forEach(members, (node) => releaseOf(parts, node), { concurrency: "unbounded" })
+  const survey = new Map(members.map((node, i) => [node, releases[i]]))
+  const { status, command } = decideUpgrade({ image, configuration: log.quorum().configuration, survey, isRequested })
+  if (command === undefined) return { status, hasEnded: false }
+  // A standalone node waits for its disk, because nothing would repeat the attempt.
+  const result = yield* Effect.mapError(
+    metadata.propose(command, shared === undefined ? Number.POSITIVE_INFINITY : STEP_TIMEOUT_MS),
+    ({ message }) => new UpgradeUnconfirmed({ message })
+  )
+  if (result._tag === "Rejected") return yield* new UpgradeUnconfirmed({ message: result.message })
+  return { status, hasEnded: true }
+})
+
+/** Makes an attempt whenever this node is the controller and the nodes have changed, until the upgrade has ended. */
+const endWhenReady = Effect.fnUntraced(function* (
+  parts: Parts,
+  shared: SharedStore
+): Effect.fn.Return<void, never, Scope.Scope> {
+  const { metadata, own } = parts
+  const isPending = (): boolean => metadata.image().format < own().format
+  const changes = yield* Queue.sliding<void>(1)
+  const wake = (): void => void Queue.offerUnsafe(changes, undefined)
+  const unsubscribe = metadata.subscribe(({ brokersChanged }) => {
+    if (brokersChanged || !isPending()) wake()
+  })
+  yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
+  yield* shared.watchLeader({ tell: wake })
+  // No event says that a node has become reachable, or has finished its startup.
+  const needsRetry = attempt(parts, false).pipe(
+    Effect.map(({ status, hasEnded }) => !hasEnded && status.state !== "held"),
+    Effect.catch(({ message }) => Effect.as(Effect.logDebug(`The upgrade has not ended yet. ${message}`), true))
+  )
+  let retryMs = RETRY_MS_MIN
+  while (isPending()) {
+    const retries = shared.log.leads() && (yield* needsRetry)
+    const change = Queue.take(changes)
+    const changed = yield* asIdle(retries ? Effect.timeoutOption(change, retryMs) : Effect.asSome(change))
+    retryMs = Option.isSome(changed) ? RETRY_MS_MIN : Math.min(2 * retryMs, RETRY_MS_MAX)
+  }
+})

@@ -1,0 +1,68 @@
+/** A held upgrade of a real process, on directories that earlier builds wrote. */
+import { spawnSync } from "node:child_process"
+import { readFileSync, rmSync } from "node:fs"
+import { join } from "node:path"
+import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { beforeAll, expect, it, onTestFinished } from "vitest"
+import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { LAUNCHER } from "../support/Launcher.ts"
+import { imageOf } from "./DirectoryImage.ts"
+import { NO_EXPIRATION, setClockBack, TIMES, unpack } from "./OldDirectories.ts"
+
+beforeAll(setClockBack)
+
+const PREVIOUS = FORMAT - 1
+const nodeFileIn = (directory: string): string => readFileSync(join(directory, "node.json"), "utf8")
+const formatOf = (directory: string): number => JSON.parse(nodeFileIn(directory)).format
+
+const run = (...args: ReadonlyArray<string>): string => {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [LAUNCHER, ...args], { encoding: "utf8" })
+  expect(status, stdout + stderr).toBe(0)
+  return stdout
+}
+
+const holding = async (format: number) => {
+  const root = temporaryDirectory()
+  const { directory, image } = unpack(format, root)
+  const adminPort = await freePort()
+  const flags = [...NO_EXPIRATION, "--hold-upgrade", "--admin-port", `${adminPort}`]
+  const broker = new BrokerProcess(await freePort(), directory, flags)
+  onTestFinished(async () => {
+    await broker.end()
+    rmSync(root, { recursive: true })
+  })
+  return { root, directory, image, broker, admin: `127.0.0.1:${adminPort}` }
+}
+
+it("keeps the previous format through restarts and a salvage, until one command ends the upgrade", async () => {
+  const { root, directory, image, broker, admin } = await holding(PREVIOUS)
+  const status = (...flags: ReadonlyArray<string>) => run("cluster", "status", "-b", broker.bootstrap, ...flags)
+  const finish = () => JSON.parse(run("cluster", "finish-upgrade", "--admin", admin, "--json"))
+  await broker.start()
+  const text = status()
+  expect(text).toContain(`(format ${FORMAT})`)
+  expect(text).toContain(`The upgrade from data format ${PREVIOUS} to ${FORMAT} is held by node 1.`)
+  await broker.end("SIGTERM")
+  run("salvage", "--data-dir", directory, "--to", join(root, "salvaged"))
+  expect([formatOf(directory), formatOf(join(root, "salvaged"))]).toEqual([PREVIOUS, PREVIOUS])
+
+  await broker.start()
+  expect(finish()).toEqual({ format: FORMAT, changed: true })
+  await broker.end("SIGKILL")
+  expect(formatOf(directory)).toBe(FORMAT)
+
+  await broker.start()
+  expect(finish()).toEqual({ format: FORMAT, changed: false })
+  expect(JSON.parse(status("--json"))).toMatchObject({
+    nodes: [{ release: { format: FORMAT, directoryFormat: FORMAT, holdsUpgrade: true } }],
+    upgrade: { state: "none", format: FORMAT, heldBy: [] }
+  })
+  expect(await imageOf(broker.port, TIMES)).toEqual(image)
+})
+
+it("rejects a hold on a directory that it would have to convert", async () => {
+  const { directory, broker } = await holding(13)
+  const before = nodeFileIn(directory)
+  await expect(broker.start()).rejects.toThrow("--hold-upgrade can keep only format 14 or later")
+  expect(nodeFileIn(directory)).toBe(before)
+})

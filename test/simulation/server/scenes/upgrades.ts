@@ -1,0 +1,340 @@
+/** Scenarios in which nodes move between two releases with different formats. */
+import { gunzipSync } from "node:zlib"
+import { clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
+import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
+import type { UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
+import { Archive } from "@chronik-effect/server/archive/Archive.ts"
+import { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
+import type { Release } from "@chronik-effect/server/config/Release.ts"
+import { writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { Context, Effect, Exit } from "effect"
+import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
+import { SimObjectStore } from "../archive/SimObjectStore.ts"
+import { identityOn } from "../operators/Volume.ts"
+import type { Services } from "../ServerNode.ts"
+import { imageAt } from "../ServerWiping.ts"
+import type { Begun, Play, Scene } from "./Scene.ts"
+import { Volumes } from "./Volumes.ts"
+
+const OLD = FORMAT
+const NEW = FORMAT + 1
+/** Longer than the controller's longest pause between two surveys. */
+const SETTLE_MS = 6_000
+const LOSSES = ["lost", "some", "torn"] as const
+const STOPS_AT_THE_END = "The cluster has ended its upgrade"
+
+/** Describes a release in which the command `SetFeature` and archive format 2 come with `NEW`. */
+const releaseWith = (newest: number): Release => ({
+  version: `${newest}.0.0`,
+  formats: [
+    ...FORMATS.map(({ format, commands }) => ({ format, archive: 1, commands: { ...commands, SetFeature: 0 } })),
+    ...Array.from({ length: newest - OLD }, (_, i) => ({ format: NEW + i, archive: 2, commands: { SetFeature: 1 } }))
+  ]
+})
+
+const FINISH = Upgrade.use(({ finish }) => finish)
+
+interface Install {
+  readonly holds?: boolean
+  readonly volume?: SimulatedDisk | "empty"
+}
+
+/** The steps of an operator. The cluster starts on the old release, with one record. */
+class Rollout {
+  readonly scene: Scene
+  readonly volumes: Volumes
+  readonly all: ReadonlyArray<number>
+
+  constructor(scene: Scene) {
+    this.scene = scene
+    this.all = scene.cluster.nodes.map(({ node }) => node)
+    for (const node of scene.cluster.nodes) node.release = releaseWith(OLD)
+    scene.begin()
+    this.mustReach(OLD)
+    this.volumes = new Volumes(scene, this.all)
+    this.volumes.write()
+  }
+
+  start(id: number, format: number, { holds = false, volume }: Install = {}): void {
+    const node = this.scene.cluster.node(id)
+    node.release = releaseWith(format)
+    node.settings = { ...node.settings, holdsUpgrade: holds }
+    this.volumes.swap(id, volume ?? this.volumes.stop(id))
+  }
+
+  install(ids: ReadonlyArray<number>, format: number, options?: Install): void {
+    for (const id of ids) {
+      this.start(id, format, options)
+      this.volumes.mustServe(id)
+      this.volumes.mustCatchUp(id)
+    }
+  }
+
+  begin<A, E>(id: number, effect: Effect.Effect<A, E, Services>): Begun<A, E> {
+    const { cluster } = this.scene
+    const { process, services } = cluster.node(id)
+    const begun: { exit: Exit.Exit<A, E> | undefined } = { exit: undefined }
+    process!.call(() =>
+      cluster.network.run(process!, Effect.provide(effect, services!)).addObserver((exit) => {
+        begun.exit = exit
+      })
+    )
+    return begun
+  }
+
+  run<A, E>(id: number, effect: Effect.Effect<A, E, Services>): A {
+    const exit = this.scene.ended(`a call on node ${id}`, this.begin(id, effect))
+    this.scene.must(`a call on node ${id} succeeds, but ends with ${exit}`, Exit.isSuccess(exit))
+    return Effect.runSync(exit)
+  }
+
+  /** Runs `between` after the node's next survey, and before its proposal. Returns the attempt. */
+  finishAround(id: number, between: () => void): Begun<unknown, unknown> {
+    const store = Context.get(this.scene.cluster.node(id).services!, MetadataStore)
+    const { propose } = store
+    let resume: (() => void) | undefined
+    const delayed: typeof propose = (command, timeoutMs) =>
+      Effect.callback((done) => {
+        Object.assign(store, { propose })
+        resume = () => done(propose(command, timeoutMs))
+      })
+    Object.assign(store, { propose: delayed })
+    const attempt = this.begin(id, FINISH)
+    this.scene.until("the survey is complete", () => resume !== undefined)
+    between()
+    this.scene.cluster.node(id).process!.call(resume!)
+    this.scene.ended("the attempt", attempt)
+    return attempt
+  }
+
+  formatOn(id: number): number | undefined {
+    return identityOn(this.scene.cluster.node(id).disk)?.format
+  }
+
+  mustReach(format: number, ids = this.all): void {
+    for (const id of ids) {
+      const node = this.scene.cluster.node(id)
+      this.scene.until(`node ${id} applies format ${format}`, () => imageAt(node)?.format === format)
+      this.scene.must(`node ${id} has marked its directory by then`, this.formatOn(id) === format)
+    }
+  }
+
+  /** Checks that time alone changes no directory, and that `cluster status` gives the reason. */
+  mustStay(expected: Pick<UpgradeStatus, "state"> & Partial<UpgradeStatus>): void {
+    const { scene } = this
+    scene.pass(SETTLE_MS)
+    for (const id of this.all) scene.must(`node ${id} keeps format ${OLD}`, this.formatOn(id) === OLD)
+    const health = Effect.flatMap(makeKafkaClient({ bootstrap: scene.cluster.bootstrap }), clusterHealth)
+    const found = JSON.stringify(scene.finish("the status", health).upgrade)
+    const { state, ...rest } = expected
+    const wanted = { state, format: OLD, targetFormat: NEW, older: [], unknown: [], heldBy: [], ...rest }
+    scene.must(`the status is ${JSON.stringify(wanted)}, not ${found}`, found === JSON.stringify(wanted))
+  }
+
+  mustRejectOldRelease(id: number): void {
+    this.start(id, OLD)
+    this.volumes.mustExit(id, `it has format ${NEW}`)
+    this.install([id], NEW)
+  }
+}
+
+const abandoned = (rollout: Rollout): void => {
+  const { scene, volumes } = rollout
+  rollout.install([1, 2], NEW)
+  volumes.write()
+  scene.must("the command cannot leave a node behind", !rollout.run(1, FINISH).hasEnded)
+  rollout.mustStay({ state: "in-progress", older: [3] })
+  rollout.install([1, 2], OLD)
+  volumes.mustHaveAllRecords()
+  rollout.install(rollout.all, NEW)
+  rollout.mustReach(NEW)
+  rollout.mustRejectOldRelease(1)
+}
+
+const held = (rollout: Rollout): void => {
+  const { scene, volumes } = rollout
+  rollout.install([1], NEW, { holds: true })
+  rollout.install([2, 3], NEW)
+  // Only the survey can tell the controller about the hold.
+  while (scene.controller === 1) rollout.install([1], NEW, { holds: true })
+  rollout.mustStay({ state: "held", heldBy: [1] })
+  volumes.stop(1)
+  rollout.mustStay({ state: "in-progress", unknown: [1] })
+  scene.must("the command waits for the node that is down", !rollout.run(2, FINISH).hasEnded)
+  rollout.install([1], OLD)
+  rollout.install([1], NEW, { holds: true })
+  scene.must("the command overrides the hold", rollout.run(1, FINISH).hasEnded)
+  rollout.mustReach(NEW)
+  scene.must("a repeated command finds no upgrade", rollout.run(2, FINISH).status.state === "none")
+}
+
+const replacedDisks = (rollout: Rollout): void => {
+  const { scene, volumes } = rollout
+  rollout.install([1], NEW, { volume: "empty" })
+  const { service } = volumes.stop(2)
+  const before = identityOn(scene.cluster.node(2).disk)!.directoryId
+  writeWhole(service, "/data", "partitions.checkpoint", new Uint8Array(100).fill(7))
+  rollout.install([2], NEW)
+  scene.must("node 2 is rebuilt", identityOn(scene.cluster.node(2).disk)!.directoryId !== before)
+  rollout.install([1, 2], OLD)
+}
+
+const returnsBeforeProposal = (rollout: Rollout): void => {
+  rollout.install(rollout.all, NEW, { holds: true })
+  const { exit } = rollout.finishAround(1, () => rollout.install([3], OLD))
+  rollout.scene.must(`the attempt fails, but ends with ${exit}`, String(exit).includes("has just stopped or started"))
+  rollout.mustStay({ state: "held", older: [3], heldBy: [1, 2] })
+}
+
+const returnsDuringCommit = (rollout: Rollout, learnsFrom: "entry" | "snapshot"): void => {
+  const { scene, volumes } = rollout
+  rollout.install(rollout.all, NEW, { holds: true })
+  const { controller } = scene
+  const late = scene.othersThan(controller)[0]!
+  const others = scene.othersThan(late)
+  rollout.finishAround(controller, () => volumes.stop(late))
+  rollout.mustReach(NEW, others)
+  volumes.write()
+  // After a start, the nodes have none of the entries that their snapshots cover.
+  for (const id of learnsFrom === "snapshot" ? others : []) {
+    rollout.run(
+      id,
+      MetadataStore.use((store) => store.releaseSegment({ endAddress: Number.MAX_SAFE_INTEGER }))
+    )
+    rollout.start(id, NEW)
+    volumes.mustServe(id)
+  }
+  rollout.start(late, OLD)
+  volumes.mustExit(late, STOPS_AT_THE_END)
+  scene.must("the old release leaves the format alone", rollout.formatOn(late) === OLD)
+  rollout.install([late], NEW, { holds: true })
+  rollout.mustReach(NEW)
+}
+
+const fullDisk = (rollout: Rollout): void => {
+  const { scene } = rollout
+  rollout.install(rollout.all, NEW, { holds: true })
+  const full = scene.cluster.node(scene.othersThan(scene.controller)[0]!)
+  full.disk.reject = (operation, path) => (operation === "write" && path.includes("node.json") ? "ENOSPC" : undefined)
+  rollout.run(scene.controller, FINISH)
+  scene.pass(2_000)
+  scene.must("the node runs, and has not applied the new format", imageAt(full)?.format === OLD)
+  full.disk.reject = () => undefined
+  rollout.mustReach(NEW)
+}
+
+/** Each round upgrades to one more format, and crashes the victim one disk operation later. */
+const crashes = (rollout: Rollout, victimOf: (scene: Scene) => number): void => {
+  const { scene, volumes } = rollout
+  const outcomes = new Set<boolean>()
+  for (let step = 0, isPastEnd = false; !isPastEnd; step++) {
+    const format = NEW + step
+    rollout.install(rollout.all, format, { holds: true })
+    scene.pass(200)
+    const id = victimOf(scene)
+    const node = scene.cluster.node(id)
+    let operations = 0
+    let left: SimulatedDisk | undefined
+    node.disk.onOperation = () => {
+      if (operations++ === step) left = node.disk.snapshot(LOSSES[step % LOSSES.length]!, step)
+    }
+    rollout.begin(id, FINISH)
+    scene.until("the crash is due", () => left !== undefined || imageAt(node)?.format === format)
+    isPastEnd = left === undefined
+    // Without its peers, the previous release can find the new format only on its own disk.
+    scene.part(id, scene.othersThan(id))
+    rollout.start(id, format - 1, left && { volume: left })
+    scene.pass(200)
+    outcomes.add(node.up)
+    if (!node.up) volumes.mustExit(id, `it has format ${format}`)
+    volumes.stop(id)
+    scene.part(id, scene.othersThan(id), false)
+    rollout.install([id], format, { holds: true })
+    rollout.run(id, FINISH)
+    rollout.mustReach(format)
+    volumes.write()
+  }
+  scene.must("the previous release both opened and rejected the directory", outcomes.size === 2)
+}
+
+const gated = (scene: Scene): void => {
+  const store = new SimObjectStore(scene.kernel)
+  for (const node of scene.cluster.nodes) {
+    node.settings = { archive: store.location }
+    node.sizes = { ...node.sizes, objectStore: () => store }
+  }
+  const rollout = new Rollout(scene)
+  const written = (): string => {
+    rollout.volumes.write()
+    rollout.run(
+      1,
+      Effect.flatMap(Archive, (archive) => archive!.sync)
+    )
+    const formats = [...store.objects]
+      .filter(([key]) => !key.includes("/packs/"))
+      .map(([, bytes]): number => JSON.parse(utf8Text(gunzipSync(bytes)).split("\n")[0]!).format)
+    const result = rollout.run(
+      1,
+      MetadataStore.use(({ propose }) => propose({ _tag: "SetFeature", name: "f", level: 1 }))
+    )
+    return `archive ${Math.max(...formats)}: ${result._tag === "Rejected" ? result.message : result._tag}`
+  }
+  rollout.install(rollout.all, NEW, { holds: true })
+  const before = written()
+  scene.must(`nothing new is written: ${before}`, before.startsWith(`archive 1: This change needs data format ${NEW}`))
+  rollout.run(1, FINISH)
+  const after = written()
+  scene.must(`both are new afterward: ${after}`, after === "archive 2: Applied")
+}
+
+/** The last release before the gate stores the entry, and only then stops. */
+const unmarked = (rollout: Rollout): void => {
+  rollout.install([1], NEW)
+  const disk = rollout.volumes.stop(1)
+  const file = JSON.stringify({ ...identityOn(disk), format: OLD })
+  writeWhole(disk.service, "/data", "node.json", new TextEncoder().encode(file))
+  rollout.install([1], NEW, { holds: true })
+  rollout.mustReach(NEW)
+}
+
+const play = (name: string, nodes: number, steps: (rollout: Rollout) => void): Play => ({
+  name,
+  nodes,
+  startsNodes: true,
+  play: (scene) => {
+    const rollout = new Rollout(scene)
+    steps(rollout)
+    rollout.volumes.mustHaveAllRecords()
+  }
+})
+
+export const UPGRADE_SCENES: ReadonlyArray<Play> = [
+  play("an upgrade can be abandoned until the last node has it", 3, abandoned),
+  play("an upgrade is held by one node, also while that node is down", 3, held),
+  play("an upgrade can be abandoned on an empty and on a rebuilt disk", 3, replacedDisks),
+  play("an upgrade does not end if a node has gone back since the survey", 3, returnsBeforeProposal),
+  ...(["entry", "snapshot"] as const).map((from) =>
+    play(`an upgrade's ${from} stops a node that went back too late`, 3, (rollout) =>
+      returnsDuringCommit(rollout, from)
+    )
+  ),
+  play("an upgrade waits on a node that cannot mark its directory", 3, fullDisk),
+  play("an upgrade is marked at startup if only the metadata has it", 1, unmarked),
+  play("an upgrade survives a crash of a single node at each step", 1, (rollout) => crashes(rollout, () => 1)),
+  play("an upgrade survives a crash of the controller at each step", 3, (rollout) =>
+    crashes(rollout, ({ controller }) => controller)
+  ),
+  play("an upgrade survives a crash of a follower at each step", 3, (rollout) =>
+    crashes(rollout, (scene) => scene.othersThan(scene.controller)[0]!)
+  ),
+  {
+    name: "an upgrade must end before new commands and archive formats are used",
+    nodes: 3,
+    startsNodes: true,
+    play: gated
+  }
+]
