@@ -138,7 +138,7 @@ describe("snapshots", () => {
   it("are rejected when damaged or of another version", () => {
     const bytes = encodeSnapshot(emptyImage("c"))
     expect(() => decodeSnapshot(bytes.slice(0, 5))).toThrow(MetadataFormatError)
-    expect(() => decodeSnapshot(pack([6, "c"]))).toThrow(/version 6/)
+    expect(() => decodeSnapshot(pack([7, "c"]))).toThrow(/version 7/)
     expect(() => decodeSnapshot(pack([0, "c"]))).toThrow(/version 0/)
     expect(() => decodeSnapshot(pack(["x"]))).toThrow(MetadataFormatError)
   })

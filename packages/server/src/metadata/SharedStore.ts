@@ -124,6 +124,8 @@ export class Forwarder {
   readonly #arrivals = new Map<ClusterMessage, number>()
   /** Whether a registration with another directory is proposed and not applied yet. */
   #isChangingDirectory = false
+  /** The number of registrations that this node has proposed as the leader, and not applied yet. */
+  #registrations = 0
 
   constructor(host: StoreHost, log: SharedLog, state: State, actor: Recipient<StoreMessage>) {
     this.#log = log
@@ -198,14 +200,19 @@ export class Forwarder {
     // Rule 37: the review of a directory must see every earlier change of a directory. The node retries.
     if (isRegistration && (!this.#log.leadsAndCommittedBelow(image.offset) || this.#isChangingDirectory))
       return ended(ErrorCode.NOT_CONTROLLER, null, -1)
+    // The end of an upgrade must see every earlier registration, which may be that of an older release.
+    if (command._tag === "RaiseFormat" && (this.#registrations > 0 || !this.#log.leadsAndCommittedBelow(image.offset)))
+      return ended(ErrorCode.NOT_CONTROLLER, null, -1)
     const formation = isRegistration ? formationCommand(image, this.#log.configuration().voters.length) : undefined
     // The registration reports a failure for both, because it cannot commit without the entry before it.
     if (formation !== undefined) this.#state.propose(formation, "quorum", origin, () => {})
     const rejection = checkAdmission(image, command)
     if (rejection === undefined) {
       this.#isChangingDirectory ||= changesDirectory
+      if (isRegistration) this.#registrations++
       const proposed = isRegistration ? withFormerDirectories(image, command) : command
       this.#state.propose(proposed, acksOf(command, this.#policy), origin, (outcome, endOffset) => {
+        if (isRegistration) this.#registrations--
         if (changesDirectory) this.#isChangingDirectory = false
         if (Result.isSuccess(outcome)) ended(ErrorCode.NONE, outcome.success, endOffset)
         else ended(codeOf(outcome.failure), null, -1)

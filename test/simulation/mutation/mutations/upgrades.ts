@@ -26,6 +26,12 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
     "registeredAt <= surveyedAt",
     "true"
   ),
+  foundBy("an upgrade does not end behind the registration of an older release")(
+    "an upgrade ignores a registration in flight",
+    "server/src/metadata/SharedStore.ts",
+    "this.#registrations > 0",
+    "false"
+  ),
   replaced("an upgrade gives an empty disk the newest format", NODE_FILE, "hasPeers || holdsUpgrade", "holdsUpgrade"),
   replaced(
     "an upgrade gives a rebuilt disk the newest format",

@@ -3,6 +3,7 @@ import { gunzipSync } from "node:zlib"
 import { clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
 import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
+import { mayRegister } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
 import type { UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
 import { Archive } from "@chronik-effect/server/archive/Archive.ts"
@@ -190,6 +191,24 @@ const returnsBeforeProposal = (rollout: Rollout): void => {
   rollout.mustStay({ state: "held", older: [3], heldBy: [1, 2] })
 }
 
+const returnsWithRegistrationInFlight = (rollout: Rollout): void => {
+  const { scene, volumes } = rollout
+  rollout.install(rollout.all, NEW, { holds: true })
+  const { controller } = scene
+  const late = scene.othersThan(controller)[0]!
+  const { shared, image } = Context.get(scene.cluster.node(controller).services!, MetadataStore)
+  rollout.finishAround(controller, () => {
+    // A power failure closes no connection, so the node is back before it is fenced.
+    scene.cluster.node(late).crash("lost")
+    rollout.start(late, OLD)
+    const next = (): Uint8Array => shared!.log.entryAt(image().offset)?.payload ?? new Uint8Array(0)
+    scene.until("its registration is in the log", () => mayRegister(next()))
+    scene.must("the image shows no change yet", image().liveBrokers().length === rollout.all.length)
+  })
+  volumes.mustServe(late)
+  rollout.mustStay({ state: "held", older: [late], heldBy: scene.othersThan(late) })
+}
+
 const returnsDuringCommit = (rollout: Rollout, learnsFrom: "entry" | "snapshot"): void => {
   const { scene, volumes } = rollout
   rollout.install(rollout.all, NEW, { holds: true })
@@ -317,6 +336,7 @@ export const UPGRADE_SCENES: ReadonlyArray<Play> = [
   play("an upgrade is held by one node, also while that node is down", 3, held),
   play("an upgrade can be abandoned on an empty and on a rebuilt disk", 3, replacedDisks),
   play("an upgrade does not end if a node has gone back since the survey", 3, returnsBeforeProposal),
+  play("an upgrade does not end behind the registration of an older release", 3, returnsWithRegistrationInFlight),
   ...(["entry", "snapshot"] as const).map((from) =>
     play(`an upgrade's ${from} stops a node that went back too late`, 3, (rollout) =>
       returnsDuringCommit(rollout, from)
