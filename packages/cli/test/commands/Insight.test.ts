@@ -129,5 +129,5 @@ it("the admin API takes the same units in configs as the commands", async () => 
 
 it("cluster status shows the disk use, and no file system for a node in memory", async () => {
   const { stdout } = await commandLine("cluster", "status", "-b", broker.bootstrap)
-  expect(stdout).toMatch(/REPLICAS +DISK-USED +FREE +TOTAL\n.* [\d.]+[KM]iB +- +-\n/)
+  expect(stdout).toMatch(/REPLICAS +DISK-USED +FREE +TOTAL +VERSION\n.* [\d.]+[KM]iB +- +- +\S+ \(format \d+\)\n/)
 })

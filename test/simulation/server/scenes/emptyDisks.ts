@@ -98,5 +98,5 @@ export const EMPTY_DISK_SCENES: ReadonlyArray<Play> = [
     play: oneOfTwo(lost)
   })),
   { name: "all disks are replaced by empty ones, one after the other", nodes: 3, play: wipeEachNode },
-  { name: "a rejected voter change leaves no pending command", nodes: 3, play: slowLearner }
+  { name: "a rejected voter change leaves no pending command", nodes: 3, sets: ["fsyncJitterMs=2"], play: slowLearner }
 ]

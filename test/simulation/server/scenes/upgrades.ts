@@ -1,7 +1,6 @@
 /** Scenarios in which nodes move between two releases with different formats. */
 import { gunzipSync } from "node:zlib"
 import { clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { mayRegister } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
@@ -18,6 +17,7 @@ import { SimObjectStore } from "../archive/SimObjectStore.ts"
 import { identityOn } from "../operators/Volume.ts"
 import type { Services } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
+import { statusClient } from "../StatusWatch.ts"
 import type { Begun, Play, Scene } from "./Scene.ts"
 import { Volumes } from "./Volumes.ts"
 
@@ -129,7 +129,7 @@ class Rollout {
     const { scene } = this
     scene.pass(SETTLE_MS)
     for (const id of this.all) scene.must(`node ${id} keeps format ${OLD}`, this.formatOn(id) === OLD)
-    const health = Effect.flatMap(makeKafkaClient({ bootstrap: scene.cluster.bootstrap }), clusterHealth)
+    const health = Effect.flatMap(statusClient(scene.cluster.bootstrap, 5_000), clusterHealth)
     const found = JSON.stringify(scene.finish("the status", health).upgrade)
     const { state, ...rest } = expected
     const wanted = { state, format: OLD, targetFormat: NEW, older: [], unknown: [], heldBy: [], ...rest }
@@ -198,9 +198,11 @@ const returnsWithRegistrationInFlight = (rollout: Rollout): void => {
   const late = scene.othersThan(controller)[0]!
   const { shared, image } = Context.get(scene.cluster.node(controller).services!, MetadataStore)
   rollout.finishAround(controller, () => {
-    // A power failure closes no connection, so the node is back before it is fenced.
-    scene.cluster.node(late).crash("lost")
+    // The controller would fence the node if it found the peer port closed.
+    scene.part(late, scene.othersThan(late))
     rollout.start(late, OLD)
+    scene.pass(100)
+    scene.part(late, scene.othersThan(late), false)
     const next = (): Uint8Array => shared!.log.entryAt(image().offset)?.payload ?? new Uint8Array(0)
     scene.until("its registration is in the log", () => mayRegister(next()))
     scene.must("the image shows no change yet", image().liveBrokers().length === rollout.all.length)
@@ -324,6 +326,7 @@ const play = (name: string, nodes: number, steps: (rollout: Rollout) => void): P
   name,
   nodes,
   startsNodes: true,
+  sets: ["nodeSessionMs=2000"],
   play: (scene) => {
     const rollout = new Rollout(scene)
     steps(rollout)
