@@ -212,7 +212,7 @@ describe("types", () => {
     })
     void (() => queue.work(topic, (job: Job<Uint8Array<ArrayBuffer>>) => job, { format: "bytes" }))
     // @ts-expect-error: bytes are not a string
-    void (() => queue.work(topic, (job: Job<string>) => job, { format: "bytes" }))
+    void (() => queue.work(topic, ({ value }) => value.trim(), { format: "bytes" }))
     await expect.poll(() => seen.sort()).toEqual([12, 2])
   })
 })

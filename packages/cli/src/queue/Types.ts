@@ -1,25 +1,44 @@
 /** The public types of `chronik-effect/queue`. */
 import type { QueueError } from "./Errors.ts"
 
-export interface QueueOptions {
+export interface ConnectOptions {
   /** One or more brokers, as `host:port`. */
   readonly brokers: ReadonlyArray<string>
   readonly clientId?: string | undefined
   /** How long to wait for a response, and how long to retry a call. Default: 30,000. */
   readonly requestTimeoutMs?: number | undefined
   /** `true` trusts Node's built-in certificate authorities. */
-  readonly tls?: boolean | TlsOptions | undefined
-  readonly sasl?: SaslOptions | OAuthOptions | undefined
+  readonly tls?: boolean | TlsSettings | undefined
+  readonly sasl?: SaslOptions | OAuthOptions | Inferred<SaslOptions> | Inferred<OAuthOptions> | undefined
 }
 
+/** After `satisfies QueueOptions`, TypeScript knows only that the mechanism is a string. */
+type Inferred<Login> = Omit<Login, "mechanism"> & { readonly mechanism: string }
+
 /** The certificates and the key are PEM, as text or bytes. */
-export interface TlsOptions {
+export interface TlsSettings {
   readonly ca?: string | Uint8Array | ReadonlyArray<string | Uint8Array> | undefined
   readonly cert?: string | Uint8Array | undefined
   readonly key?: string | Uint8Array | undefined
   readonly passphrase?: string | undefined
   /** The host name that every broker's certificate must have. Default: the broker's own. */
   readonly servername?: string | undefined
+}
+
+/** Some programs read these fields as text or as a password, and others store bytes or a token callback in them. */
+// biome-ignore lint/suspicious/noExplicitAny: no other type lets both kinds of program compile
+type Unchecked = any
+
+/** `ConnectOptions` with credentials that are checked only at run time. Prefer `ConnectOptions`. */
+export interface QueueOptions extends ConnectOptions {
+  readonly tls?: boolean | TlsOptions | undefined
+  readonly sasl?: Unchecked
+}
+
+export interface TlsOptions extends TlsSettings {
+  readonly ca?: Unchecked
+  readonly cert?: Unchecked
+  readonly key?: Unchecked
 }
 
 export interface SaslOptions {
@@ -142,20 +161,26 @@ export interface JobTopic<T, Input = T> {
 
 type Format = WorkOptions["format"]
 type Unparsed<T, F> = WorkOptions<T> & { readonly format: F; readonly parse?: undefined }
-/** Only `parse` can turn text or bytes into another type. */
-type Parsed<F> = { readonly format?: F } & ([F] extends ["text"] | ["bytes"] ? { readonly parse: unknown } : unknown)
 
+/**
+ * The format chooses the default of `T`. The overloads' type parameters must differ in nothing but their defaults, or
+ * TypeScript infers no parameter types for a function that wraps `work`. Callers may name the format as a second one.
+ */
 interface Work {
-  <T extends string = string>(topic: string, handler: Handler<T>, options: Unparsed<T, "text">): Promise<Worker>
-  <T extends Uint8Array = Uint8Array>(
+  <T = string, _F extends Format = Format>(
+    topic: string,
+    handler: Handler<T>,
+    options: Unparsed<T, "text">
+  ): Promise<Worker>
+  <T = Uint8Array, _F extends Format = Format>(
     topic: string,
     handler: Handler<T>,
     options: Unparsed<T, "bytes">
   ): Promise<Worker>
-  <T = unknown, F extends Format = Format>(
+  <T = unknown, _F extends Format = Format>(
     topic: string,
     handler: Handler<T>,
-    options?: WorkOptions<T> & Parsed<F>
+    options?: WorkOptions<T>
   ): Promise<Worker>
 }
 

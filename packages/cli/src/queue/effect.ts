@@ -19,11 +19,11 @@ import { CONTROL, type Control } from "./Control.ts"
 import { connectQueue, QueueError, RejectJob } from "./index.ts"
 import { REDRIVE_OPTIONS, SEND_OPTIONS, WORKER_CHECKS } from "./OptionChecks.ts"
 import type {
+  ConnectOptions,
   Handler,
   Job,
   Outcome,
   Queue,
-  QueueOptions,
   RedriveOptions,
   RedriveResult,
   SendOptions,
@@ -34,6 +34,7 @@ import type {
 
 export { QueueError, RejectJob } from "./index.ts"
 export type {
+  ConnectOptions,
   Job,
   Outcome,
   QueueOptions,
@@ -225,9 +226,9 @@ function topicOf<A, I>(queue: Queue, topic: string, schema: Schema.Codec<A, I>):
 
 export const JobQueue: Context.Service<JobQueue, JobQueue> & {
   /** Connects to a cluster until the layer's scope closes. */
-  readonly layer: (options: QueueOptions) => Layer.Layer<JobQueue, QueueError>
+  readonly layer: (options: ConnectOptions) => Layer.Layer<JobQueue, QueueError>
 } = Object.assign(Context.Service<JobQueue>("chronik-effect/JobQueue"), {
-  layer: (options: QueueOptions) =>
+  layer: (options: ConnectOptions) =>
     Layer.effect(
       JobQueue,
       Effect.map(

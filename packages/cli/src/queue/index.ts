@@ -27,11 +27,22 @@ import { callback, QUEUE_OPTIONS, REDRIVE_OPTIONS, SEND_OPTIONS, STOP_OPTIONS, W
 import { recordOf } from "./Records.ts"
 import { queueErrorOf } from "./Reports.ts"
 import { type Send, topicOf } from "./Topic.ts"
-import type { Handler, Queue, QueueOptions, SentJob, TlsOptions, Worker, WorkOptions } from "./Types.ts"
+import type {
+  ConnectOptions,
+  Handler,
+  OAuthOptions,
+  Queue,
+  SaslOptions,
+  SentJob,
+  TlsSettings,
+  Worker,
+  WorkOptions
+} from "./Types.ts"
 import { JobWorker } from "./Worker.ts"
 
 export { QueueError, type QueueErrorCode, RejectJob } from "./Errors.ts"
 export type {
+  ConnectOptions,
   Handler,
   Job,
   JobTopic,
@@ -60,30 +71,33 @@ const run = <A>(effect: Effect.Effect<A, ClientError | QueueError>): Promise<A> 
 const closed = (caller: string): QueueError =>
   new QueueError("CLOSED", `${caller}: the queue is closed. Call connectQueue() for a new one.`)
 
-const pemOf = (given: TlsOptions["ca"]): string | undefined =>
+const pemOf = (given: TlsSettings["ca"]): string | undefined =>
   given &&
   [given]
     .flat()
     .map((one) => (typeof one === "string" ? one : lenientText(one)))
     .join("\n")
 
-function clientTlsOf({ ca, cert, key, passphrase, servername }: TlsOptions): ClientTls {
+function clientTlsOf({ ca, cert, key, passphrase, servername }: TlsSettings): ClientTls {
   const tls = { authorities: pemOf(ca), cert: pemOf(cert), key: pemOf(key), passphrase, servername }
   const problem = tlsProblem(tls)
   if (problem !== undefined) throw new QueueError("CONFIG", `connectQueue(): the tls option is invalid. ${problem}`)
   return tls
 }
 
-const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: QueueOptions): KafkaClientOptions => ({
+const loginOf = (sasl: SaslOptions | OAuthOptions): KafkaClientOptions["login"] =>
+  sasl.mechanism === "OAUTHBEARER"
+    ? { fetchToken: () => sasl.token() }
+    : { user: sasl.username, password: sasl.password, mechanism: sasl.mechanism }
+
+const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: ConnectOptions): KafkaClientOptions => ({
   bootstrap: brokers.join(),
   clientId: clientId ?? "chronik-effect-queue",
   timeoutMs: requestTimeoutMs,
   passOverMs: PASS_OVER_MS,
   tls: typeof tls === "object" ? clientTlsOf(tls) : tls ? {} : undefined,
-  login:
-    sasl?.mechanism === "OAUTHBEARER"
-      ? { fetchToken: () => sasl.token() }
-      : sasl && { user: sasl.username, password: sasl.password, mechanism: sasl.mechanism }
+  // `QUEUE_OPTIONS` has checked the mechanism.
+  login: sasl && loginOf(sasl as SaslOptions | OAuthOptions)
 })
 
 /** Starts a worker, and keeps it in `workers` until it has ended. */
@@ -170,7 +184,7 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
 }
 
 /** Connects to a cluster. Rejects if no broker accepts the connection. An open queue keeps the process alive. */
-export async function connectQueue(options: QueueOptions): Promise<Queue> {
+export async function connectQueue(options: ConnectOptions): Promise<Queue> {
   checkNode()
   checkArgument("connectQueue()", "options", options, QUEUE_OPTIONS)
   const scope = Scope.makeUnsafe()
