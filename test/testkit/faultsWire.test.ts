@@ -383,8 +383,23 @@ describe("mistakes", () => {
     faults.verify()
   })
 
-  test("verify() requires all times, unless the test shows that fewer are right", async () => {
+  test("verify() only warns about times that outlast a client's retries", async () => {
     const { faults, ask } = await start()
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
+    for (const times of [10, 11]) {
+      faults.clear()
+      const fault = faults.on("ApiVersions").times(times).delay(0)
+      expect(faults.verify).toThrow("1 fault never struck")
+      await ask(ApiVersionsApi, 3, {})
+      if (times === 11) fault[Symbol.dispose]()
+      faults.verify()
+      expect(faults.unused()).toEqual([])
+      expect(warned).toHaveBeenLastCalledWith(expect.stringContaining(`${times} times] struck only 1`))
+    }
+  })
+
+  test("a strict verify() requires all times, unless the test shows that fewer are right", async () => {
+    const { faults, ask } = await start({ strict: true })
     const struckOnce = async (times: number) => {
       faults.clear()
       const fault = faults.on("ApiVersions").times(times).delay(0)

@@ -3,12 +3,14 @@
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { createInterface } from "node:readline"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { Consumer, stringDeserializers } from "@platformatic/kafka"
 import { AssignerProtocol, Kafka, logLevel, type PartitionAssigner, PartitionAssigners, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest"
 import { type Broker, clientSettings, startBroker } from "../../packages/cli/src/testing.ts"
 import { connectTo } from "./FaultWire.ts"
+import { QUICK_STRICT } from "./QuickStrict.ts"
 
 /** Set ROUNDS to search for rare races. */
 const ROUNDS = Number(process.env.ROUNDS ?? 2)
@@ -190,7 +192,37 @@ describe("waitUntilReady", () => {
   })
 })
 
-describe("lag and waitUntilCaughtUp", () => {
+describe.for(["default", "strict"])("lag and waitUntilCaughtUp, %s", (mode) => {
+  beforeAll(async () => {
+    const shared = broker
+    broker = await startBroker({ ...(mode === "strict" ? QUICK_STRICT : {}), partitions: 2, waitTimeout: "20 seconds" })
+    return async () => {
+      await broker.close()
+      broker = shared
+    }
+  })
+
+  /** A probable mistake fails a strict wait, and otherwise causes a warning. */
+  async function expectSuspicion(group: string, reason: string): Promise<void> {
+    const { waitUntilCaughtUp } = broker.group(group)
+    if (mode === "strict") return expect(waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow(reason)
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
+    await waitUntilCaughtUp({ timeout: 0 })
+    await waitUntilCaughtUp()
+    expect(warned.mock.calls).toEqual([[expect.stringContaining(reason)]])
+  }
+
+  test("an empty, auto-created topic whose name resembles another is suspicious", async () => {
+    await broker.produce("prices-eu", { value: "a" })
+    await (await connectTo(broker.bootstrap)).ask(MetadataApi, 4, {
+      topics: [{ name: "prices-au" }],
+      allowAutoTopicCreation: true
+    })
+    await kafkajs("ticker", "prices-au", ignore)
+    await broker.group("ticker").waitUntilReady()
+    await expectSuspicion("ticker", 'topic "prices-au", but the records are in "prices-eu"')
+  })
+
   test("a group that does not exist is not caught up", async () => {
     const group = broker.group("missing")
     await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow('Group "missing" does not exist.')
@@ -230,7 +262,7 @@ describe("lag and waitUntilCaughtUp", () => {
     await expect(group.waitUntilReady({ timeout: 0 })).rejects.toThrow(`no member is assigned topic "${other}"`)
   })
 
-  test("a latest consumer is caught up only once it has read a record, even if it commits its start", async () => {
+  test("a latest consumer is suspicious until it has read a record, even if it commits its start", async () => {
     const topic = await oldTopic()
     const group = broker.group(topic)
     const consumer = kafkaOf().consumer({ ...clientSettings.kafkajs.consumer, groupId: topic })
@@ -240,13 +272,12 @@ describe("lag and waitUntilCaughtUp", () => {
     await group.waitUntilReady()
     expect((await group.describe()).partitions).toMatchObject(Array(2).fill({ committed: null, lag: 0 }))
     await consumer.commitOffsets([{ topic, partition: 0, offset: "1" }])
-    await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow(
-      `skipped the records in ${topic}-0, ${topic}-1`
-    )
+    await expectSuspicion(topic, `skipped the records in ${topic}-0, ${topic}-1`)
     await broker.produce(topic, { value: "new", partition: 0 })
     using warned = vi.spyOn(console, "warn").mockReturnValue()
     await group.waitUntilCaughtUp()
-    expect(warned).toHaveBeenCalledWith(expect.stringContaining("written before it joined"))
+    // By default, the first wait has already printed this warning.
+    expect(warned.mock.calls).toEqual(mode === "strict" ? [[expect.stringContaining("written before it joined")]] : [])
   })
 
   test("a record that is skipped while the group joins counts, even after a later one", async () => {
@@ -259,11 +290,12 @@ describe("lag and waitUntilCaughtUp", () => {
     await broker.group(topic).waitUntilReady()
     await broker.produce(topic, { value: "read", partition: 0 })
     await broker.waitForRequest({ api: "OffsetCommit", topic, offset: 3 })
-    await expect(broker.group(topic).waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow("while it was joining")
+    await expectSuspicion(topic, "while it was joining")
   })
 
   test("a group that starts after an aborted transaction has skipped nothing", async () => {
     const topic = `topic${topics++}`
+    await broker.adminClient.createTopic({ topic })
     const producer = kafkaOf().producer({ transactionalId: topic, createPartitioner: Partitioners.DefaultPartitioner })
     onTestFinished(() => producer.disconnect())
     await producer.connect()
@@ -292,10 +324,10 @@ describe("lag and waitUntilCaughtUp", () => {
     await group.waitUntilReady()
     await broker.produce(topic, { value: "read" })
     await broker.waitForRequest({ api: "OffsetCommit", topic, offset: 2 })
-    using warned = vi.spyOn(console, "warn").mockReturnValue()
     const reason = `${topic}-0@0, because it rejoined before its first commit`
-    if (how === "member") await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow(reason)
-    else await group.waitUntilCaughtUp()
+    if (how === "member") return expectSuspicion(topic, reason)
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
+    await group.waitUntilCaughtUp()
     expect(warned.mock.calls).toEqual(how === "stopped" ? [[expect.stringContaining(reason)]] : [])
   })
 

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { afterAll, describe, type TestContext } from "vitest"
+import { afterAll, describe, type TestContext, vi } from "vitest"
 import { brokerFixture } from "../../packages/cli/src/testing/runners/Fixture.ts"
 import { expect, test } from "../../packages/cli/src/testing/vitest.ts"
 import { type Broker, type Snapshot, startBroker } from "../../packages/cli/src/testing.ts"
@@ -117,8 +117,18 @@ describe("a failed test", () => {
   })
 })
 
-test("a fixture verifies the faults of its forks, also of closed ones", async () => {
+test("a fixture only warns about the unused faults of its forks", async () => {
   const { kit, verify } = await brokerFixture({})
+  await using broker = kit
+  await using child = await broker.fork()
+  child.faults.on("Produce", { topic: "forked" }).disconnect()
+  using warned = vi.spyOn(console, "warn").mockReturnValue()
+  verify()
+  expect(warned.mock.calls).toEqual([[expect.stringContaining('(topic "forked")] is unused')]])
+})
+
+test("a strict fixture verifies the faults of its forks, also of closed ones", async () => {
+  const { kit, verify } = await brokerFixture({ strict: true })
   await using broker = kit
   await using child = await broker.fork()
   const grandchild = await child.fork()

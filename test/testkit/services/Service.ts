@@ -39,7 +39,11 @@ export async function consume(
 ): Promise<void> {
   const consumer = kafkaOf(environment).consumer({ ...clientSettings.kafkajs.consumer, ...SESSION, groupId })
   environment.onStop(() => consumer.disconnect())
-  await consumer.subscribe({ topic, fromBeginning })
+  const subscribe = (): Promise<void> => consumer.subscribe({ topic, fromBeginning })
+  // On a strict broker, the request that auto-creates a topic fails.
+  await subscribe().catch((error) =>
+    error.type === "UNKNOWN_TOPIC_OR_PARTITION" ? subscribe() : Promise.reject(error)
+  )
   await consumer.run(run(consumer))
 }
 

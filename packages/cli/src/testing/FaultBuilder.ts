@@ -120,10 +120,14 @@ const builderOf = (chain: Chain, rule: Omit<FaultRule, "action">): FaultBuilder 
 
 function verify(harness: Harness): void {
   verifyFaults(harness)
-  for (const { definition, hits, isArmed } of harness.faults.all) {
+  for (const { definition, hits, hitsRequired, isArmed } of harness.faults.all) {
     const { rule, optional, description } = definition
-    if (!isArmed || optional === true || rule?.times === undefined) continue
-    warn("verify()", `The fault [${description}] struck only ${hits} of its times. For "always", leave times() out.`)
+    if ((!isArmed && hits >= hitsRequired) || optional === true || rule?.times === undefined) continue
+    warn(
+      "verify()",
+      `The fault [${description}] struck only ${hits} of its times. Did the client give up, or swallow the error? ` +
+        'For "always", leave times() out.'
+    )
   }
 }
 

@@ -28,7 +28,7 @@ export class InstalledFault {
   hits = 0
   /** How many more requests the fault may strike. */
   remaining: number
-  /** How often the fault must strike for the test to pass. */
+  /** How often the fault must strike for a strict test to pass. */
   hitsRequired: number
   isRemoved = false
   /** Set if the `where` function has thrown. The fault then strikes no more. */
@@ -74,15 +74,17 @@ export class InstalledFault {
   }
 }
 
-const isUnused = ({ hits, hitsRequired, failure }: InstalledFault): boolean =>
-  failure !== undefined || hits < hitsRequired
+const isUnused = ({ hits, hitsRequired, failure }: InstalledFault, isStrict: boolean): boolean =>
+  failure !== undefined || (hits < hitsRequired && (isStrict || hits === 0))
 
 export class FaultTable {
   readonly #changed: () => void
+  readonly #isStrict: () => boolean
   #faults: ReadonlyArray<InstalledFault> = []
   #nextId = 1
 
-  constructor(changed: () => void) {
+  constructor(changed: () => void, isStrict: () => boolean) {
+    this.#isStrict = isStrict
     this.#changed = changed
   }
 
@@ -100,7 +102,9 @@ export class FaultTable {
 
   install(definition: FaultDefinition): InstalledFault {
     if (this.#faults.length >= FAULTS_MAX) {
-      this.#faults = this.#faults.filter((fault) => fault.isArmed || fault.waiting.size > 0 || isUnused(fault))
+      this.#faults = this.#faults.filter(
+        (fault) => fault.isArmed || fault.waiting.size > 0 || isUnused(fault, this.#isStrict())
+      )
     }
     if (this.#faults.length >= FAULTS_MAX) {
       throw new Error(`Cannot add a fault, because there are already ${FAULTS_MAX}. Clear the faults between tests.`)
@@ -110,9 +114,12 @@ export class FaultTable {
     return fault
   }
 
-  /** Returns the faults that struck too seldom, including removed ones, and those whose `where` has thrown. */
+  /**
+   * Returns the faults that never struck, including removed ones, and those whose `where` has thrown. A strict table
+   * adds those with `times` left, which a correct test also has if its client is meant to give up.
+   */
   unused(): ReadonlyArray<InstalledFault> {
-    return this.#faults.filter(isUnused)
+    return this.#faults.filter((fault) => isUnused(fault, this.#isStrict()))
   }
 
   /** Removes and forgets all faults. */

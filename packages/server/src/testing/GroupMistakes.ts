@@ -1,4 +1,7 @@
-/** Finds the mistakes that give a group a lag of 0 although it has not processed the test's records. */
+/**
+ * Finds the mistakes that give a group a lag of 0 although it has not processed the test's records. Only a commit beyond
+ * the end is certain to be one. A correct test may do the other things on purpose.
+ */
 import { listTopics } from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -22,8 +25,8 @@ export function commitBeyondEnd({ group, positions }: GroupView): string | undef
 
 export interface Skip {
   readonly message: string
-  /** Otherwise the test may have meant the group to ignore old records. */
-  readonly isMistake: boolean
+  /** Whether a strict harness fails the wait. Otherwise the test probably means the group to ignore old records. */
+  readonly isSuspicious: boolean
 }
 
 /** Returns the lowest offset that a group has read in a partition, or the end, or undefined if that is unknown. */
@@ -37,7 +40,7 @@ function lowestRead(harness: Harness, id: string, topicId: string, position: Pos
 }
 
 /**
- * Finds records that were written since the harness started, and that the group began after. That is a mistake if the
+ * Finds records that were written since the harness started, and that the group began after. That is suspicious if the
  * group began at the latest offset and has read nothing, or if they were written while it was joining.
  */
 export const skippedRecords = Effect.fnUntraced(function* (
@@ -77,7 +80,7 @@ export const skippedRecords = Effect.fnUntraced(function* (
     `${hasRaced ? "while it was joining" : "before it joined"}. To read them, call waitUntilReady() before you ` +
     `produce, or start at the earliest offset (${earliest}). To skip them on purpose, first set the group's offsets ` +
     "with adminClient.resetGroup()."
-  return { message, isMistake: hasRaced || (!hasRead && !isSeek) }
+  return { message, isSuspicious: hasRaced || (!hasRead && !isSeek) }
 })
 
 /** Finds records that a group lost by rejoining before its first commit. It may mean to skip those of its downtime. */
@@ -87,7 +90,7 @@ export const lostRecords = Effect.fnUntraced(function* (
   { group: { groupId: id }, positions }: GroupView
 ): Effect.fn.Return<Skip | undefined, ClientError> {
   const lost: Array<string> = []
-  let isMistake = false
+  let isSuspicious = false
   for (const [topic, places] of Map.groupBy(positions, (one) => one.topic)) {
     const { topicId = "" } = (yield* lookUpTopic(client, topic)) ?? {}
     for (const { partition } of places) {
@@ -97,14 +100,14 @@ export const lostRecords = Effect.fnUntraced(function* (
       if ((yield* countRecords(client, range)) === 0) continue
       lost.push(`${topic}-${partition}@${gap.from}`)
       const end = Math.min(gap.end, recall(harness, ["left at", id, topicId, partition]) ?? gap.end)
-      isMistake ||= (yield* countRecords(client, { ...range, end })) > 0
+      isSuspicious ||= (yield* countRecords(client, { ...range, end })) > 0
     }
   }
   if (lost.length === 0) return undefined
   const message =
     `Group "${id}" skipped the records at ${atMost(5, lost).join(", ")}, because it rejoined before its first commit ` +
     "and began at the latest offset again. Start at the earliest offset (fromBeginning, or auto.offset.reset=earliest)."
-  return { message, isMistake }
+  return { message, isSuspicious }
 })
 
 /** The group reads an empty, auto-created topic, and no client reads the records in a topic of almost that name. */

@@ -16,12 +16,13 @@ import { partitionsOf } from "./Ranges.ts"
 import { pendingRetries, skipBackoff } from "./Retries.ts"
 import { atMost, counted } from "./Text.ts"
 import { lookUpTopic } from "./Topics.ts"
-import { waitFor } from "./Wait.ts"
+import { type Outcome, waitFor } from "./Wait.ts"
 
 const NO_PARTITIONS = "The group has no partitions. Does its topic exist?"
+const DOUBTFUL = { value: undefined, isDoubtful: true }
 
-/** Returns a sentence that says why the wait goes on, or undefined if it is over. */
-type Obstacle = (client: KafkaClient) => Effect.Effect<string | undefined, ClientError>
+/** Returns a sentence that says why the wait goes on, or undefined if it is over, or `DOUBTFUL`. */
+type Obstacle = (client: KafkaClient) => Effect.Effect<string | undefined | typeof DOUBTFUL, ClientError>
 
 const waitWhile = (harness: Harness, group: string, what: string, timeoutMs: number | undefined, obstacle: Obstacle) =>
   waitFor<void>(harness, {
@@ -29,7 +30,10 @@ const waitWhile = (harness: Harness, group: string, what: string, timeoutMs: num
     group,
     timeoutMs,
     check: () =>
-      Effect.map(withClient(harness, obstacle), (saw) => (saw === undefined ? { value: undefined } : { saw }))
+      Effect.map(
+        withClient(harness, obstacle),
+        (saw): Outcome<void> => (typeof saw === "string" ? { saw } : (saw ?? { value: undefined }))
+      )
   })
 
 /** Waits for a stable group whose members have fetched all their partitions. Default for `members`: at least one. */
@@ -136,7 +140,7 @@ const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims:
 
 /**
  * Waits until a group has partitions, and has read and committed their records. `topic` selects one of its topics.
- * Returns a warning if the group has skipped older records.
+ * Returns a warning if the group has skipped records or may have misspelled its topic.
  */
 export async function waitUntilCaughtUp(
   harness: Harness,
@@ -167,7 +171,7 @@ export async function waitUntilCaughtUp(
       const beyond = commitBeyondEnd(view)
       if (beyond !== undefined) return beyond
       const lost = yield* lostRecords(client, harness, view)
-      if (lost?.isMistake) return lost.message
+      if (harness.isStrict && lost?.isSuspicious) return lost.message
       const lag = totalLag(view)
       const hint =
         group.type !== "share" && positions.every(({ committed }) => committed === null)
@@ -190,8 +194,12 @@ export async function waitUntilCaughtUp(
       if (group.state !== "Stable" && group.state !== "Empty") return `The group is ${group.state}.`
       if (positions.length === 0) return NO_PARTITIONS
       const skip = yield* skippedRecords(client, harness, view)
-      warning = (lost ?? skip)?.message
-      return skip?.isMistake ? skip.message : yield* misspelledTopic(client, harness, view)
+      const suspicion =
+        [lost, skip].find((one) => one?.isSuspicious)?.message ?? (yield* misspelledTopic(client, harness, view))
+      warning = suspicion ?? (lost ?? skip)?.message
+      if (suspicion === undefined) return undefined
+      // The consumer may be about to seek to the records that it has skipped.
+      return harness.isStrict ? suspicion : DOUBTFUL
     })
   )
   return warning

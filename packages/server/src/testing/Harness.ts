@@ -26,12 +26,15 @@ export class Harness {
   waitTimeoutMs = 4_000
   /** The longest wait of a Fetch. Undefined leaves the wait to the client. */
   fetchWaitMsMax: number | undefined = 100
-  /** Whether the nodes reject and wait as a default Kafka does. */
+  /** Whether the nodes reject and wait as a default Kafka does, and a probable mistake fails the test. */
   isStrict = false
   /** Replaces the client of a single node. */
   clusterClient: Caller | undefined = undefined
   readonly requests: RequestLog = new RequestLog()
-  readonly faults: FaultTable = new FaultTable(() => this.changed())
+  readonly faults: FaultTable = new FaultTable(
+    () => this.changed(),
+    () => this.isStrict
+  )
   /** The clients' open connections that have sent a request. */
   readonly connections: Set<ClientConnection> = new Set()
   readonly claims: Claims = new Claims()

@@ -8,8 +8,11 @@ import { watchLogs } from "./Changes.ts"
 import type { Harness } from "./Harness.ts"
 import { report } from "./Report.ts"
 
-/** The result of a wait, or a sentence that says what the check saw instead. */
-export type Outcome<A> = { readonly value: A } | { readonly saw: string }
+/**
+ * The result of a wait, or a sentence that says what the check saw instead. A wait returns a doubtful result only after
+ * the clients have had a moment to change it.
+ */
+export type Outcome<A> = { readonly value: A; readonly isDoubtful?: boolean } | { readonly saw: string }
 
 export interface Wait<A> {
   /** Completes the sentence "Timed out waiting for …". */
@@ -32,6 +35,8 @@ export class WaitTimeoutError extends Error {
 const FIRST_CHECK_MS = 2_000
 /** After the default timeout, the report must be ready before a test runner gives up. */
 const LATE_REPORT_MS = 450
+/** A wait holds back a doubtful result until it is this old, or half of its time has passed. */
+const DOUBT_MS = 500
 
 /** A wait may spend this long on checks before it begins to pause between them. */
 const UNPACED_MS = 50
@@ -78,13 +83,17 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   const checkedOnce = Deferred.makeUnsafe<void>()
   let saw = "The broker did not respond."
   const pauseAfter = makePacer(timeoutMs)
+  const doubtEndMs = nowMs() + Math.min(DOUBT_MS, timeoutMs / 2)
   const round = Effect.gen(function* () {
     const startMs = nowMs()
     const changed = harness.nextChange()
     yield* watchLogs(harness)
     const checked = wait.check()
     const outcome = Effect.isEffect(checked) ? yield* Effect.catchIf(checked, isTemporary, asOutcome) : checked
-    if ("value" in outcome) return outcome
+    if ("value" in outcome) {
+      if (outcome.isDoubtful !== true || nowMs() >= doubtEndMs) return outcome
+      return yield* Effect.as(Effect.sleep(doubtEndMs - nowMs()), undefined)
+    }
     saw = outcome.saw
     yield* Deferred.succeed(checkedOnce, undefined)
     const pauseMs = pauseAfter(nowMs() - startMs)

@@ -13,6 +13,7 @@ import {
   startBroker,
   startCluster
 } from "../../testing.ts"
+import { warn } from "../Warnings.ts"
 
 interface FixtureOptions {
   /**
@@ -27,7 +28,7 @@ export interface ClusterFixtureOptions extends ClusterOptions, FixtureOptions {}
 
 export interface Fixture<A extends Broker | Cluster> {
   readonly kit: A
-  /** Verifies the faults of the kit and of its forks. */
+  /** Verifies the faults of the kit and of its strict forks, and warns about those of other forks. */
   readonly verify: () => void
   /** Returns the text to show below the error of a failed test. Never rejects, which would hide that error. */
   readonly explain: (testName: string, message: string) => Promise<string>
@@ -57,16 +58,34 @@ async function save(kit: Broker | Cluster, directory: string, testName: string):
   }
 }
 
-/** Adds a kit's faults to `all`, and those of each fork when it starts. */
-function collectFaults<A extends Broker | Cluster>(kit: A, all: Array<Faults>): A {
-  all.push(kit.faults)
+/** A test may leave a fork's faults unused on purpose, because the fork is its own and not the fixture's. */
+function warnOfUnused(faults: Faults): void {
+  for (const { description } of faults.unused()) {
+    warn(
+      "fork()",
+      `The fault [${description}] is unused. Call the fork's faults.verify() for details, or add optional().`
+    )
+  }
+}
+
+/** Adds a check of each fork's faults to `checks` when the fork starts. */
+function watchForks<A extends Broker | Cluster>(kit: A, isStrict: boolean, checks: Array<() => void>): A {
   if (!("fork" in kit)) return kit
-  const { fork } = kit
-  return Object.assign(kit, { fork: async (options?: ForkOptions) => collectFaults(await fork(options), all) })
+  const start = kit.fork
+  const fork = async (options?: ForkOptions): Promise<Broker> => {
+    const copy = await start(options)
+    const isCopyStrict = options?.strict ?? isStrict
+    checks.push(isCopyStrict ? copy.faults.verify : () => warnOfUnused(copy.faults))
+    return watchForks(copy, isCopyStrict, checks)
+  }
+  return Object.assign(kit, { fork })
 }
 
 const fixtureOf =
-  <Options extends object, A extends Broker | Cluster>(caller: string, start: (options: Options) => Promise<A>) =>
+  <Options extends Pick<BrokerOptions, "strict">, A extends Broker | Cluster>(
+    caller: string,
+    start: (options: Options) => Promise<A>
+  ) =>
   async (options: Options & FixtureOptions): Promise<Fixture<A>> => {
     checkArgument(
       caller,
@@ -80,11 +99,11 @@ const fixtureOf =
       saveOnFailure === undefined ? undefined : localPathArgument(saveOnFailure, `${caller}: saveOnFailure`)
     // TypeScript cannot tell that `Options` has no `saveOnFailure`.
     const kit = await start(others as Options)
-    const all: Array<Faults> = []
+    const checks = [kit.faults.verify]
     return {
-      kit: collectFaults(kit, all),
+      kit: watchForks(kit, options.strict === true, checks),
       verify: () => {
-        for (const faults of all) faults.verify()
+        for (const check of checks) check()
       },
       explain: async (testName, message) =>
         (await report(kit, message)) + (directory === undefined ? "" : await save(kit, directory, testName))
