@@ -16,7 +16,9 @@ export interface ExpectedRecord {
   readonly topic?: string
   readonly partition?: number
   readonly offset?: number
-  readonly timestamp?: number | Date
+  /** Milliseconds since 1970, or a `Date`. */
+  // biome-ignore lint/suspicious/noExplicitAny: some programs read this as a number, and others store a Date in it
+  readonly timestamp?: any
   /** The type or id of the schema that the key is encoded with, or null for none. */
   readonly keySchema?: "AVRO" | "JSON" | "PROTOBUF" | number | null
   /** The type or id of the schema that the value is encoded with, or null for none. */
