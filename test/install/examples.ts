@@ -2,24 +2,29 @@
  * `npm run examples`: installs a copy of `examples/` with the packed package, and runs its tests with every client.
  *
  * `--repeat N` runs each test N times, and `--busy N` keeps N threads busy meanwhile. Confluent's client normally
- * downloads its addon from GitHub. If `LIBRDKAFKA_PREFIX` names an installed librdkafka, the addon is built against it.
+ * downloads its addon from GitHub. If `LIBRDKAFKA_PREFIX` names an installed librdkafka, the addon is built against it,
+ * and kept in `.cache`. `--from DIR` takes the examples from another folder, such as that of an earlier release.
  */
 import { spawn } from "node:child_process"
+import { createHash } from "node:crypto"
 import { once } from "node:events"
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { basename, dirname, join } from "node:path"
 import { parseArgs } from "node:util"
 import { Worker } from "node:worker_threads"
 import { environment, npmInstall, REPOSITORY, run } from "./InstallEnvironment.ts"
+import { pack } from "./Pack.ts"
 
 const NODE = dirname(process.execPath)
 /** What a run inside the checkout leaves behind. */
 const LEFTOVERS = new Set(["node_modules", "package-lock.json", ".venv"])
 
-const { values } = parseArgs({ options: { repeat: { type: "string" }, busy: { type: "string" } } })
+const { values } = parseArgs({
+  options: { repeat: { type: "string" }, busy: { type: "string" }, from: { type: "string" } }
+})
 
-function countOf(flag: keyof typeof values, least: number): number {
+function countOf(flag: "repeat" | "busy", least: number): number {
   const count = Number(values[flag] ?? least)
   if (Number.isInteger(count) && count >= least) return count
   throw new Error(`--${flag} must be an integer of at least ${least}, not "${values[flag]}".`)
@@ -29,6 +34,7 @@ const repeat = countOf("repeat", 1)
 const busy = countOf("busy", 0)
 const folder = mkdtempSync(join(tmpdir(), "chronik-examples-"))
 const cwd = join(folder, "examples")
+const confluent = join(cwd, "node_modules/@confluentinc/kafka-javascript")
 
 /** Runs a command in the copy, with its output visible and without a time limit. Returns whether it succeeded. */
 async function succeeds(command: ReadonlyArray<string>, variables: NodeJS.ProcessEnv = {}): Promise<boolean> {
@@ -39,7 +45,7 @@ async function succeeds(command: ReadonlyArray<string>, variables: NodeJS.Proces
 
 /** Moves the addon's code into one file. Most of the build time goes to Node's headers, which each file includes. */
 function mergeAddonSources(): void {
-  const sources = join(cwd, "node_modules/@confluentinc/kafka-javascript/src")
+  const sources = join(confluent, "src")
   // This file specializes templates that the others use, so it must be first.
   const names = new Set(["common.cc", ...readdirSync(sources).filter((name) => name.endsWith(".cc"))])
   const files = Array.from(names, (name) => join(sources, name))
@@ -62,14 +68,26 @@ async function buildConfluentAddon(prefix: string): Promise<void> {
   if (!built) throw new Error(`Cannot build Confluent's addon against the librdkafka in ${prefix}.`)
 }
 
+/** Builds the addon once for each version of the client, of Node and of librdkafka. */
+async function provideConfluentAddon(prefix: string): Promise<void> {
+  const key = createHash("sha256")
+    .update([process.version, process.platform, process.arch, prefix].join())
+    .update(readFileSync(join(confluent, "package.json")))
+    .update(readFileSync(join(prefix, "include/librdkafka/rdkafka.h")))
+  const cached = join(REPOSITORY, ".cache/confluent", `${key.digest("hex")}.node`)
+  const addon = join(confluent, "build/Release/confluent-kafka-javascript.node")
+  if (existsSync(cached)) return cpSync(cached, addon)
+  await buildConfluentAddon(prefix)
+  cpSync(addon, `${cached}.${process.pid}`)
+  renameSync(`${cached}.${process.pid}`, cached)
+}
+
 async function install(): Promise<void> {
-  cpSync(join(REPOSITORY, "examples"), cwd, { recursive: true, filter: (path) => !LEFTOVERS.has(basename(path)) })
-  await run("node", ["packages/cli/prepare.js", "--if-changed"], { cwd: REPOSITORY, node: NODE })
-  const pack = ["pack", "--json", "--ignore-scripts", "--pack-destination", folder]
-  const [{ filename }] = JSON.parse(await run("npm", pack, { cwd: REPOSITORY, node: NODE }))
+  const source = values.from ?? join(REPOSITORY, "examples")
+  cpSync(source, cwd, { recursive: true, filter: (path) => !LEFTOVERS.has(basename(path)) })
   const prefix = process.env.LIBRDKAFKA_PREFIX
-  await npmInstall(cwd, NODE, "--save-dev", join(folder, filename), ...(prefix ? ["--ignore-scripts"] : []))
-  if (prefix) await buildConfluentAddon(prefix)
+  await npmInstall(cwd, NODE, "--save-dev", await pack(folder), ...(prefix ? ["--ignore-scripts"] : []))
+  if (prefix) await provideConfluentAddon(prefix)
 
   await run("python3", ["-m", "venv", "--without-pip", ".venv"], { cwd })
   const packages = ["-r", "python/requirements.txt", ...(repeat > 1 ? ["pytest-repeat"] : [])]

@@ -1,9 +1,11 @@
-/** Programs that were written against the last release keep working. */
+/** Every name of every release still exists. `test/releases` generates the list, and checks that it is complete. */
 import { expect, it } from "vitest"
-import { publicNames } from "./PublicNames.ts"
-import released from "./released.json" with { type: "json" }
+import { RELEASES } from "../releases/Commits.ts"
+import { missingNames, RECORD_COMMAND, readList } from "../releases/NameList.ts"
+import { publicNames } from "../releases/PublicNames.ts"
+import { REPOSITORY } from "./Documents.ts"
 
-/** The last release declared the same errors for most admin calls. These calls cannot have some of them. */
+/** Release 6c70fb8 declared the same errors for most admin calls. These calls cannot have some of them. */
 const IMPOSSIBLE_ERRORS: Readonly<Record<string, string>> = {
   "=NotFound":
     "Acls AddNode Cluster CreateAcls CreateTopic DeleteAcls DevNodes DevOrder ElectPreferred Fibers ForgetNode Groups " +
@@ -19,12 +21,11 @@ const exceptions = Object.entries(IMPOSSIBLE_ERRORS).flatMap(([name, calls]) =>
   calls.split(" ").map((call) => `admin call ${call}: ${name}`)
 )
 
-it("keeps every released command, flag, export, call, field, metric, variable and config", () => {
-  const current = publicNames()
-  const lost = Object.entries(released).flatMap(([group, names]) => {
-    const kept = current[group]?.split(" ")
-    if (kept === undefined) return [group]
-    return names.split(" ").flatMap((name) => (name === "" || kept.includes(name) ? [] : [`${group}: ${name}`]))
-  })
+it("lists the names of all releases", () => {
+  expect(readList().releases, `Run "${RECORD_COMMAND}"`).toEqual(RELEASES)
+})
+
+it("keeps every released command, flag, export, member, call, field, metric, variable and config", async () => {
+  const lost = missingNames(readList().groups, await publicNames(REPOSITORY))
   expect(lost.toSorted()).toEqual(exceptions.toSorted())
 })

@@ -1,0 +1,22 @@
+/** The formats of data directories. */
+import { readFileSync } from "node:fs"
+import { resolve } from "node:path"
+import { Nodes } from "../durability/cluster/Nodes.ts"
+import type { BrokerProcess } from "../support/BrokerProcess.ts"
+
+/** A node can return to a release with this format or a later one. */
+export const RETURN_FORMAT = 14
+
+export const formatOf = ({ dataDir }: BrokerProcess): number =>
+  JSON.parse(readFileSync(resolve(dataDir, "node.json"), "utf8")).format
+
+/** Returns the format of the directory that a program creates. */
+export async function formatWrittenBy(entry: string): Promise<number> {
+  const single = await Nodes.make({ links: false, count: 1, admin: true, entry })
+  try {
+    await single.start()
+    return formatOf(single.processes[0]!)
+  } finally {
+    await single.dispose()
+  }
+}

@@ -1,0 +1,31 @@
+/** A user's project with today's packed package, the test runners, and the oldest supported version of Effect. */
+import { cpSync, mkdirSync, writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
+import { npmInstall, REPOSITORY } from "../install/InstallEnvironment.ts"
+import { pack } from "../install/Pack.ts"
+
+export const NODE = dirname(process.execPath)
+export const TSC = join(REPOSITORY, "node_modules/typescript/bin/tsc")
+
+export async function installProject(folder: string): Promise<string> {
+  cpSync(join(REPOSITORY, "test/install/projects/package.json"), join(folder, "package.json"))
+  await npmInstall(folder, NODE, await pack(folder))
+  return folder
+}
+
+/** Creates a folder for ES modules that `tsc` checks strictly. */
+export function makeModuleFolder(folder: string): string {
+  const compilerOptions = {
+    strict: true,
+    noEmit: true,
+    skipLibCheck: true,
+    module: "nodenext",
+    target: "esnext",
+    lib: ["esnext"],
+    types: ["node"]
+  }
+  mkdirSync(folder)
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "module" }))
+  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions }))
+  return folder
+}

@@ -1,0 +1,65 @@
+/**
+ * Has `tsc` compare a release's published types with today's. Each of today's exports must be assignable to the old one,
+ * so that a program can still call it and read it. Options, which programs also write, must be assignable both ways.
+ */
+import { spawnSync } from "node:child_process"
+import { cpSync, readFileSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { type Export, exportsOf } from "./Exports.ts"
+import { makeModuleFolder, TSC } from "./Project.ts"
+
+/**
+ * Members whose types depend on a Kafka API's name, or lead to such a member. `tsc` cannot relate two copies of those
+ * conditional types, so only the manual and the examples check them.
+ */
+const UNRELATABLE: ReadonlyArray<readonly [type: RegExp, members: string]> = [
+  [/^((Test|Remote)?(Broker|Cluster)|Kit|Requests)$/, '"faults" | "requests" | "waitForRequest" | "fork"'],
+  [/^(Remote)?Faults$/, '"on"'],
+  [/^Request(Filter|Query)$/, '"where"'],
+  [/^KitFixtures$/, '"broker" | "cluster"']
+]
+/** These return a kit or a layer, whose service is compared under its own name. Only their parameters are compared. */
+const FACTORIES = /^(startBroker|startCluster|connectBroker|layer|layerMemory)$/
+/** The types of service keys, RPC groups and fixtures are invariant, so even a new member would count as a break. */
+const INVARIANT = /^(Broker|AdminRpcs|AdminViews|withBroker|withCluster|fixtures|test|it)$/
+
+const assignment = (from: string, to: string): string => `void ((value: ${from}): ${to} => value)`
+
+function assignmentsOf({ entry, name, kind, arity, members }: Export): ReadonlyArray<string> {
+  const args = arity === 0 ? "" : `<${Array(arity).fill("never").join(", ")}>`
+  const [old, now] = [`import("released${entry}").${name}${args}`, `import("chronik-effect${entry}").${name}${args}`]
+  if (kind === "value") {
+    const parametersOf = (path: string) => [
+      assignment(`Parameters<typeof ${old}${path}>`, `Parameters<typeof ${now}${path}>`)
+    ]
+    if (FACTORIES.test(name)) return parametersOf("")
+    if (members.includes("layer")) return parametersOf(".layer")
+    return INVARIANT.test(name) ? [] : [assignment(`typeof ${now}`, `typeof ${old}`)]
+  }
+  const omitted = UNRELATABLE.find(([type]) => type.test(name))?.[1]
+  const read = assignment(now, omitted === undefined ? old : `Omit<${old}, ${omitted}>`)
+  return name.endsWith("Options") ? [read, assignment(old, now)] : [read]
+}
+
+/** `tsc` takes two packages of the same name and version for one. */
+function installAsReleased(checkout: string, project: string): void {
+  const folder = join(project, "node_modules/released")
+  cpSync(join(checkout, "packages/cli/dist"), join(folder, "packages/cli/dist"), { recursive: true })
+  const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"))
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ ...manifest, name: "released" }))
+}
+
+export function checkTypes(checkout: string, project: string): void {
+  installAsReleased(checkout, project)
+  const cwd = makeModuleFolder(join(project, "types"))
+  const lines = exportsOf(checkout).flatMap(assignmentsOf)
+  writeFileSync(join(cwd, "compare.ts"), lines.join("\n"))
+  const { status, stdout, stderr } = spawnSync(process.execPath, [TSC], { cwd, encoding: "utf8", maxBuffer: 1 << 26 })
+  if (status !== 0) {
+    const errors = stdout
+      .replace(/import\("[^"]*"\)\./g, "")
+      .replace(/^compare\.ts\((\d+),\d+\): /gm, (_, line) => `\n${lines[line - 1]}\n`)
+    throw new Error(`Today's types are incompatible with the release's:\n${errors}${stderr}`)
+  }
+  console.log(`All ${lines.length} assignments between the release's types and today's compile.`)
+}
