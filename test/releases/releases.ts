@@ -12,6 +12,7 @@ import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { checkoutOf } from "./Checkout.ts"
 import { RELEASES } from "./Commits.ts"
+import { checkHold } from "./Hold.ts"
 import { checkManual } from "./Manual.ts"
 import { missingNames, RECORD_COMMAND, readList, writeList } from "./NameList.ts"
 import { installProject } from "./Project.ts"
@@ -43,7 +44,8 @@ const PARTS: Readonly<Record<string, Part>> = {
     existsSync(join(checkout, "examples"))
       ? runScript("../install/examples.ts", "--from", join(checkout, "examples"))
       : console.log("This release has no examples."),
-  upgrade: (checkout) => runScript("rollingUpgrade.ts", checkout)
+  upgrade: (checkout) => runScript("rollingUpgrade.ts", checkout),
+  hold: checkHold
 }
 
 async function check(commit: string, parts: ReadonlyArray<string>): Promise<void> {
@@ -88,3 +90,5 @@ if (!isKnown || (values.record && process.argv.length > 3)) {
   )
   process.exitCode = 2
 } else await (values.record ? record() : check(commit, parts))
+// The wait for a node that has refused to start goes on until its timeout.
+process.exit()

@@ -28,6 +28,7 @@ import { JOBS_GROUP, JOBS_TOPIC } from "../durability/queue/Jobs.ts"
 import { JOBS_PARTITIONS, QueueLoad } from "../durability/queue/QueueLoad.ts"
 import { run } from "../install/InstallEnvironment.ts"
 import { type BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { eventually } from "../support/Until.ts"
 import { formatOf, formatWrittenBy, RETURN_FORMAT } from "./Formats.ts"
 
 const BROKER = [
@@ -48,6 +49,7 @@ const NEW = PATHS.bundle
 
 buildBundle()
 const oldFormat = await formatWrittenBy(OLD)
+const newFormat = await formatWrittenBy(NEW)
 const canReturn = oldFormat >= RETURN_FORMAT
 const archive = temporaryDirectory()
 const args = [...BROKER.flatMap((setting) => ["--set", setting]), ...(canReturn ? ["--archive", archive] : [])]
@@ -166,6 +168,8 @@ async function upgrade(): Promise<void> {
   await replace(second, NEW)
   await workUnder(first)
   await replace(first, NEW)
+  await eventually("the end of the upgrade", () => nodes.processes.every((node) => formatOf(node) === newFormat))
+  await workUnder(first)
   if (canReturn) console.log(await command(NEW, "archive", "verify", archive))
   const { partitions } = await untilHealthy(nodes.bootstrap, STEP_MS_MAX)
   assert.deepEqual(

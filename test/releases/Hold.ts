@@ -1,0 +1,109 @@
+/** Upgrades all nodes under `--hold-upgrade`, returns them to the release, upgrades them again, and ends the hold. */
+import assert from "node:assert/strict"
+import { readFileSync, rmSync } from "node:fs"
+import { join } from "node:path"
+import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { buildBundle, PATHS } from "../benchmark/Host.ts"
+import { untilHealthy } from "../durability/cluster/Cluster.ts"
+import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
+import { readPartition } from "../durability/readPartition.ts"
+import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
+import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { eventually } from "../support/Until.ts"
+import { formatOf, formatWrittenBy, RETURN_FORMAT } from "./Formats.ts"
+
+const STEP_MS_MAX = 120_000
+
+interface Release {
+  readonly entry: string
+  readonly format: number
+}
+
+const cluster = async (...words: ReadonlyArray<string>) =>
+  JSON.parse(await run(process.execPath, [PATHS.bundle, "cluster", ...words, "--json"], { cwd: REPOSITORY }))
+
+async function settle(nodes: Nodes): Promise<void> {
+  await nodes.ready()
+  if (nodes.processes.length === NODES) await untilHealthy(nodes.bootstrap, STEP_MS_MAX)
+}
+
+/** Restarts one node at a time. With today's release, each holds the upgrade. */
+async function roll(nodes: Nodes, { entry }: Release): Promise<void> {
+  for (const node of nodes.processes) {
+    assert.equal(await node.end("SIGTERM"), 0)
+    assert.doesNotMatch(node.output, /\bERROR\b/)
+    node.entry = entry
+    if (entry === PATHS.bundle) process.env.CHRONIK_HOLD_UPGRADE = "true"
+    await node.start().finally(() => delete process.env.CHRONIK_HOLD_UPGRADE)
+    await settle(nodes)
+  }
+}
+
+async function holdAndFinish(nodes: Nodes, old: Release, now: Release): Promise<void> {
+  const { processes, bootstrap } = nodes
+  const address = nodes.adminAddresses[0]!
+  const admin = connectAdmin({ address, timeoutMs: STEP_MS_MAX })
+  const { version } = JSON.parse(readFileSync(join(REPOSITORY, "package.json"), "utf8"))
+  const stages: Array<string> = []
+  /** Stores a topic, a record and an offset, and reads those of all stages so far. */
+  const work = async (topic: string, { format }: Release): Promise<void> => {
+    stages.push(topic)
+    await admin.createTopic({ topic, partitions: 1, replicationFactor: processes.length })
+    await admin.produce({ topic, records: [{ value: topic }] })
+    await admin.resetGroup({ group: topic, to: "latest", topics: [{ topic }] })
+    await admin.syncArchive()
+    for (const stage of stages) {
+      assert.deepEqual(await readPartition(bootstrap, stage, 0), [stage])
+      assert.equal((await admin.group({ group: stage })).positions[0]?.committed, 1)
+    }
+    for (const node of processes) assert.equal(formatOf(node), format)
+    await settle(nodes)
+  }
+
+  await nodes.start()
+  await settle(nodes)
+  await work("released", old)
+  await roll(nodes, now)
+  await work("held", old)
+  const held = await cluster("status", "-b", bootstrap)
+  assert.partialDeepStrictEqual(held.upgrade, { state: "held", format: old.format, targetFormat: now.format })
+  const release = { version, format: now.format, directoryFormat: old.format, holdsUpgrade: true }
+  assert.partialDeepStrictEqual(
+    held.nodes,
+    processes.map(() => ({ release }))
+  )
+  await roll(nodes, old)
+  await work("returned", old)
+
+  await roll(nodes, now)
+  assert.deepEqual(await cluster("finish-upgrade", "--admin", address), { format: now.format, changed: true })
+  await eventually("the new format", () => processes.every((node) => formatOf(node) === now.format))
+  await work("finished", now)
+  assert.equal((await cluster("status", "-b", bootstrap)).upgrade.state, "none")
+  await assert.rejects(roll(nodes, old), new RegExp(`it has format ${now.format}, but this version supports`))
+}
+
+export async function checkHold(checkout: string): Promise<void> {
+  buildBundle()
+  const releaseOf = async (entry: string): Promise<Release> => ({ entry, format: await formatWrittenBy(entry) })
+  const [old, now] = [await releaseOf(join(checkout, "packages/cli/dist/main.cjs")), await releaseOf(PATHS.bundle)]
+  if (old.format < RETURN_FORMAT || old.format === now.format) {
+    return console.log(`An upgrade from format ${old.format} to format ${now.format} has no hold.`)
+  }
+  for (const count of [1, NODES] as const) {
+    const archive = temporaryDirectory()
+    const args = ["--archive", archive, "--set", "broker.session.timeout.ms=9000"]
+    const nodes = await Nodes.make({ links: false, admin: true, count, args, entry: old.entry })
+    try {
+      await holdAndFinish(nodes, old, now)
+      console.log(`${count === 1 ? "A single node" : "A cluster"} returned from a hold, and then finished its upgrade.`)
+    } catch (error) {
+      for (const [index, { output }] of nodes.processes.entries())
+        console.error(`--- log of node ${index + 1}\n${output}`)
+      throw error
+    } finally {
+      await nodes.dispose()
+      rmSync(archive, { recursive: true })
+    }
+  }
+}
