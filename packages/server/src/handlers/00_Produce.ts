@@ -22,6 +22,7 @@
  */
 
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
+import { EarlyBatches } from "@chronik-effect/core/log/EarlyBatches.ts"
 import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -84,6 +85,7 @@ import { bodyOf } from "./RequestBody.ts"
 interface Services {
   readonly archive: ArchiveService | undefined
   readonly partitions: Partitions["Service"]
+  readonly early: EarlyBatches
   readonly verification: TransactionVerification["Service"]
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly proposer: BatchProposer["Service"]
@@ -292,7 +294,12 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     const rejected = this.#accessError(name, topicId)
     if (rejected !== ErrorCode.NONE) return this.#reject(response, rejected)
     const partition = this.#find(name, topicId, index)
-    if (typeof partition === "number") return this.#reject(response, partition)
+    if (typeof partition === "number") {
+      const { early, image } = this.#services
+      const topic = this.#request.apiVersion >= 13 ? topicId : (image().topic(name)?.topicId ?? name)
+      if (records !== null) early.recordRejection(topic, index, records, monotonicMicros() / 1000)
+      return this.#reject(response, partition)
+    }
     if (partition.internal && this.#request.clientId !== "__admin_client") {
       return this.#reject(response, ErrorCode.INVALID_TOPIC_EXCEPTION)
     }
@@ -404,6 +411,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   }
 
   #append(partition: Partition, batch: Uint8Array, response: PartitionResponse): void {
+    if (this.#services.early.size > 0) this.#expectEarlyBatch(partition, batch)
     if (partition.lacksReplicas && this.#acks === -1) return this.#rejectRetriable(partition, batch, response)
     const verified = this.#verified?.get(partition)
     if (verified !== undefined && verified.errorCode !== ErrorCode.NONE) {
@@ -419,6 +427,14 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     if (verified !== undefined) append.verification = verified.verification
     this.#waits.submitted(partition, append)
     partition.append(append)
+  }
+
+  /** Tells the partition if this node rejected the producer's first batch before it led the partition. */
+  #expectEarlyBatch(partition: Partition, batch: Uint8Array): void {
+    for (const topic of [partition.topic, partition.topicId]) {
+      const header = this.#services.early.take(topic, partition.partition, batch, monotonicMicros() / 1000)
+      if (header !== undefined) partition.noteRejected(header)
+    }
   }
 
   /** Rejects a batch with a retriable error. The producer will send it again. */
@@ -543,6 +559,7 @@ export const make = Effect.gen(function* () {
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const services: Services = {
     partitions: yield* Partitions,
+    early: new EarlyBatches(),
     verification: yield* TransactionVerification,
     runFork: (effect) => void runFork(Effect.forkIn(effect, scope)),
     proposer: yield* BatchProposer,
