@@ -378,6 +378,27 @@ describe("a failing store", () => {
 })
 
 describe("the sweeper", () => {
+  test.each(["packs", "journal"])("keeps expired points while the newest one lacks an object in %s", async (folder) => {
+    await using node = await setUp()
+    await node.write(node.topic, "a").then(node.sync)
+    const older = await pointOf(node.store)
+    await node.deleteBelow(node.topic, 1)
+    await node.write(node.topic, "b").then(node.sync)
+    const journal = await node.takeOver()
+    await run(Effect.gen(() => journal.writeCheckpoint()))
+    const { objects } = node.store
+    const lost = keysIn(node.store, folder).at(-1)!
+    const bytes = objects.get(lost)!
+    objects.delete(lost)
+    const before = [...objects.keys()]
+    await run(sweep(node.store, journal, () => true))
+    expect([...objects.keys()]).toEqual(before)
+    expect(await archived(node.store, node.topic, 0, Promise.resolve(older))).toEqual(["0 a"])
+    objects.set(lost, bytes)
+    await node.expire()
+    expect([keysIn(node.store, "packs").length, await node.read()]).toEqual([1, ["1 b"]])
+  })
+
   test.each([
     ["a steady clock", [-9, -8, -6], 1],
     ["a clock that was behind", [-9, -6, -365, -5], 0],

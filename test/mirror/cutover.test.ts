@@ -105,6 +105,13 @@ it.for<[RegExp, () => Promise<unknown>]>([
   expect([await phaseOf(t), await phaseOf(u)]).toEqual(["mirror", "mirror"])
 })
 
+it.for([0, 1, 2])("opens nothing while only partition %i of three gets records", async (partition) => {
+  await run(addPartitions(source, t, 3))
+  const late = Effect.promise(() => pair.source.produce(t, { value: "c", partition }))
+  await expect(cutOver(await pair.open(), midway(Effect.as(late, [])))).rejects.toThrow(`${t} still gets records`)
+  expect([await phaseOf(t), await phaseOf(u)]).toEqual(["mirror", "mirror"])
+})
+
 it("opens nothing while a group's first offset of a topic is in an open transaction", async () => {
   await commit(source, 1)
   const kafka = new Kafka({ brokers: [pair.source.bootstrap], logLevel: logLevel.NOTHING })

@@ -4,7 +4,7 @@ import { mkdtempDisposableSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { PROTOCOL_TYPE } from "@chronik-effect/client/jobs/Election.ts"
-import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
+import { CLOCK_PARTITION, retryTopicOf, STAY_MS, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { Data, Effect } from "effect"
@@ -14,6 +14,7 @@ import { planBackup } from "../../packages/cli/src/backup/BackupPlan.ts"
 import { Progress } from "../../packages/cli/src/backup/Progress.ts"
 import { connectQueue, type Handler, RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
+import { holdSleeps } from "../support/HeldSleeps.ts"
 import { connectTo } from "../testkit/FaultWire.ts"
 import { shareMember } from "../testkit/ShareWire.ts"
 import { range, setUp } from "./Fixture.ts"
@@ -69,10 +70,17 @@ describe("the clock", () => {
   it("lets a worker store a failed job before its lock expires", async () => {
     let calls = 0
     const queue = await deploy(() => ++calls && reject())
-    broker.faults.on("Produce", { topic: "dlq.jobs" }).times(1).delay(800)
+    const storing = broker.faults.on("Produce", { topic: "dlq.jobs" }).hold()
     await queue.send("jobs", 1)
-    await expect.poll(() => calls).toBe(1)
+    await storing.waitUntilHeld()
+    // An advance polls every 10 ms. It gives an idle worker 20 polls, and a busy one two seconds.
+    let polls = 0
+    using limits = holdSleeps((ms) => {
+      if (ms === 10 && ++polls === 60) storing.open()
+      return ms === 2_000
+    })
     await clock.advance("1 minute")
+    expect([storing.held, limits.count > 0]).toEqual([0, true])
     await group.waitUntilCaughtUp()
     expect(calls).toBe(1)
   })
@@ -121,6 +129,26 @@ it("skips backoff in a wait, but no delay, until the test advances the clock", a
   await queue.send("jobs", 6)
   await group.waitUntilCaughtUp()
   expect([attempts.length, clock.elapsed]).toEqual([16, 0])
+})
+
+it("keeps a due job for the next mover if a mover stops while it can store the job nowhere", async () => {
+  const values: Array<number> = []
+  const handler: Handler<number> = ({ value }) => values.push(value)
+  const queue = await deploy(handler)
+  const topic = waitTopicOf("jobs")
+  const reading = broker.faults.on("Fetch", { topic }).hold()
+  await queue.send("jobs", 1, { delayMs: 1 })
+  broker.faults.on("Produce", { topic: "jobs" }).error("INVALID_RECORD")
+  const waitsAgain = range(STAY_MS.length)
+    .filter((partition) => partition !== CLOCK_PARTITION)
+    .map((partition) => broker.faults.on("Produce", { topic, partition }).error("INVALID_RECORD"))
+  reading.open()
+  await expect.poll(() => waitsAgain.some(({ hits }) => hits > 0)).toBe(true)
+  await queue.close()
+  expect((await admin.jobs(JOBS)).waiting.count).toBe(1)
+  broker.faults.clear()
+  await deploy(handler)
+  await expect.poll(() => values).toEqual([1])
 })
 
 it("configures the group again for a worker that outlives a reset", async () => {

@@ -6,6 +6,7 @@ import { afterAll, afterEach, expect, test } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { createTopic, produce, type Topic, utf8 } from "../../../../test/badinput/Requests.ts"
 import { TransactionClient } from "../../../../test/badinput/TransactionClient.ts"
+import { holdSleeps } from "../../../../test/support/HeldSleeps.ts"
 import { connectAdmin } from "../../src/admin/promises.ts"
 import { startEmbedded } from "../../src/embedded.ts"
 import { commandLine } from "./CommandLine.ts"
@@ -129,16 +130,15 @@ test("scrapes take turns, read each record once, and do not count as consumers",
     (await samples("chronik_request_duration")).find(({ labels }) => labels.api === "Fetch")?.value ?? 0
   const unmeasured = async () => (await samples("unmeasured"))[0]!.value
   const [before, sent] = [await fetches(), await samples("chronik_out_bytes")]
-  const startMs = performance.now()
+  // A scrape or its connection would time out after two seconds, and repeat the read in progress.
+  using timeouts = holdSleeps((ms) => ms > 1_000 && ms <= 2_000)
   const [first, left] = (await admin.metrics({ search: "chronik_group_lag" })).metrics.slice(-2)
   expect(first!.samples.filter(({ labels }) => labels.topic === "wide")).toHaveLength(groups.length)
   expect(left!.samples[0]!.value).toBeGreaterThan(0)
   await Promise.all([unmeasured(), unmeasured(), unmeasured()])
   await expect.poll(unmeasured, { interval: 1 }).toBe(0)
   expect(Math.floor((await samples("chronik_group_lag_seconds"))[0]!.value / 86_400)).toBe(60)
-  // A scrape that times out after two seconds loses the read in progress.
-  const repeated = (await fetches()) - before - 60 * groups.length
-  expect(repeated).toBeGreaterThanOrEqual(0)
-  expect(repeated).toBeLessThanOrEqual((performance.now() - startMs) / 2_000)
+  expect((await fetches()) - before).toBe(60 * groups.length)
+  expect(timeouts.count).toBeGreaterThan(0)
   expect(await samples("chronik_out_bytes")).toEqual(sent)
 })
