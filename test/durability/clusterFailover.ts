@@ -10,6 +10,7 @@
 
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
+import { reportStall } from "../support/stalls/Stalls.ts"
 import { balanced, makeTopic, makeWriters, statusOf } from "./cluster/Cluster.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
 import { Outages, quantile } from "./cluster/Outages.ts"
@@ -119,6 +120,9 @@ export const clusterFailover = async (options: FailoverOptions): Promise<Failove
     await running
     for (const writer of writers) await verify(nodes.bootstrap, writer)
     return measure
+  } catch (error) {
+    await reportStall(String(error))
+    throw error
   } finally {
     stopped.abort()
     await nodes.dispose()

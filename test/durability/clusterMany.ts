@@ -13,6 +13,7 @@ import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Effect } from "effect"
 import { readTicks, type SecondOfTicks } from "../benchmark/LongestTick.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
+import { reportStall } from "../support/stalls/Stalls.ts"
 import { ask, balanced, statusOf } from "./cluster/Cluster.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
 
@@ -109,6 +110,9 @@ export const clusterMany = async (topics: number, partitions: number, killsContr
     const { controller } = await statusOf(nodes.bootstrap)
     const failed = await failOver(nodes, topics, killsController ? controller : (controller % NODES) + 1)
     return { partitions: topics * partitions, createdMs, residentMib: resident, idlePercent, ...failed }
+  } catch (error) {
+    await reportStall(String(error))
+    throw error
   } finally {
     await nodes.dispose()
   }

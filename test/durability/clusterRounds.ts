@@ -13,6 +13,7 @@ import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import useBundle from "../support/bundleSetup.ts"
+import { reportStall } from "../support/stalls/Stalls.ts"
 import { ask, statusOf, untilHealthy, viewsOf } from "./cluster/Cluster.ts"
 import { QUICK_SCRUB } from "./cluster/Damage.ts"
 import { FAULTY_NODE, STALL_MS } from "./cluster/DiskFaults.ts"
@@ -61,7 +62,7 @@ const makeNodes = (workloads: ReadonlyArray<Workload>, faults: ReadonlyArray<str
     count,
     links: hasNodeFaults,
     registry: workloads.includes(schemas),
-    args: ["--admin-port", "0", ...settings.flatMap((setting) => ["--set", setting])],
+    args: settings.flatMap((setting) => ["--set", setting]),
     entry: faults.some((name) => name.endsWith("Disk")) ? FAULTY_NODE : process.env.TEST_LAUNCHER
   })
 }
@@ -162,6 +163,7 @@ export async function clusterRounds(options: ClusterOptions): Promise<Readonly<R
   try {
     return await Promise.race([complete(), violated.promise])
   } catch (cause) {
+    await reportStall(String(cause))
     const lines = [`seed ${options.seed}: ${cause}`, ...history.slice(-HISTORY_LINES_MAX)]
     for (const [i, view] of (await viewsOf(nodes)).entries())
       lines.push(`--- node ${i + 1}: ${view}`, nodes.processes[i]!.output.slice(-OUTPUT_CHARACTERS_MAX))

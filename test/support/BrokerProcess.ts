@@ -5,12 +5,13 @@
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
-import { mkdtempSync, rmSync } from "node:fs"
+import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { connect } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { LAUNCHER } from "./Launcher.ts"
 import { freePort } from "./Ports.ts"
+import { giveUp, pendingReport, type WatchedNode, watchNode } from "./stalls/Stalls.ts"
 
 export { freePort }
 
@@ -18,7 +19,7 @@ const READY_MS_MAX = 60_000
 
 export const temporaryDirectory = (): string => mkdtempSync(join(tmpdir(), "chronik-test-"))
 
-export class BrokerProcess {
+export class BrokerProcess implements WatchedNode {
   readonly port: number
   readonly dataDir: string
   /** Milliseconds from the last spawn to the first response. */
@@ -29,6 +30,7 @@ export class BrokerProcess {
   /** The program that the next start runs. */
   entry: string
   #child: ChildProcess | undefined
+  #unwatch: (() => void) | undefined
   readonly #args: ReadonlyArray<string>
   readonly #named: boolean
 
@@ -43,6 +45,23 @@ export class BrokerProcess {
 
   get bootstrap(): string {
     return `127.0.0.1:${this.port}`
+  }
+
+  get name(): string {
+    return `node ${this.#flag("--node-id") ?? 1} at ${this.bootstrap}`
+  }
+
+  /** Without a port in its flags, a node is found only after it has printed its banner. The client finds a generated key. */
+  readonly locate: WatchedNode["locate"] = () => {
+    if (!this.running) return "It is not running."
+    const port = Number(this.#flag("--admin-port")) || /admin\s+\D*127\.0\.0\.1:(\d+)/.exec(this.output)?.[1]
+    if (port === undefined) return "It has printed no admin address."
+    const keyFile = this.#flag("--admin-key-file")
+    return { address: `127.0.0.1:${port}`, key: keyFile && readFileSync(keyFile, "utf8").trim() }
+  }
+
+  #flag(name: string): string | undefined {
+    return this.#args.findLast((_, i) => this.#args[i - 1] === name)
   }
 
   get running(): boolean {
@@ -60,6 +79,7 @@ export class BrokerProcess {
     const args = [this.entry, "serve", "--data-dir", this.dataDir, ...address, ...this.#args]
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] })
     this.#child = child
+    this.#unwatch = watchNode(this)
     this.output = ""
     child.stdout?.on("data", (text: Buffer) => {
       this.output += text
@@ -71,7 +91,7 @@ export class BrokerProcess {
       throw new Error(`the broker exited with ${code} before it was ready:\n${this.output}`)
     })
     exited.catch(() => {})
-    await Promise.race([this.#responds(started), exited])
+    await Promise.race([this.#responds(child, started), exited])
     this.readyMs = performance.now() - started
   }
 
@@ -86,6 +106,8 @@ export class BrokerProcess {
 
   /** Sends a signal and waits for the exit. Returns the exit code, or null after a kill. */
   async end(signal: NodeJS.Signals = "SIGKILL"): Promise<number | null> {
+    const report = pendingReport()
+    if (report !== undefined) await report
     const child = this.#child
     this.#child = undefined
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return child?.exitCode ?? null
@@ -97,13 +119,16 @@ export class BrokerProcess {
 
   async dispose(): Promise<void> {
     await this.end()
+    this.#unwatch?.()
     rmSync(this.dataDir, { recursive: true, force: true })
   }
 
-  async #responds(started: number): Promise<void> {
+  async #responds(child: ChildProcess, started: number): Promise<void> {
     while (!(await responds(this.port))) {
+      // `start` has already rejected.
+      if (child.exitCode !== null || child.signalCode !== null) return
       if (performance.now() > started + this.readyMsMax)
-        throw new Error(`no response within ${this.readyMsMax} ms:\n${this.output}`)
+        return giveUp(`no response within ${this.readyMsMax} ms:\n${this.output}`)
       // A refused connection fails immediately. The pause leaves the core to the starting broker.
       await new Promise((next) => setTimeout(next, Math.max(2, (performance.now() - started) / 50)))
     }

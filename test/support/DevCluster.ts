@@ -10,11 +10,13 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { LAUNCHER } from "./Launcher.ts"
 import { takePort } from "./Ports.ts"
+import { pendingReport, watchNode } from "./stalls/Stalls.ts"
 
 /** Below the ephemeral port range, so that no outgoing connection takes the port of a node that restarts. */
 const PORTS = { first: 20_000, last: 28_000 }
+const ADMIN_DISTANCE = 2_000
 /** Offsets from a node's Kafka port to its Kafka, peer and admin ports. */
-const DISTANCES = [0, 1_000, 2_000]
+const DISTANCES = [0, 1_000, ADMIN_DISTANCE]
 const ENV = { ...process.env, NO_COLOR: "1" }
 
 /** The timeout for tests that need a cluster. It only catches hangs. */
@@ -84,6 +86,10 @@ export class DevCluster {
       ...Object.entries(config).flatMap(([name, value]) => ["--set", `${name}=${value}`])
     ]
     this.terminal = spawn(process.execPath, [LAUNCHER, ...args], { env: ENV })
+    for (let i = 0; i < nodes; i++) {
+      const locate = () => ({ address: `127.0.0.1:${port + i + ADMIN_DISTANCE}` })
+      this.terminal.once("exit", watchNode({ name: `node ${i + 1} at 127.0.0.1:${port + i}`, locate }))
+    }
     for (const stream of [this.terminal.stdout!, this.terminal.stderr!]) {
       stream.on("data", (text) => {
         this.shown += text
@@ -126,6 +132,7 @@ export class DevCluster {
   }
 
   async dispose(): Promise<void> {
+    await pendingReport()
     if (this.terminal.exitCode === null && this.terminal.signalCode === null) {
       const gone = once(this.terminal, "close")
       this.terminal.kill("SIGTERM")

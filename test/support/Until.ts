@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from "node:timers/promises"
 import { Effect } from "effect"
+import { giveUp } from "./stalls/Stalls.ts"
 
 /** Only catches hangs. */
 const TURNS_MAX = 5_000
@@ -22,15 +23,23 @@ export const turns = (count: number): Effect.Effect<void> => Effect.repeat(Effec
 /** Polls in real time, for a condition that another process makes true. The timeout only catches hangs. */
 export async function eventually(what: string, holds: () => boolean, intervalMs = 10): Promise<void> {
   for (const endMs = performance.now() + 120_000; !holds(); await pause(intervalMs)) {
-    if (performance.now() > endMs) throw new Error(`timed out waiting for: ${what}`)
+    if (performance.now() > endMs) return giveUp(`timed out waiting for: ${what}`)
   }
 }
 
-/** Rejects if the promise is still pending after `ms`. */
-export const withinMs = async <A>(promise: Promise<A>, ms: number, what: string): Promise<A> => {
+/** Rejects if the promise is still pending after `ms`. Unless that is expected, it first reports the nodes. */
+export const withinMs = async <A>(
+  promise: Promise<A>,
+  ms: number,
+  what: string,
+  { isExpected = false } = {}
+): Promise<A> => {
   let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`${what} takes more than ${ms} ms`)), ms)
+  const late = new Promise<undefined>((resolve) => {
+    timer = setTimeout(() => resolve(undefined), ms)
   })
-  return await Promise.race([promise, late]).finally(() => clearTimeout(timer))
+  const result = await Promise.race([promise.then((value) => ({ value })), late]).finally(() => clearTimeout(timer))
+  if (result !== undefined) return result.value
+  const message = `${what} takes more than ${ms} ms`
+  return isExpected ? Promise.reject(new Error(message)) : giveUp(message)
 }

@@ -1,6 +1,8 @@
-/** Resets what a test file would otherwise inherit from the previous file of its worker. */
+/** Resets what a test file would otherwise inherit from the previous file of its worker, and reports stalls. */
 import { vi } from "vitest"
 import { resetNow } from "./Now.ts"
+import { reportFailures } from "./stalls/VitestHooks.ts"
 
 resetNow()
 vi.restoreAllMocks()
+await reportFailures()

@@ -14,6 +14,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { NODES, Nodes } from "../../durability/cluster/Nodes.ts"
 import { temporaryDirectory } from "../../support/BrokerProcess.ts"
 import useBundle from "../../support/bundleSetup.ts"
+import { reportStall } from "../../support/stalls/Stalls.ts"
 import { eventually } from "../../support/Until.ts"
 import { KEYS } from "../stores/Endpoint.ts"
 import { FAULTS, startFailingProxy, TRANSIENT_FAULTS } from "../stores/FailingProxy.ts"
@@ -170,6 +171,7 @@ try {
       load.stop()
       for (const { output } of nodes.processes) checkOutput(output)
     } catch (error) {
+      await reportStall(String(error))
       for (const [i, { output }] of nodes.processes.entries())
         console.error(`--- node ${i + 1}\n${output.replace(/.* DEBUG .*\n/g, "").slice(-OUTPUT_CHARACTERS_MAX)}`)
       throw new Error(`seed ${seed}, round ${round}`, { cause: error })

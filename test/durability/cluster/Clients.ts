@@ -104,7 +104,7 @@ export class Clients {
         while (!stopped.aborted) {
           const value = String(sent++)
           const sending = producer.send({ messages: [{ topic: CLIENTS_TOPIC, partition, value }], acks: -1 })
-          const result = await withinMs(sending, SEND_MS_MAX, "a send")
+          const result = await withinMs(sending, SEND_MS_MAX, "a send", { isExpected: true })
           const at = result.offsets?.[0]
           if (at === undefined) throw new Error("an acknowledgment without an offset")
           this.#acknowledged[partition]!.set(Number(at.offset), value)
@@ -142,7 +142,9 @@ class Groups implements MemberEvents {
   }
 
   async leave(): Promise<void> {
-    await Promise.allSettled(this.#members.map((member) => withinMs(member.stop(), 2 * SEND_MS_MAX, "leaving")))
+    await Promise.allSettled(
+      this.#members.map((member) => withinMs(member.stop(), 2 * SEND_MS_MAX, "leaving", { isExpected: true }))
+    )
   }
 
   readonly committing: MemberEvents["committing"] = async (groupId, partition, offset, commit) => {

@@ -6,6 +6,7 @@ import { type ClusterStatus, clusterStatus, electPreferred } from "@chronik-effe
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { initProducerId } from "@chronik-effect/client/Produce.ts"
 import { Effect } from "effect"
+import { giveUp } from "../../support/stalls/Stalls.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
 import { Writer } from "./Writer.ts"
 
@@ -86,7 +87,7 @@ const until = async (
     const status = await statusOf(bootstrap)
     if (isReached(status)) return status
     if (performance.now() - since > deadlineMs) {
-      throw new Error(`the cluster is not healthy ${deadlineMs} ms after the last fault: ${describeStatus(status)}`)
+      return giveUp(`the cluster is not healthy ${deadlineMs} ms after the last fault: ${describeStatus(status)}`)
     }
     await new Promise((next) => setTimeout(next, LOOK_MS))
   }

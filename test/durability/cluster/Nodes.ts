@@ -3,6 +3,7 @@
  */
 import { mkdirSync, rmSync } from "node:fs"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
+import { pendingReport } from "../../support/stalls/Stalls.ts"
 import { eventually } from "../../support/Until.ts"
 import { Link } from "./Link.ts"
 
@@ -19,7 +20,7 @@ export interface NodesOptions {
   readonly count?: 1 | typeof NODES
   /** Whether each node serves the schema registry. */
   readonly registry?: boolean
-  /** Whether each node has an admin port with a known address. */
+  /** Whether each node has an admin port with a known address. By default it has, unless `args` sets the port. */
   readonly admin?: boolean
   /** Whether clients must authenticate. */
   readonly sasl?: boolean
@@ -47,7 +48,8 @@ export class Nodes {
   }
 
   static async make(options: NodesOptions): Promise<Nodes> {
-    const { links: linked, args = [], entry, count = NODES, registry, admin, sasl, logLevel = "warn" } = options
+    const { links: linked, args = [], entry, count = NODES, registry, sasl, logLevel = "warn" } = options
+    const { admin = !args.includes("--admin-port") } = options
     const freePorts = (): Promise<Array<number>> => Promise.all(Array.from({ length: count }, freePort))
     const [ports, own, registryPorts] = [await freePorts(), await freePorts(), registry ? await freePorts() : []]
     const adminPorts = admin ? await freePorts() : []
@@ -120,6 +122,7 @@ export class Nodes {
   async dispose(): Promise<void> {
     // A fault that is still in progress would otherwise start a node that nothing stops.
     for (const node of this.processes) node.start = () => Promise.reject(new Error("the cluster is disposed"))
+    await pendingReport()
     for (const node of this.processes) if (node.running) process.kill(node.pid, "SIGCONT")
     await Promise.all(this.processes.map((node) => node.dispose()))
     for (const link of this.links.flat()) link?.close()

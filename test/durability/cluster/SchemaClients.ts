@@ -2,6 +2,7 @@
 import { deepStrictEqual } from "node:assert"
 import { setTimeout as pause } from "node:timers/promises"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { withinMs } from "../../support/Until.ts"
 import { readPartition } from "../readPartition.ts"
 
 const CLIENTS_PER_NODE = 3
@@ -74,16 +75,19 @@ export class SchemaClients {
 
   /** Repeats a request while the node is unavailable. Any other error is a violation, except a 404 for a deletion. */
   async request<A>(node: number, method: string, path: string, body?: object): Promise<A> {
-    const signal = AbortSignal.timeout(SERVED_MS_MAX)
-    const options = { method, signal, headers: { "content-type": "application/json" }, body: JSON.stringify(body) }
+    const endMs = performance.now() + SERVED_MS_MAX
+    const what = `${method} /${path} on node ${node + 1}`
+    const options = { method, headers: { "content-type": "application/json" }, body: JSON.stringify(body) }
     for (let previous = "none"; ; this.counts.retried++) {
-      const { status, text } = await fetch(`${this.#urls[node]}/${path}`, options)
+      const attempt = fetch(`${this.#urls[node]}/${path}`, options)
         .then(async (response) => ({ status: response.status, text: await response.text() }))
-        .catch((error: unknown) => ({ status: 503, text: String(error) }))
+        .catch((error: unknown) => ({ status: 503, text: String((error as Error).cause ?? error) }))
+      // A request that hangs is not aborted, so that the report of the nodes shows what it waits for.
+      const leftMs = Math.max(1, Math.ceil(endMs - performance.now()))
+      const { status, text } = await withinMs(attempt, leftMs, `${what} (previous response: ${previous}): its last try`)
       if (status === 200 || (status === 404 && method === "DELETE")) return JSON.parse(text)
-      const isFinal = status < 500 || signal.aborted || text.includes("Internal error")
-      if (isFinal)
-        throw new Error(`${method} /${path} on node ${node + 1}: ${status} ${text}; previous response: ${previous}`)
+      const isFinal = status < 500 || performance.now() > endMs || text.includes("Internal error")
+      if (isFinal) throw new Error(`${what}: ${status} ${text}; previous response: ${previous}`)
       previous = `${status} ${text}`
       await pause(100)
     }

@@ -6,6 +6,7 @@ import { parseArgs } from "node:util"
 import { exitOnSignals } from "../../kafka/Children.ts"
 import { streamOf } from "../../simulation/kernel/Streams.ts"
 import bundle from "../../support/bundleSetup.ts"
+import { reportStall } from "../../support/stalls/Stalls.ts"
 import { type Cluster, startChronik, startKafka } from "./Clusters.ts"
 import { divergence } from "./Divergence.ts"
 import { move } from "./Move.ts"
@@ -43,6 +44,9 @@ try {
   if (values.only !== "divergence")
     await move(run, { random: streamOf(seed, "move"), partitions, rounds, protocol, keepsMirror: seed % 2 === 0 })
   if (values.only !== "move") await divergence(run, version !== "chronik")
+} catch (error) {
+  await reportStall(String(error))
+  throw error
 } finally {
   await Promise.all(clusters.map((cluster) => cluster.stop()))
 }
