@@ -135,3 +135,33 @@ it.each(SEEDS.flatMap((seed) => [1, 3].map((nodes) => [nodes, seed] as const)))(
     playScene({ name: "first batches keep their order", nodes, sets, broker: { "num.partitions": "1" }, play })
   }
 )
+
+it.each([
+  ["the topic", 12, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
+  ["the leadership", 12, ErrorCode.NOT_LEADER_OR_FOLLOWER],
+  ["the leadership", 13, ErrorCode.NOT_LEADER_OR_FOLLOWER]
+])("a second batch waits for a first one that arrived before %s, in version %i", (late, version, rejection) => {
+  const name = "t"
+  const play = (scene: Scene): void => {
+    const create = (replicas: Array<number>) =>
+      scene.ask("the topic", (kafka) => createTopic(kafka, { name, assignments: [replicas] }))
+    const producer = scene.ask("a producer id", (kafka) => initProducerId(kafka))
+    const send = (baseSequence: number): number => {
+      const records = buildBatch([{ timestamp: 1, value: null }], { ...producer, baseSequence })
+      const topic = version < 13 ? { name } : { topicId: scene.partition(2, name)!.topicId }
+      const request = { acks: -1, timeoutMs: 5_000, topicData: [{ ...topic, partitionData: [{ index: 0, records }] }] }
+      const sending = Effect.flatMap(scene.connection(2), (node) => node.requestIn(ProduceApi, version, request))
+      return scene.finish("a batch", sending).responses[0]!.partitionResponses[0]!.errorCode
+    }
+    if (late === "the leadership") create([1, 2, 3])
+    scene.pass(100)
+    expect(send(0)).toBe(rejection)
+    const topics = [{ name, partitions: [{ partitionIndex: 0, replicas: [2] }] }]
+    if (late === "the topic") create([2])
+    else
+      scene.ask("the move", (kafka) => kafka.atAny((node) => node.request(AlterPartitionReassignmentsApi, { topics })))
+    expect(scene.leaderOf(name, 0, 1)).toBe(2)
+    expect([1, 0, 1].map(send)).toEqual([ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.NONE, ErrorCode.NONE])
+  }
+  playScene({ name: "a first batch is not overtaken", nodes: 3, play })
+})

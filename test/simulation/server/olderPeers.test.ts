@@ -4,7 +4,7 @@ import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { HandshakeInitiator } from "@chronik-effect/server/peer/PeerAuthentication.ts"
 import { Peers } from "@chronik-effect/server/peer/Peers.ts"
-import { Context, Effect } from "effect"
+import { Context, Effect, Option } from "effect"
 import { expect, it, vi } from "vitest"
 import { inCluster } from "./PlantedDefects.ts"
 
@@ -25,7 +25,8 @@ it("replicates to a peer of revision 0 with that revision's messages, beside a c
     return step._tag === "Done" && step.peer.node === OLD ? { ...step, peer: { ...step.peer, revision: 0 } } : step
   })
   inCluster((scene) => {
-    using send = vi.spyOn(Context.getUnsafe(scene.cluster.node(1).services!, Peers), "send")
+    const peers = Option.getOrThrow(Context.getOption(scene.cluster.node(1).services!, Peers))
+    using send = vi.spyOn(peers, "send")
     const sentTo = (node: number): Set<string> =>
       new Set(send.mock.calls.flatMap(([to, lane, { _tag }]) => (to === node && lane !== "raft" ? [_tag] : [])))
     // The leader reports a new topic to the node that created it.
@@ -43,7 +44,7 @@ it("replicates to a peer of revision 0 with that revision's messages, beside a c
       )
       scene.until("the old peer has all records", () => scene.partition(1, name)!.matchOffsetOf(OLD) === RECORDS)
     }
-    expect([...sentTo(OLD).difference(REVISION_0)]).toEqual([])
+    expect([...sentTo(OLD)].filter((tag) => !REVISION_0.has(tag))).toEqual([])
     expect([...sentTo(CURRENT)]).toEqual(expect.arrayContaining(["Proposal", "TopicStarted"]))
   })()
 })

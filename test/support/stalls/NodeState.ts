@@ -21,7 +21,7 @@ export async function describeNode({ name, locate }: WatchedNode, timeoutMs = RE
     const explain = (error: unknown) => [signal.aborted ? `No response within ${timeoutMs} ms.` : reasonOf(error)]
     return [`--- ${name}: ${command}`, ...(await lines.catch(explain))].join("\n")
   }
-  const place = await Promise.try(locate).catch(reasonOf)
+  const place = await Promise.resolve().then(locate).catch(reasonOf)
   if (typeof place === "string") return `--- ${name}: ${place}`
   const admin = makePromised("exchange" in place ? inProcess(place) : overHttp(place))
   const request = { limit: ROWS_MAX, signal }
