@@ -1,7 +1,7 @@
 import { expect, it } from "vitest"
 import { checkDelayed, checkJobs, DELIVERIES_MAX, type JobEvent, RETRY } from "./Jobs.ts"
 
-const JOB = { record: "0@0", job: 1, attempt: 1, pid: 1, atMs: 0 }
+const JOB = { record: "0@0", job: 1, attempt: 1, pid: 1, call: 1, atMs: 0 }
 
 const check = (types: ReadonlyArray<JobEvent["type"]>, deadAfter: ReadonlyArray<number> = []) =>
   checkJobs(
@@ -31,6 +31,7 @@ it("requires a retry to wait, and to end once per copy", () => {
         ...JOB,
         type,
         attempt: 3,
+        call: 2,
         atMs
       }))
       return checkJobs(new Map([[JOB.record, JOB.job]]), [...before, ...after], [], Array(copies).fill(JOB.record))
@@ -40,6 +41,21 @@ it("requires a retry to wait, and to end once per copy", () => {
   expect(retry(waitMs - 1, 1)).toThrow("retried early")
   expect(retry(waitMs, 1, "started")).toThrow("delivered after")
   expect(retry(waitMs, 2, "started")()).toMatchObject({ accepted: 1 })
+})
+
+it("lets a copy run after two workers have had the original confirmed, but only once", () => {
+  const of = (call: number, attempt: number, ...types: Array<JobEvent["type"]>) =>
+    types.map((type) => ({ ...JOB, type, attempt, call }))
+  const events = [
+    ...of(1, 2, "started", "failed"),
+    // The first call loses its lock while it stores the copy.
+    ...of(2, 3, "started", "returned", "accept"),
+    ...of(1, 2, "release"),
+    ...of(3, 3, "started", "returned", "accept")
+  ]
+  const checkWithCopy = (all: Array<JobEvent>) => checkJobs(new Map([[JOB.record, JOB.job]]), all, [], [JOB.record])
+  expect(checkWithCopy(events)).toMatchObject({ accepted: 1, deliveries: 3 })
+  expect(() => checkWithCopy([...events, ...of(4, 3, "started")])).toThrow("delivered after")
 })
 
 it("finds delayed jobs that are early or lost", () => {

@@ -25,6 +25,8 @@ export interface JobEvent {
   readonly job: number
   readonly attempt: number
   readonly pid: number
+  /** Numbers the handler's calls in one process. */
+  readonly call: number
   readonly atMs: number
 }
 
@@ -39,13 +41,28 @@ const isFinal = ({ type }: JobEvent): boolean => type === "accept" || type === "
 /** Whether the job was copied for a retry, and its record accepted. */
 const isCopied = ({ type, attempt }: JobEvent): boolean => type === "release" && attempt > 1
 
+/**
+ * Returns the positions of the confirmations that must belong to different records. Like Kafka, the broker confirms a late
+ * acknowledgement of a record that another worker has finished, so two calls that overlap may have ended the same one.
+ */
+const distinctEnds = (events: ReadonlyArray<JobEvent>): ReadonlyArray<number> => {
+  const ends: Array<number> = []
+  for (const [at, event] of events.entries()) {
+    const startedAt = events.findIndex(({ pid, call }) => pid === event.pid && call === event.call)
+    if ((isFinal(event) || isCopied(event)) && startedAt > (ends.at(-1) ?? -1)) ends.push(at)
+  }
+  return ends
+}
+
 /** Returns how late each long retry was. A job that lost a lock or was copied twice may rightly run again at once. */
 const retryLatenessMs = (events: ReadonlyArray<JobEvent>, copies: number): ReadonlyArray<number> => {
   const copied = events.filter(isCopied)
   if (copied.length !== copies) return []
-  return copied.flatMap(({ attempt }) => {
+  return copied.flatMap((confirmation) => {
+    const { attempt } = confirmation
     const failed = events.find((one) => one.type === "failed" && one.attempt === attempt)
     const next = events.find((one) => one.type === "started" && one.attempt > attempt)
+    if (next && events.indexOf(next) < events.indexOf(confirmation)) return []
     return failed && next ? [next.atMs - failed.atMs - RETRY.delaysMs[attempt - 1]!] : []
   })
 }
@@ -57,8 +74,8 @@ const problemOf = (
   copies: number
 ): string | undefined => {
   // The job's record and each of its copies end once.
-  const confirmedAt = events.indexOf(events.filter((one) => isFinal(one) || isCopied(one))[copies]!)
-  if (confirmedAt >= 0 && events.findLastIndex(({ type }) => type === "started") > confirmedAt)
+  const confirmedAt = distinctEnds(events)[copies]
+  if (confirmedAt !== undefined && events.findLastIndex(({ type }) => type === "started") > confirmedAt)
     return "was delivered after its acknowledgement was confirmed"
   if ([...events, ...letters].some((one) => one.job !== job)) return "has changed its value"
   if (retryLatenessMs(events, copies).some((ms) => ms < 0)) return "was retried early"

@@ -27,16 +27,19 @@ const { connectQueue, RejectJob }: typeof Library = await import(LIBRARY)
 const journal = openSync(process.argv[3]!, "a")
 const delayedJournal = openSync(`${process.argv[3]}-delayed`, "a")
 
-const report = (
-  { partition, offset, value, attempt }: Library.Job<number | undefined>,
-  type: JobEvent["type"]
-): void => {
+const calls = new WeakMap<object, number>()
+let callCount = 0
+
+const report = (job: Library.Job<number | undefined>, type: JobEvent["type"]): void => {
+  const { partition, offset, value, attempt } = job
+  if (!calls.has(job)) calls.set(job, ++callCount)
   const event: JobEvent = {
     type,
     record: `${partition}@${offset}`,
     job: value!,
     attempt,
     pid: process.pid,
+    call: calls.get(job)!,
     atMs: Date.now()
   }
   writeSync(journal, `${JSON.stringify(event)}\n`)
