@@ -1,4 +1,5 @@
 /** The steps of `.ci/run`. All seeds and numbers of rounds are fixed, so the same code gets the same result. */
+import { RELEASES } from "../releases/Commits.ts"
 import type { ProgramName } from "./Programs.ts"
 
 export interface Step {
@@ -32,6 +33,9 @@ const EXAMPLE_PROGRAMS = ["librdkafka", "compiler", "python"] as const
 const LIBRDKAFKA_PROGRAMS = ["compiler", "librdkafka-headers", "python", "java", "openssl"] as const
 const SANDBOX_PROGRAMS = ["root", "iproute2", "openssl"] as const
 
+const release = (commit: string): Step =>
+  step(`release-${commit}`, `${LIBRDKAFKA} node test/releases/releases.ts ${commit}`, ...EXAMPLE_PROGRAMS)
+
 /** The steps for every commit. The lanes run side by side, so that steps that wait overlap with steps that compute. */
 export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
   [
@@ -44,7 +48,8 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
       ...(["root", "chromium", "helm", "java", "kcat", "openssl", "promtool", "pytest", "seaweedfs"] as const)
     ),
     // The examples keep their runner's default timeouts, so they run when the host is least busy.
-    step("examples", `${LIBRDKAFKA} npm run examples`, ...EXAMPLE_PROGRAMS)
+    step("examples", `${LIBRDKAFKA} npm run examples`, ...EXAMPLE_PROGRAMS),
+    release(RELEASES.at(-1)!)
   ],
   [
     step("types", "npm run typecheck"),
@@ -70,6 +75,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     `${VITEST} --tagsFilter full`,
     ...(["root", "chromium", "go", "otelcol", "minio", "garage"] as const)
   ),
+  ...RELEASES.slice(0, -1).map(release),
   step("mutations", `${CACHED} npm run simulate:mutations`),
   ...inParts(2, step("server-mutations", `${CACHED} npm run simulate:mutations -- --server`)),
   step("mutants-core", each(...["log", "share"].map((target) => `npm run mutants -- ${target}`))),

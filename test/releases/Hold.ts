@@ -9,6 +9,7 @@ import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
 import { readPartition } from "../durability/readPartition.ts"
 import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
+import { reportStall } from "../support/stalls/Stalls.ts"
 import { eventually } from "../support/Until.ts"
 import { formatOf, formatWrittenBy, RETURN_FORMAT } from "./Formats.ts"
 
@@ -98,6 +99,7 @@ export async function checkHold(checkout: string): Promise<void> {
       await holdAndFinish(nodes, old, now)
       console.log(`${count === 1 ? "A single node" : "A cluster"} returned from a hold, and then finished its upgrade.`)
     } catch (error) {
+      await reportStall(String(error))
       for (const [index, { output }] of nodes.processes.entries())
         console.error(`--- log of node ${index + 1}\n${output}`)
       throw error

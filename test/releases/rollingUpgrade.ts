@@ -28,6 +28,7 @@ import { JOBS_GROUP, JOBS_TOPIC } from "../durability/queue/Jobs.ts"
 import { JOBS_PARTITIONS, QueueLoad } from "../durability/queue/QueueLoad.ts"
 import { run } from "../install/InstallEnvironment.ts"
 import { type BrokerProcess, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { reportStall } from "../support/stalls/Stalls.ts"
 import { eventually } from "../support/Until.ts"
 import { formatOf, formatWrittenBy, RETURN_FORMAT } from "./Formats.ts"
 
@@ -204,6 +205,7 @@ try {
   )
   rmSync(load.directory, { recursive: true })
 } catch (error) {
+  await reportStall(String(error))
   for (const node of nodes.processes) console.error(`--- log of ${nameOf(node)}\n${node.output}`)
   console.error(`The workers' journal and errors are in ${load.directory}.`, error)
   process.exitCode = 1

@@ -5,6 +5,9 @@ import { afterAll, expect, it } from "vitest"
 import { createVitest } from "vitest/node"
 import { TEST_PROGRAMS } from "../ci/Programs.ts"
 import { COMMIT_LANES, STEPS } from "../ci/Steps.ts"
+import { SUITES } from "../conformance/suites/suites.ts"
+import { TARGETS as MUTANT_TARGETS } from "../mutants/Targets.ts"
+import { TARGETS as PLATFORMS } from "../platforms/Targets.ts"
 import { listFiles } from "./Source.ts"
 
 const root = resolve(import.meta.dirname, "../..")
@@ -39,6 +42,15 @@ it("`npm test` and the calls of `npm run test:all` in CI run every project exact
 it("a step runs every script of package.json", () => {
   const used = ["test", ...TOOLS, ...commands.match(/(?<=npm run )[\w:]+/g)!]
   expect(new Set(used)).toEqual(new Set(Object.keys(scripts)))
+})
+
+it.each([
+  ["conformance", SUITES.map(({ name }) => name)],
+  ["mutants", Object.keys(MUTANT_TARGETS)],
+  ["test:platforms", Object.keys(PLATFORMS)]
+])("the steps run every target of %s", (script, targets) => {
+  const words = commands.match(new RegExp(`(?<=npm run ${script} -- ).*`, "g"))!.flatMap((line) => line.split(/[ ,]/))
+  expect(words).toEqual(expect.arrayContaining(targets))
 })
 
 it("a test, a step or a tool reaches every file in the test folders", () => {
