@@ -12,9 +12,15 @@ import { EXPECTED_RETRIES_MAX, RETRY_WITHIN_MS } from "./ExpectedRetries.ts"
 /** No topic has a longer name. A request can, and must not fill the memory. */
 const NAME_LENGTH_MAX = 249
 
+export interface EarlyBatch {
+  readonly header: Uint8Array
+  /** The monotonic time of the rejection. */
+  readonly atMs: number
+}
+
 export class EarlyBatches {
-  /** Oldest first. The times are monotonic. */
-  readonly #rejected = new Map<string, { readonly header: Uint8Array; readonly atMs: number }>()
+  /** Oldest first. */
+  readonly #rejected = new Map<string, EarlyBatch>()
 
   get size(): number {
     return this.#rejected.size
@@ -33,13 +39,13 @@ export class EarlyBatches {
     this.#trim(nowMs)
   }
 
-  /** Removes and returns the header of the first batch of this batch's producer, if it was rejected recently. */
-  take(topic: string, partition: number, batch: Uint8Array, nowMs: number): Uint8Array | undefined {
+  /** Removes and returns the first batch of this batch's producer, if it was rejected recently. */
+  take(topic: string, partition: number, batch: Uint8Array, nowMs: number): EarlyBatch | undefined {
     this.#trim(nowMs)
     const key = keyOf(topic, partition, batch)
-    const header = this.#rejected.get(key)?.header
+    const first = this.#rejected.get(key)
     this.#rejected.delete(key)
-    return header
+    return first
   }
 
   #trim(nowMs: number): void {

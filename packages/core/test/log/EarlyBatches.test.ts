@@ -14,7 +14,10 @@ it("returns a copy of a rejected first batch's header once, and only for its pro
   expect(early.take("u", 0, batch(1), 0)).toBeUndefined()
   expect(early.take("t", 1, batch(1), 0)).toBeUndefined()
   expect(early.take("t", 0, batch(1, 8), 0)).toBeUndefined()
-  expect([...early.take("t", 0, batch(1), RETRY_WITHIN_MS)!]).toEqual([...batch(0).subarray(0, HEADER_BYTES)])
+  expect(early.take("t", 0, batch(1), RETRY_WITHIN_MS)).toEqual({
+    header: Uint8Array.from(batch(0).subarray(0, HEADER_BYTES)),
+    atMs: 0
+  })
   expect(early.size).toBe(0)
 })
 

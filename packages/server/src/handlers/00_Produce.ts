@@ -432,8 +432,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   /** Tells the partition if this node rejected the producer's first batch before it led the partition. */
   #expectEarlyBatch(partition: Partition, batch: Uint8Array): void {
     for (const topic of [partition.topic, partition.topicId]) {
-      const header = this.#services.early.take(topic, partition.partition, batch, monotonicMicros() / 1000)
-      if (header !== undefined) partition.noteRejected(header)
+      const first = this.#services.early.take(topic, partition.partition, batch, monotonicMicros() / 1000)
+      if (first !== undefined) partition.noteRejected(first.header, first.atMs)
     }
   }
 

@@ -55,7 +55,7 @@ export type PartitionSignal =
   | { readonly _tag: "Retain"; readonly offset: number }
   | { readonly _tag: "ExpireProducers"; readonly nowMillis: number }
   /** A handler has temporarily rejected the batch with this header. */
-  | { readonly _tag: "BatchRejected"; readonly header: Uint8Array }
+  | { readonly _tag: "BatchRejected"; readonly header: Uint8Array; readonly atMs: number | undefined }
   /** No append will use this verification. */
   | { readonly _tag: "AbandonVerification"; readonly verification: Verification }
   | ReplicaSignal
@@ -144,7 +144,7 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
       case "ExpireProducers":
         return void state.store.producers.expire(signal.nowMillis)
       case "BatchRejected":
-        return state.noteRejected(signal.header, 0)
+        return state.noteRejected(signal.header, 0, signal.atMs)
       case "AbandonVerification":
         return state.transactions.abandonVerification(signal.verification)
       default:
@@ -372,8 +372,8 @@ export class Partition {
   }
 
   /** Reports that a producer's batch was temporarily rejected, so that the batches sent after it cannot overtake it. */
-  noteRejected(batch: Uint8Array): void {
-    this.actor.signal({ _tag: "BatchRejected", header: Uint8Array.from(batch.subarray(0, HEADER_BYTES)) })
+  noteRejected(batch: Uint8Array, atMs?: number): void {
+    this.actor.signal({ _tag: "BatchRejected", header: Uint8Array.from(batch.subarray(0, HEADER_BYTES)), atMs })
   }
 
   /** Reacts to a change of `PartitionStore.failure`. A failure takes effect at once, even in the middle of an input. */

@@ -82,9 +82,9 @@ export class PartitionState {
   }
 
   /** Records that a producer's batch was temporarily rejected, so that the batches sent after it cannot overtake it. */
-  noteRejected(batch: Uint8Array, start: number): void {
+  noteRejected(batch: Uint8Array, start: number, atMs?: number): void {
     const id = producerId(batch, start)
     if (id !== NO_PRODUCER_ID && this.store.producers.epochOf(id) < 0)
-      this.expectedRetries.recordRejection(batch, start, monotonicMicros() / 1000)
+      this.expectedRetries.recordRejection(batch, start, atMs ?? monotonicMicros() / 1000)
   }
 }
