@@ -66,3 +66,15 @@ it("rejects a hold on a directory that it would have to convert", async () => {
   await expect(broker.start()).rejects.toThrow("--hold-upgrade can keep only format 14 or later")
   expect(nodeFileIn(directory)).toBe(before)
 })
+
+it("keeps the previous format without a hold if the start fails late", async () => {
+  const { root, directory } = await holding(PREVIOUS)
+  const broker = new BrokerProcess(await freePort(), directory, [
+    ...NO_EXPIRATION,
+    "--restore-from",
+    join(root, "archive")
+  ])
+  onTestFinished(() => broker.dispose())
+  await expect(broker.start()).rejects.toThrow("--restore-from needs a new cluster")
+  expect(formatOf(directory)).toBe(PREVIOUS)
+})

@@ -450,7 +450,10 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
     ),
     Layer.provideMerge(Layer.provideMerge(restore.Claimed, layerSaslIfUsed(config)))
   )
-  return Layer.mergeAll(layerExposeToAdmin(nodeRef), layerExporters(config), ShareShutdown, layerLossWarnings).pipe(
+  return Layer.effectDiscard(Effect.flatMap(Upgrade, ({ confirmStart }) => confirmStart)).pipe(
+    Layer.provideMerge(
+      Layer.mergeAll(layerExposeToAdmin(nodeRef), layerExporters(config), ShareShutdown, layerLossWarnings)
+    ),
     Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),
     Layer.provideMerge(Listener),
     Layer.provideMerge(Serving),

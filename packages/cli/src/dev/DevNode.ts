@@ -44,7 +44,7 @@ const STOP_MS_MAX = 12_000
  * variables, which would make them watch npm instead of this process.
  */
 const isInherited = ([name]: readonly [string, unknown]): boolean =>
-  !/^(CHRONIK|npm)_/.test(name) || name.startsWith("CHRONIK_BROKER_") || name === "CHRONIK_LOG_LEVEL"
+  !/^(CHRONIK|npm)_/.test(name) || /^CHRONIK_(BROKER_.*|LOG_LEVEL|HOLD_UPGRADE)$/.test(name)
 
 export class DevNode {
   readonly node: number

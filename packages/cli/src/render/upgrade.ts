@@ -19,7 +19,7 @@ export function renderUpgrade({ upgrade, nodes }: Pick<ClusterHealth, "upgrade" 
     `The upgrade from data format ${format} to ${targetFormat} is ` +
       (state === "held" ? `held by ${nodeList(heldBy)}. ` : "in progress. ") +
       (marked.length === 0
-        ? "Nodes can return to the previous release."
+        ? `Nodes can return to a release of format ${format}.`
         : `The previous release can no longer open the data of ${nodeList(marked)}.`),
     ...[...obstacles, end].map((line) => `  ${line}`)
   ]

@@ -18,7 +18,7 @@ it("does not guess the version of an older or a silent node", () => {
 it("lists the remaining steps of an upgrade in order", () => {
   expect(linesOf({ state: "none" })).toEqual([])
   expect(linesOf({ state: "held", heldBy: [1], older: [2] })).toEqual([
-    "The upgrade from data format 14 to 15 is held by node 1. Nodes can return to the previous release.",
+    "The upgrade from data format 14 to 15 is held by node 1. Nodes can return to a release of format 14.",
     "  Node 2 runs an older release. Upgrade it.",
     '  Then run "chronik-effect cluster finish-upgrade" to end the upgrade.'
   ])

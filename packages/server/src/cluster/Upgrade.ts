@@ -1,7 +1,7 @@
 /**
  * Ends an upgrade: surveys the members' releases, and proposes what `core/metadata/Upgrade` decides.
  *
- * A node responds only after it has registered and opened its partitions, so a release that cannot get that far never
+ * A node responds only after all its other layers are built, so a release that cannot start never
  * ends an upgrade. A standalone node decides at that point. In a cluster, the controller decides in the background.
  */
 import { newestOf } from "@chronik-effect/core/metadata/Formats.ts"
@@ -41,6 +41,8 @@ export interface Attempt {
 export class Upgrade extends Context.Service<
   Upgrade,
   {
+    /** Lets this node count as upgraded. Run it once, when nothing else can fail the startup. */
+    readonly confirmStart: Effect.Effect<void, UpgradeUnconfirmed, Scope.Scope>
     /** Ends the upgrade in spite of any hold, if every member supports the new format. */
     readonly finish: Effect.Effect<Attempt, UpgradeUnconfirmed>
     /** Returns the release's item in this node's health report. */
@@ -68,7 +70,7 @@ interface Parts {
 
 const make = Effect.fnUntraced(function* () {
   const { nodeId, holdsUpgrade = false } = yield* NodeConfig
-  const { directoryFormat } = yield* NodeIdentity
+  const { directoryFormat, fresh } = yield* NodeIdentity
   const { version, formats } = yield* Release
   const log = yield* MetadataLog
   const metadata = yield* MetadataStore
@@ -77,16 +79,18 @@ const make = Effect.fnUntraced(function* () {
   const own = (): NodeRelease => ({ version, format, directoryFormat: directoryFormat.current(), holdsUpgrade })
   const parts: Parts = { nodeId, own, log, metadata, peers }
   const { shared, image } = metadata
-  if (peers !== undefined) yield* peers.serve("DescribeRelease", () => Effect.sync(own))
-  if (holdsUpgrade) yield* Effect.logInfo(holdMessage(own()))
-  else if (image().format < format) {
-    if (shared === undefined) yield* attempt(parts, false)
-    else {
-      const options = { name: "upgrade", part: "metadata", waits: { queue: "the other nodes" }, restart: withBackoff }
-      yield* supervise(options, Effect.scoped(endWhenReady(parts, shared)))
-    }
-  }
+  // A new directory has no previous release, and records its format in the space that the WAL has prepared.
+  if (fresh && shared === undefined && !holdsUpgrade) yield* attempt(parts, false)
+  const confirmStart = Effect.gen(function* () {
+    if (peers !== undefined) yield* peers.serve("DescribeRelease", () => Effect.sync(own))
+    if (holdsUpgrade) return yield* Effect.logInfo(holdMessage(own()))
+    if (image().format >= format) return
+    if (shared === undefined) return yield* Effect.asVoid(attempt(parts, false))
+    const options = { name: "upgrade", part: "metadata", waits: { queue: "the other nodes" }, restart: withBackoff }
+    yield* supervise(options, Effect.scoped(endWhenReady(parts, shared)))
+  })
   return Upgrade.of({
+    confirmStart,
     finish: attempt(parts, true),
     report: () => ({
       item: "release",
