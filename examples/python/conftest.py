@@ -1,6 +1,7 @@
 import http.client
 import json
 import subprocess
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Event
@@ -47,6 +48,8 @@ def broker(shared_broker):
     shared_broker.call("Reset")
     yield shared_broker
     shared_broker.call("VerifyFaults")
+    for warning in shared_broker.call("TestingStatus").get("warnings", []):
+        warnings.warn(warning)
 
 
 @pytest.fixture

@@ -120,6 +120,22 @@ describe("connectBroker", () => {
     expect(requests[2]).toMatchObject({ request: { acks: -1 }, batches: [{ records: [{ value: "book" }] }] })
   })
 
+  it("prints the broker's warnings in the test's process", async () => {
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
+    await broker.faults.on("Produce").times(7).delay(1)
+    await send("book")
+    await broker.faults.verify()
+    const consumer = kafka().consumer({ groupId: "late", ...clientSettings.kafkajs.consumer })
+    onTestFinished(() => consumer.disconnect())
+    await consumer.connect()
+    await consumer.subscribe({ topic: "orders" })
+    await consumer.run({ eachMessage: async () => {} })
+    await broker.group("late").waitUntilCaughtUp(PATIENT)
+    expect(warned.mock.calls.join("\n")).toMatch(/struck only 1.*\n.*Group "late"/)
+    await broker.reset()
+    expect(await (await get("/api/TestingStatus")).json()).not.toHaveProperty("warnings")
+  })
+
   it("holds a response at a gate", async () => {
     const gate = await broker.faults.on("Produce").after().hold()
     const sent = send("book")

@@ -1,6 +1,7 @@
 import http.client
 import json
 import subprocess
+import warnings
 from pathlib import Path
 
 import pytest
@@ -41,3 +42,5 @@ def broker(shared_broker):
     shared_broker.call("Reset")
     yield shared_broker
     shared_broker.call("VerifyFaults")
+    for warning in shared_broker.call("TestingStatus").get("warnings", []):
+        warnings.warn(warning)

@@ -142,9 +142,14 @@ export const waitUntilReady = command(
 )
 
 export const waitUntilCaughtUp = command(
-  (api, parsed) =>
-    api.waitUntilCaughtUp({ group: first(parsed), topic: textOf(parsed, "topic"), ...timeoutOf(parsed) }),
-  (_, parsed) => `Group "${first(parsed)}" has caught up.`
+  async (api, parsed) => {
+    await api.waitUntilCaughtUp({ group: first(parsed), topic: textOf(parsed, "topic"), ...timeoutOf(parsed) })
+    return { warnings: (await api.testingStatus()).warnings }
+  },
+  ({ warnings = [] }, parsed) => [
+    `Group "${first(parsed)}" has caught up.`,
+    ...warnings.map((text) => `warning: ${text}`)
+  ]
 )
 
 export const waitForRequest = command(

@@ -118,17 +118,18 @@ const builderOf = (chain: Chain, rule: Omit<FaultRule, "action">): FaultBuilder 
   }
 }
 
-function verify(harness: Harness): void {
+/** Throws if a fault is unused. Prints and returns a warning for each fault that has hits left. */
+export function verify(harness: Harness): ReadonlyArray<string> {
   verifyFaults(harness)
-  for (const { definition, hits, hitsRequired, isArmed } of harness.faults.all) {
+  return harness.faults.all.flatMap(({ definition, hits, hitsRequired, isArmed }) => {
     const { rule, optional, description } = definition
-    if ((!isArmed && hits >= hitsRequired) || optional === true || rule?.times === undefined) continue
-    warn(
-      "verify()",
+    if ((!isArmed && hits >= hitsRequired) || optional === true || rule?.times === undefined) return []
+    const warning =
       `The fault [${description}] struck only ${hits} of its times. Did the client give up, or swallow the error? ` +
-        'For "always", leave times() out.'
-    )
-  }
+      'For "always", leave times() out.'
+    warn("verify()", warning)
+    return warning
+  })
 }
 
 export function makeFaults(harness: Harness): Faults {
@@ -163,7 +164,7 @@ export function makeFaults(harness: Harness): Faults {
       return disconnectAll(harness, options.node)
     },
     unused: () => harness.faults.unused().map((fault) => faultOf(harness, fault)),
-    verify: () => verify(harness),
+    verify: () => void verify(harness),
     clear: () => harness.faults.clear()
   }
 }

@@ -104,6 +104,15 @@ export interface Group {
 const WAIT: Checks<WaitOptions> = { timeout: duration }
 const READY: Checks<ReadyOptions> = { members: integer(1), ...WAIT }
 
+/** Waits until the group has caught up. Prints and returns the warnings. */
+export async function caughtUp(harness: Harness, id: string, options: CaughtUpOptions): Promise<ReadonlyArray<string>> {
+  checkArgument("waitUntilCaughtUp()", "options", options, fields({ topic: text, ...WAIT }))
+  const warning = await waitUntilCaughtUp(harness, id, options.topic, timeoutMsOf(options))
+  if (warning === undefined) return []
+  warn("waitUntilCaughtUp()", warning)
+  return [warning]
+}
+
 export function groupOf(harness: Harness, id: string): Group {
   checkArgument("group()", "id", id, text)
   return {
@@ -112,11 +121,7 @@ export function groupOf(harness: Harness, id: string): Group {
       checkArgument("waitUntilReady()", "options", options, fields(READY))
       return waitUntilReady(harness, id, options.members, timeoutMsOf(options))
     }),
-    waitUntilCaughtUp: kitCall(harness, async (options = {}) => {
-      checkArgument("waitUntilCaughtUp()", "options", options, fields({ topic: text, ...WAIT }))
-      const warning = await waitUntilCaughtUp(harness, id, options.topic, timeoutMsOf(options))
-      if (warning !== undefined) warn("waitUntilCaughtUp()", warning)
-    }),
+    waitUntilCaughtUp: kitCall(harness, async (options = {}) => void (await caughtUp(harness, id, options))),
     waitUntilRebalancing: kitCall(harness, (options = {}) => {
       checkArgument("waitUntilRebalancing()", "options", options, fields(WAIT))
       return waitUntilRebalancing(harness, id, timeoutMsOf(options))

@@ -13,7 +13,7 @@ import type { Produce } from "./Records.ts"
 import type { RemoteBroker, RemoteFault, RemoteFaultBuilder, RemoteFaults, RemoteRequest } from "./Remote.ts"
 import { choicesOf, proposalOf } from "./Schemas.ts"
 import { recordOf } from "./Topic.ts"
-import { warnOfUndefined } from "./Warnings.ts"
+import { warn, warnOfUndefined } from "./Warnings.ts"
 
 /** Gives errors the caller's stack, and a timeout the same error as in the broker's own process. */
 const call = <Args extends ReadonlyArray<unknown>, A>(run: (...args: Args) => Promise<A>) =>
@@ -23,6 +23,15 @@ const call = <Args extends ReadonlyArray<unknown>, A>(run: (...args: Args) => Pr
       throw hasTimedOut ? new WaitTimeoutError(error.message) : error
     })
   )
+
+async function printWarnings(api: TestingApi): Promise<void> {
+  try {
+    for (const warning of (await api.testingStatus()).warnings ?? []) warn("connectBroker()", warning)
+  } catch (error) {
+    // A stopped broker has no status. It has printed the warnings in its own process.
+    if (!(error instanceof Error && "_tag" in error && error._tag === "Failed")) throw error
+  }
+}
 
 const ignore = (): void => {}
 
@@ -86,6 +95,7 @@ const faultsOf = (api: TestingApi, unfinished: Set<Error>): RemoteFaults => ({
     const [error] = unfinished
     if (error !== undefined) throw error
     await api.verifyFaults()
+    await printWarnings(api)
   }),
   clear: call(() => api.clearFaults().then(() => unfinished.clear()))
 })
@@ -125,7 +135,7 @@ export async function connect(options: AdminOptions): Promise<RemoteBroker> {
     group: (group) => ({
       id: group,
       waitUntilReady: call((how) => api.waitUntilReady({ ...given(how), group })),
-      waitUntilCaughtUp: call((how) => api.waitUntilCaughtUp({ ...given(how), group })),
+      waitUntilCaughtUp: call((how) => api.waitUntilCaughtUp({ ...given(how), group }).then(() => printWarnings(api))),
       waitForDeliveries: call((counts, how) => api.waitForDeliveries({ ...given(how), group, counts })),
       deliveries: call(() => api.groupDeliveries({ group })),
       lag: call(async () => (await api.groupLag({ group })).lag),

@@ -28,6 +28,8 @@ import { saveSnapshot, takeSnapshot } from "@chronik-effect/server/testing/Snaps
 import type { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
 import { WaitTimeoutError, withWaitSignal } from "@chronik-effect/server/testing/Wait.ts"
 import { Effect, type Scope } from "effect"
+import { verify } from "./FaultBuilder.ts"
+import { caughtUp } from "./Group.ts"
 import { makeKit } from "./KitParts.ts"
 import type { RecordsOptions, TopicRecord } from "./Records.ts"
 import type { RequestQuery } from "./Requests.ts"
@@ -45,6 +47,8 @@ const rejectionOf = (error: unknown): InvalidInput | Failed => {
 
 const attempt = <A>(run: () => A | Promise<A>): Effect.Effect<A, InvalidInput | Failed> =>
   Effect.tryPromise({ try: async () => run(), catch: rejectionOf })
+
+const WARNINGS_MAX = 100
 
 /** Runs a wait with the timeout of its call, until the caller disconnects. */
 const waiting = <A>(timeout: number | string | undefined, run: (options: { timeout?: number }) => Promise<A>) =>
@@ -141,6 +145,11 @@ const queryOf = (filter: object): RequestQuery =>
 const handlersOf = (node: TestNode) => {
   const { harness } = node
   const kit = makeKit(harness)
+  // The calls that warn cannot return their warnings, because released clients expect an empty result.
+  let warnings: ReadonlyArray<string> = []
+  const keep = (found: ReadonlyArray<string>): void => {
+    warnings = [...new Set([...warnings, ...found])].slice(-WARNINGS_MAX)
+  }
   // The casts are safe, because the kit checks its arguments, and takes an undefined field as absent.
   return TestingRpcs.of({
     ...faultHandlers(harness),
@@ -148,14 +157,22 @@ const handlersOf = (node: TestNode) => {
       attempt(() =>
         harness.inTurn(async () => {
           if (node.running === undefined) throw new Error("The broker is stopped. Start or restart it.")
-          return { bootstrap: node.running.bootstrap, elapsedMs: kit.clock.elapsed }
+          return {
+            bootstrap: node.running.bootstrap,
+            elapsedMs: kit.clock.elapsed,
+            ...(warnings.length > 0 && { warnings })
+          }
         })
       ),
     ClearFaults: () => attempt(kit.faults.clear),
-    VerifyFaults: () => attempt(kit.faults.verify),
+    VerifyFaults: () => attempt(() => keep(verify(harness))),
     Evict: ({ group, member }) => attempt(async () => ({ memberIds: await evictMembers(harness, group, member) })),
     DisconnectAll: () => attempt(() => ({ connections: kit.faults.disconnectAll() })),
-    Reset: () => attempt(kit.reset),
+    Reset: () =>
+      attempt(() => {
+        warnings = []
+        return kit.reset()
+      }),
     Restart: ({ crash = false }) => Effect.asVoid(attempt(() => harness.inTurn(() => node.restart({ crash })))),
     AdvanceClock: ({ by, transactions = false, timeout }) =>
       waiting(timeout, async (options) => {
@@ -181,7 +198,7 @@ const handlersOf = (node: TestNode) => {
       ),
     WaitUntilCaughtUp: ({ group, topic, timeout }) =>
       waiting(timeout, (options) =>
-        kit.group(group).waitUntilCaughtUp(topic === undefined ? options : { topic, ...options })
+        caughtUp(harness, kit.group(group).id, topic === undefined ? options : { topic, ...options }).then(keep)
       ),
     WaitForDeliveries: ({ group, counts, timeout }) =>
       waiting(timeout, (options) => kit.group(group).waitForDeliveries(counts, options)),

@@ -126,7 +126,12 @@ export type ClientRequest = typeof ClientRequest.Type
 
 /** Returns the address for Kafka clients, and the total time that `AdvanceClock` has skipped. */
 export const TestingStatus = Rpc.make("TestingStatus", {
-  success: Schema.Struct({ bootstrap: Schema.String, elapsedMs: Schema.Finite }),
+  success: Schema.Struct({
+    bootstrap: Schema.String,
+    elapsedMs: Schema.Finite,
+    /** The probable mistakes that `VerifyFaults` and `WaitUntilCaughtUp` have found since `Reset`, if any. */
+    warnings: Schema.optional(Schema.Array(Schema.String))
+  }),
   error: TestingError
 })
 

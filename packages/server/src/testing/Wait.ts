@@ -35,7 +35,7 @@ export class WaitTimeoutError extends Error {
 const FIRST_CHECK_MS = 2_000
 /** After the default timeout, the report must be ready before a test runner gives up. */
 const LATE_REPORT_MS = 450
-/** A wait holds back a doubtful result until it is this old, or half of its time has passed. */
+/** A wait holds back a doubtful result for this long, or for half of its remaining time. */
 const DOUBT_MS = 500
 
 /** A wait may spend this long on checks before it begins to pause between them. */
@@ -83,7 +83,8 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   const checkedOnce = Deferred.makeUnsafe<void>()
   let saw = "The broker did not respond."
   const pauseAfter = makePacer(timeoutMs)
-  const doubtEndMs = nowMs() + Math.min(DOUBT_MS, timeoutMs / 2)
+  const endMs = nowMs() + timeoutMs
+  let doubtEndMs: number | undefined
   const round = Effect.gen(function* () {
     const startMs = nowMs()
     const changed = harness.nextChange()
@@ -91,7 +92,9 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
     const checked = wait.check()
     const outcome = Effect.isEffect(checked) ? yield* Effect.catchIf(checked, isTemporary, asOutcome) : checked
     if ("value" in outcome) {
-      if (outcome.isDoubtful !== true || nowMs() >= doubtEndMs) return outcome
+      if (outcome.isDoubtful !== true) return outcome
+      doubtEndMs ??= nowMs() + Math.min(DOUBT_MS, (endMs - nowMs()) / 2)
+      if (nowMs() >= doubtEndMs) return outcome
       return yield* Effect.as(Effect.sleep(doubtEndMs - nowMs()), undefined)
     }
     saw = outcome.saw
