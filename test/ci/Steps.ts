@@ -90,7 +90,8 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
       "npm run simulate:server -- --runs 100 --from 2000",
       "npm run simulate:server -- --runs 12 --from 3000 --set archives=true",
       "npm run simulate:server -- --runs 12 --from 4000 --set tiers=true",
-      "npm run simulate:storage -- --seed 2000 --seeds 500"
+      "npm run simulate:storage -- --seed 2000 --seeds 500",
+      "SEEDS=50 npm run test:all -- firstBatches"
     )
   ),
   step(
