@@ -40,6 +40,7 @@ const BROKER = [
 ]
 const STEP_MS_MAX = 120_000
 const PACE_MS = 100
+const WRITES_WHILE_DOWN = 30
 const QUEUE = { workers: 3, perSecond: 40, delayed: 100, spanMs: 8_000 }
 const QUEUE_THROUGHOUT = { workers: 1, perSecond: 5, delayed: 50, spanMs: 20_000 }
 
@@ -144,7 +145,9 @@ async function replace(node: BrokerProcess, entry: string, signal: NodeJS.Signal
   console.log(`${Math.round(process.uptime())} s: replacing ${nameOf(node)} after ${signal}`)
   checkLog(node)
   assert.equal(await node.end(signal), signal === "SIGTERM" ? 0 : null)
-  await clients.flows(STEP_MS_MAX)
+  // KafkaJS may retry a stopped coordinator for minutes, so the groups must progress only once the node is back.
+  const { acknowledged } = clients
+  await eventually("writes while a node is down", () => clients.acknowledged >= acknowledged + WRITES_WHILE_DOWN)
   // A node that is down could still return with its old release.
   await mustRejectShareGroups()
   node.entry = entry
