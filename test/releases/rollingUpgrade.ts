@@ -39,6 +39,7 @@ const BROKER = [
   "broker.session.timeout.ms=9000"
 ]
 const STEP_MS_MAX = 120_000
+const UNREADABLE = "does not use the chronik-effect peer protocol"
 const PACE_MS = 100
 const WRITES_WHILE_DOWN = 30
 const QUEUE = { workers: 3, perSecond: 40, delayed: 100, spanMs: 8_000 }
@@ -102,6 +103,8 @@ function checkLog(node: BrokerProcess): void {
     console.log(`${nameOf(node)}: ${line}`)
   assert(node.running, `${nameOf(node)} has exited`)
   assert(!/\bERROR\b/.test(node.output), `${nameOf(node)} logged an error`)
+  // The nodes reconnect after such a message, so the clients still make progress.
+  assert(!node.output.includes(UNREADABLE), `${nameOf(node)} got a message from a peer that it cannot read`)
 }
 
 /** A transfer only begins an election, which the node may lose on a busy host. */
