@@ -40,7 +40,9 @@ const BROKER = [
   "broker.session.timeout.ms=9000"
 ]
 const STEP_MS_MAX = 120_000
+const UNREADABLE = "does not use the chronik-effect peer protocol"
 const PACE_MS = 100
+const WRITES_WHILE_DOWN = 30
 const QUEUE = { workers: 3, perSecond: 40, delayed: 100, spanMs: 8_000 }
 const QUEUE_THROUGHOUT = { workers: 1, perSecond: 5, delayed: 50, spanMs: 20_000 }
 
@@ -102,6 +104,8 @@ function checkLog(node: BrokerProcess): void {
     console.log(`${nameOf(node)}: ${line}`)
   assert(node.running, `${nameOf(node)} has exited`)
   assert(!/\bERROR\b/.test(node.output), `${nameOf(node)} logged an error`)
+  // The nodes reconnect after such a message, so the clients still make progress.
+  assert(!node.output.includes(UNREADABLE), `${nameOf(node)} got a message from a peer that it cannot read`)
 }
 
 /** A transfer only begins an election, which the node may lose on a busy host. */
@@ -145,7 +149,9 @@ async function replace(node: BrokerProcess, entry: string, signal: NodeJS.Signal
   console.log(`${Math.round(process.uptime())} s: replacing ${nameOf(node)} after ${signal}`)
   checkLog(node)
   assert.equal(await node.end(signal), signal === "SIGTERM" ? 0 : null)
-  await clients.flows(STEP_MS_MAX)
+  // KafkaJS may retry a stopped coordinator for minutes, so the groups must progress only once the node is back.
+  const { acknowledged } = clients
+  await eventually("writes while a node is down", () => clients.acknowledged >= acknowledged + WRITES_WHILE_DOWN)
   // A node that is down could still return with its old release.
   await mustRejectShareGroups()
   node.entry = entry
