@@ -25,8 +25,14 @@ const UNIT_ISOLATED = [
 const SMOKE = ["test/smoke/**/*.test.ts"]
 /** The test kit, share groups and the queue library, from source. Their brokers run inside the test process. */
 const TEST_KIT = ["test/{testkit,queue,share}/**/*.test.ts"]
+/** The longest model and crash tests of single modules. They run with the simulators, so that `npm test` stays quick. */
+const MODELS = [
+  "packages/core/test/{group/consumer/ConsumerModel,protocol/RoundTrip,controller/Scale}.test.ts",
+  "packages/schemas/test/*/{Soundness,BadInput}.test.ts",
+  "packages/server/test/storage/*/{PartitionStoreModel,DirectWriteRestarts,FlusherCrash,WalCrash}.test.ts"
+]
 /** The simulators and the crash-at-every-write tests: virtual time, simulated disks and fixed seeds. */
-const SIMULATION = ["test/simulation/**/*.test.ts", "test/durability/*Everywhere.test.ts"]
+const SIMULATION = ["test/simulation/**/*.test.ts", "test/durability/*Everywhere.test.ts", ...MODELS]
 /** All other tests. They use real sockets, disks and processes, and some need programs such as kcat or Chromium. */
 const PROCESS = ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"]
 /** Sample projects for other test runners, which `npm run installed` runs. */
@@ -73,7 +79,7 @@ export default defineConfig({
     sequence: { sequencer: ClustersFirst },
     reporters: ["default", new ClosingLine(missing)],
     projects: [
-      { test: { ...native, name: "unit", include: UNIT, exclude: UNIT_ISOLATED, isolate: false } },
+      { test: { ...native, name: "unit", include: UNIT, exclude: [...UNIT_ISOLATED, ...MODELS], isolate: false } },
       { test: { ...shared, name: "unit-isolated", include: UNIT_ISOLATED } },
       { test: { ...native, name: "smoke", include: SMOKE } },
       { test: { ...native, ...longLived, name: "testkit", include: TEST_KIT, exclude: ISOLATED } },

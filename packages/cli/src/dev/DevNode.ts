@@ -44,7 +44,9 @@ const STOP_MS_MAX = 12_000
  * variables, which would make them watch npm instead of this process.
  */
 const isInherited = ([name]: readonly [string, unknown]): boolean =>
-  !/^(CHRONIK|npm)_/.test(name) || /^CHRONIK_(BROKER_.*|LOG_LEVEL|HOLD_UPGRADE)$/.test(name)
+  !/^(CHRONIK|npm)_/.test(name) ||
+  name.startsWith("CHRONIK_BROKER_") ||
+  ["CHRONIK_LOG_LEVEL", "CHRONIK_HOLD_UPGRADE"].includes(name)
 
 export class DevNode {
   readonly node: number
