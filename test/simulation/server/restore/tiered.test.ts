@@ -113,6 +113,8 @@ it.each(["the same", "another"])("an abandoned attempt does not block a second o
   play(1, (scene) => restoreHalf(scene, from, archive))
   expect((await Effect.runPromise(choosePoint(from, {}))).timeline).toBe(TIMELINE)
   play(1, (scene) => {
+    // Each simulation starts at the same time, but this attempt comes after the first.
+    scene.pass(60_000)
     // The same seed would repeat the first attempt's ids.
     restart(scene, undefined, undefined)
     restart(scene, from, archive)
