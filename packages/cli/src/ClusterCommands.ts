@@ -215,7 +215,7 @@ export const cluster: Command = {
       doc: "Run a local multi-node cluster for development",
       notes: [
         'Each node is a separate process. A node\'s peer port is its Kafka port plus 1000, and its admin port (with the web console) is its Kafka port plus 2000. With the default ports, commands such as "topic", "trace" and "top" find the cluster without flags.',
-        "Ctrl-C stops all nodes. The data is kept for the next start. The commands below inject faults into a running cluster."
+        "Ctrl-C stops all nodes. The data is kept for the next start. To keep it readable by the previous release, set CHRONIK_HOLD_UPGRADE=true. The commands below inject faults into a running cluster."
       ],
       flags: [
         { name: "nodes", value: "N", doc: "Number of nodes, up to 9", fallback: "3" },

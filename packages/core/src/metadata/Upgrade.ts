@@ -97,5 +97,5 @@ export const isSurveyCurrent = (image: MetadataImage, { surveyedAt }: RaiseForma
 /** Returns what an operator must do before the upgrade can end, as sentences. A hold is not among them. */
 export const upgradeObstacles = ({ older, unknown }: UpgradeStatus): ReadonlyArray<string> => [
   ...older.map((node) => `Node ${node} runs an older release. Upgrade it.`),
-  ...unknown.map((node) => `Node ${node} is down or has not reported its release. Start it, or remove it.`)
+  ...unknown.map((node) => `Node ${node} is down, still starting or out of disk space. Bring it back, or remove it.`)
 ]

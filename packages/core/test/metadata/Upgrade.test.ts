@@ -95,7 +95,7 @@ it("names an older node, and a learner that has not registered", () => {
   expect(status).toEqual({ state: "held", format: 14, targetFormat: 15, older: [2], unknown: [3], heldBy: [1] })
   expect(upgradeObstacles(status)).toEqual([
     "Node 2 runs an older release. Upgrade it.",
-    "Node 3 is down or has not reported its release. Start it, or remove it."
+    "Node 3 is down, still starting or out of disk space. Bring it back, or remove it."
   ])
 })
 

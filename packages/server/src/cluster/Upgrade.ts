@@ -12,6 +12,7 @@ import {
   type UpgradeStatus
 } from "@chronik-effect/core/metadata/Upgrade.ts"
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+import { PeerUnavailable } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Context, Data, Effect, Layer, Option, Queue, type Scope } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
@@ -27,6 +28,8 @@ import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 const STEP_TIMEOUT_MS = 3_000
 const RETRY_MS_MIN = 20
 const RETRY_MS_MAX = 5_000
+const DISK_FULL =
+  'The disk of this node is full, so the data keeps its format. Free some space, and run "cluster finish-upgrade".'
 
 /** An attempt has no known outcome, and can be repeated. */
 export class UpgradeUnconfirmed extends Data.TaggedError("UpgradeUnconfirmed")<{ readonly message: string }> {}
@@ -62,6 +65,7 @@ export class Upgrade extends Context.Service<
 interface Parts {
   readonly nodeId: number
   readonly own: () => NodeRelease
+  readonly lacksSpace: () => boolean
   readonly log: MetadataLog["Service"]
   readonly metadata: MetadataStore["Service"]
   /** Undefined on a standalone node. */
@@ -77,15 +81,19 @@ const make = Effect.fnUntraced(function* () {
   const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
   const { format } = newestOf(formats)
   const own = (): NodeRelease => ({ version, format, directoryFormat: directoryFormat.current(), holdsUpgrade })
-  const parts: Parts = { nodeId, own, log, metadata, peers }
+  const { lacksSpace } = directoryFormat
+  const describe = (): Effect.Effect<NodeRelease, PeerUnavailable> =>
+    lacksSpace() ? Effect.fail(new PeerUnavailable({ reason: "rejected", message: DISK_FULL })) : Effect.sync(own)
+  const parts: Parts = { nodeId, own, lacksSpace, log, metadata, peers }
   const { shared, image } = metadata
   // A new directory has no previous release, and records its format in the space that the WAL has prepared.
   if (fresh && shared === undefined && !holdsUpgrade) yield* attempt(parts, false)
   const confirmStart = Effect.gen(function* () {
-    if (peers !== undefined) yield* peers.serve("DescribeRelease", () => Effect.sync(own))
+    if (peers !== undefined) yield* peers.serve("DescribeRelease", describe)
     if (holdsUpgrade) return yield* Effect.logInfo(holdMessage(own()))
     if (image().format >= format) return
-    if (shared === undefined) return yield* Effect.asVoid(attempt(parts, false))
+    if (shared === undefined)
+      return yield* lacksSpace() ? Effect.logWarning(DISK_FULL) : Effect.asVoid(attempt(parts, false))
     const options = { name: "upgrade", part: "metadata", waits: { queue: "the other nodes" }, restart: withBackoff }
     yield* supervise(options, Effect.scoped(endWhenReady(parts, shared)))
   })
@@ -131,6 +139,7 @@ const attempt = Effect.fnUntraced(function* (
   const survey = new Map(members.map((node, i) => [node, releases[i]]))
   const { status, command } = decideUpgrade({ image, configuration: log.quorum().configuration, survey, isRequested })
   if (command === undefined) return { status, hasEnded: false }
+  if (parts.lacksSpace()) return yield* new UpgradeUnconfirmed({ message: DISK_FULL })
   // A standalone node waits for its disk, because nothing would repeat the attempt.
   const result = yield* Effect.mapError(
     metadata.propose(command, shared === undefined ? Number.POSITIVE_INFINITY : STEP_TIMEOUT_MS),

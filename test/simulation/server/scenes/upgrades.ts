@@ -236,6 +236,22 @@ const returnsDuringCommit = (rollout: Rollout, learnsFrom: "entry" | "snapshot")
   rollout.mustReach(NEW)
 }
 
+const noSpace = (rollout: Rollout): void => {
+  const { scene, all } = rollout
+  rollout.install(all, NEW, { holds: true })
+  const { disk } = scene.cluster.node(1)
+  const { space } = disk
+  disk.space = () => ({ totalBytes: 2 ** 30, usableBytes: 0 })
+  for (const id of all) {
+    const reason = JSON.stringify(scene.ended("the attempt", rollout.begin(id, FINISH)))
+    scene.must(`node ${id} names the obstacle: ${reason}`, reason.includes(id === 1 ? "is full" : '"unknown":[1]'))
+  }
+  disk.space = space
+  rollout.mustStay({ state: "held", heldBy: all })
+  rollout.run(1, FINISH)
+  rollout.mustReach(NEW)
+}
+
 const fullDisk = (rollout: Rollout): void => {
   const { scene } = rollout
   rollout.install(rollout.all, NEW, { holds: true })
@@ -346,6 +362,8 @@ export const UPGRADE_SCENES: ReadonlyArray<Play> = [
     )
   ),
   play("an upgrade waits on a node that cannot mark its directory", 3, fullDisk),
+  play("an upgrade stays held while the disk of a single node is full", 1, noSpace),
+  play("an upgrade stays held while one of three disks is full", 3, noSpace),
   play("an upgrade is marked at startup if only the metadata has it", 1, unmarked),
   play("an upgrade survives a crash of a single node at each step", 1, (rollout) => crashes(rollout, () => 1)),
   play("an upgrade survives a crash of the controller at each step", 3, (rollout) =>

@@ -9,6 +9,9 @@ import { Release } from "../../config/Release.ts"
 import { Disk, type DiskError } from "../../io/Disk.ts"
 import { markFormat, type NodeFile } from "./NodeFile.ts"
 
+/** Enough for a new `node.json` on any file system. */
+const RAISE_BYTES = 64 * 1024
+
 export class FormatUnsupported extends Data.TaggedError("FormatUnsupported")<{
   readonly format: number
   readonly supported: number
@@ -27,6 +30,8 @@ export interface DirectoryFormat {
    * before the WAL opens, and does not fall back while a restarted node replays its metadata log.
    */
   readonly current: () => number
+  /** Returns whether the disk is too full for the next format. The metadata log would stop until there is space. */
+  readonly lacksSpace: () => boolean
   /** Durably makes the releases without this format reject the directory. Does nothing if they already do. */
   readonly raise: (format: number) => Effect.Effect<void, FormatUnsupported | DiskError>
 }
@@ -41,6 +46,7 @@ export const makeDirectoryFormat = Effect.fnUntraced(function* (
   let current = Math.max(file.format, FORMAT_BASE)
   return {
     current: () => current,
+    lacksSpace: () => current < supported && (disk.space(directory)?.usableBytes ?? RAISE_BYTES) < RAISE_BYTES,
     raise: Effect.fnUntraced(function* (format: number) {
       if (format <= current) return
       if (format > supported) return yield* new FormatUnsupported({ format, supported })
