@@ -155,6 +155,8 @@ const startFindsIt =
 const neverRespondsWithLess = (scene: Scene): void => {
   const paths = fill(scene, [1, 2, 3])
   scene.cluster.node(3).crash("killed")
+  // The metadata of this failure must not follow the writes, because any later record in the WAL proves them.
+  scene.pass(5_000)
   for (const offset of [RECORDS, RECORDS + 1]) scene.finish("a write", send(scene, offset))
   scene.pass(100)
   const last = scene.partition(2, TOPIC)!.store.segments.files.at(-1)!.logPath
