@@ -46,7 +46,8 @@ const STOP_MS_MAX = 12_000
 const isInherited = ([name]: readonly [string, unknown]): boolean =>
   !/^(CHRONIK|npm)_/.test(name) ||
   name.startsWith("CHRONIK_BROKER_") ||
-  ["CHRONIK_LOG_LEVEL", "CHRONIK_HOLD_UPGRADE"].includes(name)
+  name === "CHRONIK_LOG_LEVEL" ||
+  /^CHRONIK_(HOLD|.*UPGRADE)/.test(name)
 
 export class DevNode {
   readonly node: number

@@ -170,7 +170,16 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
     }
     // Only a warning, because other programs may use variables with the same prefix.
     const suggestion = known.find((one) => one === `${name}_FILE`) ?? nearest(name, known)
-    if (suggestion !== undefined) {
+    const hold = SETTINGS.find((setting) => setting.name === "hold-upgrade")!
+    const holdVariable = variableOf(hold.name)
+    if (
+      (suggestion === holdVariable || name.endsWith("UPGRADE_HOLD")) &&
+      nonEmptyEnv(env, holdVariable) === undefined
+    ) {
+      // A warning alone would come too late, because this start could end the upgrade for good.
+      applySetting(hold, "true", `The variable ${name}`, name, resolution)
+      resolution.warnings.push(`The variable ${name} is unknown. In case you meant ${holdVariable}, upgrades are held.`)
+    } else if (suggestion !== undefined) {
       resolution.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${suggestion}?`)
     }
   }

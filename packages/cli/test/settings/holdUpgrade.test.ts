@@ -1,0 +1,10 @@
+import { expect, it } from "vitest"
+import { resolveSettings } from "../../src/settings/Sources.ts"
+
+const resolve = (env: Record<string, string>) => resolveSettings({ flags: new Map(), env, readFile: () => "" })
+
+it.each(["CHRONIK_HOLD_UPGRADES", "CHRONIK_UPGRADE_HOLD"])("holds an upgrade for the misspelled %s", (name) => {
+  const { values, warnings } = resolve({ [name]: "true" })
+  expect([values.holdsUpgrade, warnings]).toEqual([true, [expect.stringContaining("upgrades are held")]])
+  expect(resolve({ [name]: "true", CHRONIK_HOLD_UPGRADE: "false" }).values.holdsUpgrade).toBe(false)
+})
