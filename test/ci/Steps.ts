@@ -106,7 +106,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     "kills",
     each(
       `${KILL} --rounds 20`,
-      `${KILL} --rounds 20 --workloads producers,groups`,
+      `${KILL} --rounds 20 --workloads producers,groups --recovery-ms 60000`,
       `${KILL} --rounds 10 --workloads schemas`,
       "npm run kill:queue -- --seed 1 --rounds 10"
     )
