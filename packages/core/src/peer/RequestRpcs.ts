@@ -68,7 +68,7 @@ export const PlanRebuild = Rpc.make("PlanRebuild", {
 /** Returns the node's `NodeRelease`, for the decision to end an upgrade. */
 const DescribeRelease = Rpc.make("DescribeRelease", {
   payload: {},
-  success: Struct({ version: Text, format: Int, directoryFormat: Int, holdsUpgrade: Flag }),
+  success: Struct({ version: Text, format: Int, directoryFormat: Int, holdsUpgrade: Flag, lacksSpace: Flag }),
   error: PeerUnavailable
 })
 

@@ -12,7 +12,6 @@ import {
   type UpgradeStatus
 } from "@chronik-effect/core/metadata/Upgrade.ts"
 import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
-import { PeerUnavailable } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Context, Data, Effect, Layer, Option, Queue, type Scope } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
@@ -82,8 +81,7 @@ const make = Effect.fnUntraced(function* () {
   const { format } = newestOf(formats)
   const own = (): NodeRelease => ({ version, format, directoryFormat: directoryFormat.current(), holdsUpgrade })
   const { lacksSpace } = directoryFormat
-  const describe = (): Effect.Effect<NodeRelease, PeerUnavailable> =>
-    lacksSpace() ? Effect.fail(new PeerUnavailable({ reason: "rejected", message: DISK_FULL })) : Effect.sync(own)
+  const describe = () => Effect.sync(() => ({ ...own(), lacksSpace: lacksSpace() }))
   const parts: Parts = { nodeId, own, lacksSpace, log, metadata, peers }
   const { shared, image } = metadata
   // A new directory has no previous release, and records its format in the space that the WAL has prepared.
@@ -120,6 +118,7 @@ const releaseOf = ({ nodeId, own, peers }: Parts, node: number): Effect.Effect<N
   if (node === nodeId) return Effect.sync(own)
   if (peers === undefined) return Effect.undefined
   return peers.call(node, "DescribeRelease", {}).pipe(
+    Effect.map(({ lacksSpace, ...release }) => (lacksSpace ? undefined : release)),
     Effect.catch(({ reason }) => Effect.succeed(reason === "unsupported" ? null : undefined)),
     Effect.timeoutOrElse({ duration: STEP_TIMEOUT_MS, orElse: () => Effect.undefined })
   )
