@@ -235,9 +235,10 @@ const consumeAll = async ({ groupId, events }: MemberParts, consumer: Consumer, 
     if (generationId !== consumer.generationId) continue
     // A commit for each record would let one partition's backlog hold up the others for seconds.
     if (performance.now() - (committedAt.get(partition) ?? 0) < COMMIT_EVERY_MS) continue
-    committedAt.set(partition, performance.now())
     const offset = Number(message.offset) + 1
     await events.committing(groupId, partition, offset, async () => message.commit())
+    // The pause starts after the commit, because a commit on a busy host takes longer than the pause.
+    committedAt.set(partition, performance.now())
   }
 }
 
