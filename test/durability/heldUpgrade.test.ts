@@ -44,6 +44,11 @@ it("keeps the previous format through restarts and a salvage, until one command 
   expect(text).toContain(`The upgrade from data format ${PREVIOUS} to ${FORMAT} is held by node 1.`)
   await broker.end("SIGTERM")
   run("salvage", "--data-dir", directory, "--to", join(root, "salvaged"))
+  for (const path of [directory, join(root, "salvaged")]) {
+    const withoutFlag = new BrokerProcess(await freePort(), path, NO_EXPIRATION)
+    await withoutFlag.start().finally(() => withoutFlag.end("SIGTERM"))
+    expect(withoutFlag.output).toContain(`The upgrade to data format ${FORMAT} is held`)
+  }
   expect([formatOf(directory), formatOf(join(root, "salvaged"))]).toEqual([PREVIOUS, PREVIOUS])
 
   await broker.start()

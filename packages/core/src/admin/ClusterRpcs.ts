@@ -37,7 +37,7 @@ export const ClusterNode = Schema.Struct({
         format: Schema.Int,
         /** The format of the node's data directory. The node can return to any release that supports it. */
         directoryFormat: Schema.Int,
-        /** Whether the node runs with `--hold-upgrade`. */
+        /** Whether the node runs with `--hold-upgrade`, or has done so during this upgrade. */
         holdsUpgrade: Schema.Boolean
       })
     )

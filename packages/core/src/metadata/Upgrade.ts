@@ -1,8 +1,8 @@
 /**
  * Decides when an upgrade ends, which is when the cluster raises its format (`Formats.ts`). That cannot be undone.
  *
- * The decision rests on a **survey**: every member says which release it runs now. Nothing about releases or holds is
- * stored, because a node that is down may be on its way back to the previous release. Such a node blocks the decision.
+ * The decision rests on a **survey**: every member says which release it runs now. The metadata stores no responses,
+ * because a node that is down may be on its way back to the previous release. Such a node blocks the decision.
  *
  * A node can still go back between its response and the commit. `isSurveyCurrent` rejects the decision if the leader
  * knows that. Otherwise the older release stops at `RaiseFormat`, which precedes everything new in the metadata log.

@@ -72,23 +72,24 @@ interface Parts {
 }
 
 const make = Effect.fnUntraced(function* () {
-  const { nodeId, holdsUpgrade = false } = yield* NodeConfig
-  const { directoryFormat, fresh } = yield* NodeIdentity
+  const { nodeId, holdsUpgrade: hasSetting = false } = yield* NodeConfig
+  const { directoryFormat, fresh, heldAt } = yield* NodeIdentity
   const { version, formats } = yield* Release
   const log = yield* MetadataLog
   const metadata = yield* MetadataStore
   const peers = Option.getOrUndefined(yield* Effect.serviceOption(PeerRpc))
   const { format } = newestOf(formats)
-  const own = (): NodeRelease => ({ version, format, directoryFormat: directoryFormat.current(), holdsUpgrade })
-  const { lacksSpace } = directoryFormat
+  const { current, lacksSpace } = directoryFormat
+  const isHeld = (): boolean => hasSetting || heldAt === current()
+  const own = (): NodeRelease => ({ version, format, directoryFormat: current(), holdsUpgrade: isHeld() })
   const describe = () => Effect.sync(() => ({ ...own(), lacksSpace: lacksSpace() }))
   const parts: Parts = { nodeId, own, lacksSpace, log, metadata, peers }
   const { shared, image } = metadata
   // A new directory has no previous release, and records its format in the space that the WAL has prepared.
-  if (fresh && shared === undefined && !holdsUpgrade) yield* attempt(parts, false)
+  if (fresh && shared === undefined && !isHeld()) yield* attempt(parts, false)
   const confirmStart = Effect.gen(function* () {
     if (peers !== undefined) yield* peers.serve("DescribeRelease", describe)
-    if (holdsUpgrade) return yield* Effect.logInfo(holdMessage(own()))
+    if (isHeld()) return yield* Effect.logInfo(holdMessage(own()))
     if (image().format >= format) return
     if (shared === undefined)
       return yield* lacksSpace() ? Effect.logWarning(DISK_FULL) : Effect.asVoid(attempt(parts, false))

@@ -4,6 +4,7 @@ import { mutationsByScene } from "./define.ts"
 
 const foundBy = mutationsByScene("upgrades")
 const held = foundBy("an upgrade is held by one node, also while that node is down")
+const remembered = foundBy("an upgrade stays held after a restart or a rebuild without the setting")
 const replaced = foundBy("an upgrade can be abandoned on an empty and on a rebuilt disk")
 const gated = foundBy("an upgrade must end before new commands and archive formats are used")
 
@@ -32,6 +33,8 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
     "this.#registrations > 0",
     "false"
   ),
+  remembered("an upgrade's hold ends with a restart", NODE_FILE, "stored.heldAt === stored.format", "false"),
+  remembered("an upgrade's hold ends with a rebuild", NODE_FILE, "...next, heldAt,", "...next,"),
   replaced("an upgrade gives an empty disk the newest format", NODE_FILE, "hasPeers || holdsUpgrade", "holdsUpgrade"),
   replaced(
     "an upgrade gives a rebuilt disk the newest format",

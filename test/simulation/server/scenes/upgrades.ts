@@ -60,7 +60,7 @@ class Rollout {
     this.volumes.write()
   }
 
-  start(id: number, format: number, { holds = false, volume }: Install = {}): void {
+  start(id: number, format: number, { holds, volume }: Install = {}): void {
     const node = this.scene.cluster.node(id)
     node.release = releaseWith(format)
     node.settings = { ...node.settings, holdsUpgrade: holds }
@@ -173,12 +173,35 @@ const held = (rollout: Rollout): void => {
   scene.must("a repeated command finds no upgrade", rollout.run(2, FINISH).status.state === "none")
 }
 
+const damageCheckpoint = ({ service }: ReturnType<Volumes["stop"]>): void =>
+  writeWhole(service, "/data", "partitions.checkpoint", new Uint8Array(100).fill(7))
+
+const remembered = (rollout: Rollout): void => {
+  rollout.install([1], NEW, { holds: true })
+  rollout.install(rollout.all, NEW)
+  rollout.mustStay({ state: "held", heldBy: [1] })
+  damageCheckpoint(rollout.volumes.stop(1))
+  rollout.install([1], NEW)
+  rollout.mustStay({ state: "held", heldBy: [1] })
+  rollout.install([1], NEW, { holds: false })
+  rollout.mustReach(NEW)
+}
+
+const heldOnce = (rollout: Rollout): void => {
+  rollout.install([1], NEW, { holds: true })
+  rollout.run(1, FINISH)
+  rollout.install([1], NEW + 1)
+  rollout.mustReach(NEW + 1)
+  rollout.install([1], NEW + 1, { holds: true })
+  rollout.install([1], NEW + 2)
+  rollout.mustReach(NEW + 2)
+}
+
 const replacedDisks = (rollout: Rollout): void => {
   const { scene, volumes } = rollout
   rollout.install([1], NEW, { volume: "empty" })
-  const { service } = volumes.stop(2)
+  damageCheckpoint(volumes.stop(2))
   const before = identityOn(scene.cluster.node(2).disk)!.directoryId
-  writeWhole(service, "/data", "partitions.checkpoint", new Uint8Array(100).fill(7))
   rollout.install([2], NEW)
   scene.must("node 2 is rebuilt", identityOn(scene.cluster.node(2).disk)!.directoryId !== before)
   rollout.install([1, 2], OLD)
@@ -353,6 +376,8 @@ const play = (name: string, nodes: number, steps: (rollout: Rollout) => void): P
 export const UPGRADE_SCENES: ReadonlyArray<Play> = [
   play("an upgrade can be abandoned until the last node has it", 3, abandoned),
   play("an upgrade is held by one node, also while that node is down", 3, held),
+  play("an upgrade stays held after a restart or a rebuild without the setting", 3, remembered),
+  play("an upgrade's stored hold does not apply to the next upgrade", 1, heldOnce),
   play("an upgrade can be abandoned on an empty and on a rebuilt disk", 3, replacedDisks),
   play("an upgrade does not end if a node has gone back since the survey", 3, returnsBeforeProposal),
   play("an upgrade does not end behind the registration of an older release", 3, returnsWithRegistrationInFlight),

@@ -33,6 +33,8 @@ export interface NodeFile {
   readonly format: number
   /** The format from which the next migration step starts, while an upgrade is unfinished. */
   readonly upgradingFrom?: number | undefined
+  /** The format at which an operator has held an upgrade. Builds of format 14 ignore this field, and drop it. */
+  readonly heldAt?: number | undefined
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
@@ -63,6 +65,7 @@ export interface NodeIdentity {
   readonly clusterId?: string | undefined
   /** Whether the node is in a cluster. */
   readonly hasPeers?: boolean
+  /** Sets or removes the hold on an upgrade. By default, a stored hold stays. */
   readonly holdsUpgrade?: boolean | undefined
   /** A start count to exceed, so that this process is newer than the one that last ran on another directory. */
   readonly startsMin?: number | undefined
@@ -94,14 +97,16 @@ export const openNodeFile: (
   const stored = exists ? yield* readNodeFile(disk, path) : yield* newNodeFile(identity, yield* firstFormat(identity))
   const reason = identityConflict(stored, identity)
   if (reason !== undefined) return yield* new NodeFileRejected({ path, reason })
-  const next = { ...stored, incarnation: Math.max(stored.incarnation, identity.startsMin ?? 0) + 1 }
+  const isHeld = stored.format < (yield* newestFormat) && (identity.holdsUpgrade ?? stored.heldAt === stored.format)
+  const heldAt = isHeld ? stored.format : undefined
+  const next = { ...stored, heldAt, incarnation: Math.max(stored.incarnation, identity.startsMin ?? 0) + 1 }
   yield* writeNodeFile(directory, next)
   return next
 })
 
 const write = (disk: Disk["Service"], directory: string, file: NodeFile): void => {
-  const { format, upgradingFrom, clusterId, nodeId, directoryId, incarnation, replaces } = file
-  const fields = { format, upgradingFrom, clusterId, nodeId, directoryId, incarnation, replaces }
+  const { format, upgradingFrom, heldAt, clusterId, nodeId, directoryId, incarnation, replaces } = file
+  const fields = { format, upgradingFrom, heldAt, clusterId, nodeId, directoryId, incarnation, replaces }
   writeWhole(disk, directory, NODE_FILE, new TextEncoder().encode(`${JSON.stringify(fields, undefined, 2)}\n`))
 }
 
@@ -134,7 +139,8 @@ export const markFormat = (directory: string, format: number, reached?: number):
 export const replaceNodeFile: (directory: string, old: NodeFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, old: NodeFile) {
     const next = yield* newNodeFile({ nodeId: old.nodeId, clusterId: old.clusterId }, Math.max(old.format, FORMAT_BASE))
-    yield* writeNodeFile(directory, { ...next, incarnation: old.incarnation, replaces: old.directoryId })
+    const { heldAt, incarnation, directoryId: replaces } = old
+    yield* writeNodeFile(directory, { ...next, heldAt, incarnation, replaces })
   })
 
 /** Reads and validates the file without changing anything. */
