@@ -346,10 +346,12 @@ describe.for(["default", "strict"])("lag and waitUntilCaughtUp, %s", (mode) => {
     await consumer.run({ eachMessage: async () => {} })
     await group(topic).waitUntilReady()
     if (how === "seek") for (const partition of [0, 1]) consumer.seek({ topic, partition, offset: "0" })
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
     const caughtUp = group(topic).waitUntilCaughtUp()
     await expect(
       caughtUp.finally(() => Promise.all([consumer.disconnect(), admin.disconnect()]))
     ).resolves.toBeUndefined()
+    if (how === "reset" || how === "deleted") expect(warned).not.toHaveBeenCalled()
   })
 
   test("a consumer that seeks to its own stored offsets is caught up, with a warning", async () => {

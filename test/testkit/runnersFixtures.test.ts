@@ -117,14 +117,18 @@ describe("a failed test", () => {
   })
 })
 
-test("a fixture only warns about the unused faults of its forks", async () => {
-  const { kit, verify } = await brokerFixture({})
+test.for([
+  ["unset", {}, undefined],
+  ["overridden", { strict: true }, { strict: false }],
+  ["cleared", { strict: true }, { strict: undefined }]
+] as const)("a fixture only warns about a fork's unused faults if strict is %s", async ([topic, options, changes]) => {
+  const { kit, verify } = await brokerFixture(options)
   await using broker = kit
-  await using child = await broker.fork()
-  child.faults.on("Produce", { topic: "forked" }).disconnect()
+  await using child = await broker.fork(changes)
+  child.faults.on("Produce", { topic }).disconnect()
   using warned = vi.spyOn(console, "warn").mockReturnValue()
   verify()
-  expect(warned.mock.calls).toEqual([[expect.stringContaining('(topic "forked")] is unused')]])
+  expect(warned.mock.calls).toEqual([[expect.stringContaining(`(topic "${topic}")] is unused`)]])
 })
 
 test("a strict fixture verifies the faults of its forks, also of closed ones", async () => {

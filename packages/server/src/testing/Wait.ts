@@ -35,7 +35,7 @@ export class WaitTimeoutError extends Error {
 const FIRST_CHECK_MS = 2_000
 /** After the default timeout, the report must be ready before a test runner gives up. */
 const LATE_REPORT_MS = 450
-/** A wait holds back a doubtful result for this long, or for half of its remaining time. */
+/** A wait holds back a doubtful result for this long, or until its timeout. */
 const DOUBT_MS = 500
 
 /** A wait may spend this long on checks before it begins to pause between them. */
@@ -83,8 +83,9 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   const checkedOnce = Deferred.makeUnsafe<void>()
   let saw = "The broker did not respond."
   const pauseAfter = makePacer(timeoutMs)
-  const endMs = nowMs() + timeoutMs
-  let doubtEndMs: number | undefined
+  let hasDoubted = false
+  /** The last check's result, while it is held back. */
+  let doubtful: { readonly value: A } | undefined
   const round = Effect.gen(function* () {
     const startMs = nowMs()
     const changed = harness.nextChange()
@@ -92,11 +93,13 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
     const checked = wait.check()
     const outcome = Effect.isEffect(checked) ? yield* Effect.catchIf(checked, isTemporary, asOutcome) : checked
     if ("value" in outcome) {
-      if (outcome.isDoubtful !== true) return outcome
-      doubtEndMs ??= nowMs() + Math.min(DOUBT_MS, (endMs - nowMs()) / 2)
-      if (nowMs() >= doubtEndMs) return outcome
-      return yield* Effect.as(Effect.sleep(doubtEndMs - nowMs()), undefined)
+      if (outcome.isDoubtful !== true || hasDoubted) return outcome
+      hasDoubted = true
+      doubtful = outcome
+      yield* Deferred.succeed(checkedOnce, undefined)
+      return yield* Effect.as(Effect.sleep(DOUBT_MS), undefined)
     }
+    doubtful = undefined
     saw = outcome.saw
     yield* Deferred.succeed(checkedOnce, undefined)
     const pauseMs = pauseAfter(nowMs() - startMs)
@@ -111,7 +114,7 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   )
   const timeout = Effect.sleep(timeoutMs).pipe(
     Effect.andThen(Effect.timeoutOption(Deferred.await(checkedOnce), Math.max(0, FIRST_CHECK_MS - timeoutMs))),
-    Effect.as(undefined)
+    Effect.map(() => doubtful)
   )
   const found = await Effect.runPromise(Effect.raceAllFirst([closed, checking, timeout]), { signal })
   if (found !== undefined) return found.value

@@ -74,7 +74,7 @@ function watchForks<A extends Broker | Cluster>(kit: A, isStrict: boolean, check
   const start = kit.fork
   const fork = async (options?: ForkOptions): Promise<Broker> => {
     const copy = await start(options)
-    const isCopyStrict = options?.strict ?? isStrict
+    const isCopyStrict = { strict: isStrict, ...options }.strict === true
     checks.push(isCopyStrict ? copy.faults.verify : () => warnOfUnused(copy.faults))
     return watchForks(copy, isCopyStrict, checks)
   }
