@@ -102,15 +102,18 @@ const withReleases = (
 ): Pick<ClusterHealth, "nodes" | "upgrade"> => {
   const items = [...reports.values()].flat().filter((one) => one.item === "release")
   if (items.length === 0) return { nodes }
-  const described = nodes.map((node) => {
-    const report = reports.get(node.node)
-    return report ? { ...node, release: report.find((one) => one.item === "release")?.release ?? null } : node
-  })
+  const releaseItemOf = (node: number) => reports.get(node)?.find((one) => one.item === "release")
+  const described = nodes.map((node) =>
+    reports.has(node.node) ? { ...node, release: releaseItemOf(node.node)?.release ?? null } : node
+  )
   const survey: Survey = new Map([
     ...items.flatMap(({ members }) => members.map((node) => [node, undefined] as const)),
     ...described.map(({ node, alive, release }) => [node, alive ? release : undefined] as const)
   ])
-  return { nodes: described, upgrade: upgradeStatus(Math.max(...items.map((one) => one.clusterFormat)), survey) }
+  const status = upgradeStatus(Math.max(...items.map((one) => one.clusterFormat)), survey)
+  const full = [...reports.keys()].filter((node) => releaseItemOf(node)?.lacksSpace)
+  const unknown = [...new Set([...status.unknown, ...full])].sort((a, b) => a - b)
+  return { nodes: described, upgrade: { ...status, unknown } }
 }
 
 const DOWN = "The controller receives no heartbeats from it. Start the node, or check its log and its network."

@@ -9,7 +9,8 @@ import { playScene } from "./scenes/Scene.ts"
 
 const LINES = 60
 
-it.for(SCENES)("$name", (scene) => {
+// With "$name", Vitest would shorten the names, and `-t` could not select them.
+it.for(SCENES.map((scene) => [scene.name, scene] as const))("%s", ([, scene]) => {
   const trace = new Trace(LINES)
   let problem = ""
   try {

@@ -101,7 +101,7 @@ export const Cluster = Rpc.make("Cluster", {
         targetFormat: Schema.Int,
         /** The nodes whose release does not support `targetFormat`. */
         older: Schema.Array(Schema.Int),
-        /** The nodes that are down, or have not reported their release. */
+        /** The nodes that are down, are out of disk space, or have not reported their release. */
         unknown: Schema.Array(Schema.Int),
         heldBy: Schema.Array(Schema.Int)
       })

@@ -32,7 +32,7 @@ export interface UpgradeStatus {
   readonly targetFormat: number
   /** The nodes whose release does not support `targetFormat`. */
   readonly older: ReadonlyArray<number>
-  /** The members that did not respond. */
+  /** The members that did not respond, or whose disk is full. */
   readonly unknown: ReadonlyArray<number>
   readonly heldBy: ReadonlyArray<number>
 }

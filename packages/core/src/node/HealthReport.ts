@@ -51,6 +51,8 @@ export type HealthItem =
   | {
       readonly item: "release"
       readonly release: NodeRelease
+      /** Whether the node's disk is too full for the upgrade to end. */
+      readonly lacksSpace: boolean
       readonly clusterFormat: number
       readonly members: ReadonlyArray<number>
     }

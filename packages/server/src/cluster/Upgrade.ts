@@ -102,6 +102,7 @@ const make = Effect.fnUntraced(function* () {
     report: () => ({
       item: "release",
       release: own(),
+      lacksSpace: lacksSpace(),
       clusterFormat: image().format,
       members: membersOf(image(), log.quorum().configuration)
     })

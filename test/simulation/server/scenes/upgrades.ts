@@ -163,6 +163,11 @@ const held = (rollout: Rollout): void => {
   // Only the survey can tell the controller about the hold.
   while (scene.controller === 1) rollout.install([1], NEW, { holds: true })
   rollout.mustStay({ state: "held", heldBy: [1] })
+  const isolated = scene.othersThan(scene.controller).at(-1)!
+  scene.part(isolated, scene.othersThan(isolated))
+  rollout.mustStay({ state: "held", unknown: [isolated], heldBy: [1] })
+  scene.part(isolated, scene.othersThan(isolated), false)
+  volumes.mustCatchUp(isolated)
   volumes.stop(1)
   rollout.mustStay({ state: "in-progress", unknown: [1] })
   scene.must("the command waits for the node that is down", !rollout.run(2, FINISH).hasEnded)
@@ -269,6 +274,7 @@ const noSpace = (rollout: Rollout): void => {
     const reason = JSON.stringify(scene.ended("the attempt", rollout.begin(id, FINISH)))
     scene.must(`node ${id} names the obstacle: ${reason}`, reason.includes(id === 1 ? "is full" : '"unknown":[1]'))
   }
+  rollout.mustStay({ state: "held", unknown: [1], heldBy: all })
   disk.space = space
   rollout.mustStay({ state: "held", heldBy: all })
   rollout.run(1, FINISH)
