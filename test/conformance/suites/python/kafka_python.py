@@ -39,7 +39,11 @@ def consumer(*topics, **options):
     options.setdefault("session_timeout_ms", 6000)
     options.setdefault("heartbeat_interval_ms", 500)
     options.setdefault("request_timeout_ms", 30000)
-    return KafkaConsumer(*topics, bootstrap_servers=BOOTSTRAP, **options)
+    client = KafkaConsumer(*topics, bootstrap_servers=BOOTSTRAP, **options)
+    # Version 3.0 can hang if it joins before it knows the partitions (docs/coming-from-kafka.md).
+    for topic in topics:
+        client.partitions_for_topic(topic)
+    return client
 
 
 def send(topic, values, **options):
