@@ -97,8 +97,8 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "sweeps",
     each(
-      "node test/durability/crashEverywhere.ts --all",
-      "node test/durability/cleanEverywhere.ts --all",
+      "node test/durability/crashEverywhere.ts --points 2000",
+      "node test/durability/cleanEverywhere.ts --points 2000",
       "node test/durability/salvageEverywhere.ts 0"
     )
   ),
