@@ -3,9 +3,10 @@
  *
  *   npm run mutants -- TARGET [--file REGEX] [--tests GLOB] [--survivors] [--sample N] [--budget-ms 500]
  *
- * Each mutant meets the cheapest tests that reach it, up to a budget of CPU time, so the score is a lower bound. `--survivors`
- * trusts the kills of earlier runs, and `--sample` takes a fixed one in N mutants. Mutants in assertions, in the prose of messages
- * and in code that runs only while a module loads are left out.
+ * Each mutant meets the cheapest tests that reach it, up to a budget of CPU time, so the score is a lower bound. While it is
+ * too low, the survivors meet more tests, so that the verdict does not depend on the host's speed. `--survivors` trusts the
+ * kills of earlier runs, and `--sample` takes a fixed one in N mutants. Mutants in assertions, in the prose of messages and in
+ * code that runs only while a module loads are left out.
  */
 import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs"
 import { resolve } from "node:path"
@@ -83,19 +84,21 @@ const killerAmong = async ({ id }: Mutant, file: string, chosen: Array<Measured>
 
 let lastKiller: string | undefined
 
-const isKilled = async (mutant: Mutant, reaching: Array<Measured>): Promise<boolean> => {
+/** Tries the cheapest tests within the budget, and removes them from `untried`. */
+const isKilled = async (mutant: Mutant, untried: Array<Measured>, budgetMs: number): Promise<boolean> => {
   let spentMs = 0
-  const affordable = reaching.filter((test, index) => {
+  const affordable = untried.filter((test, index) => {
     spentMs += test.cpuMs
-    return index === 0 || spentMs <= Number(values["budget-ms"])
+    return index === 0 || spentMs <= budgetMs
   })
   const likely =
-    reaching.find((test) => test.name === killers[mutant.key]) ??
+    untried.find((test) => test.name === killers[mutant.key]) ??
     affordable.find((test) => test.name === lastKiller && test.cpuMs < 30)
   const others = Map.groupBy(
     affordable.filter((test) => test !== likely),
     (test) => test.file
   )
+  untried.splice(0, affordable.length)
   delete killers[mutant.key]
   for (const chosen of [...(likely === undefined ? [] : [[likely]]), ...others.values()]) {
     const killer = await killerAmong(mutant, chosen[0]!.file, chosen)
@@ -106,21 +109,31 @@ const isKilled = async (mutant: Mutant, reaching: Array<Measured>): Promise<bool
   return false
 }
 
-let total = 0
-let killed = 0
-const sample = mutants.filter(({ key }) => crc32(key) % Number(values.sample) === 0)
-for (const [file, ofFile] of Map.groupBy(sample, (mutant) => mutant.file)) {
+const reaching = ({ id }: Mutant): Array<Measured> => tests.filter((test) => test.counts[id]! > 0)
+const sample = mutants
+  .filter(({ key }) => crc32(key) % Number(values.sample) === 0)
+  .filter((mutant) => countsAtLoad[mutant.id] === 0 || reaching(mutant).length > 0)
+const total = sample.length
+/** The tests that each survivor has not met yet. */
+const survivors = new Map(
+  sample.filter(({ key }) => !(values.survivors && key in killers)).map((mutant) => [mutant, reaching(mutant)])
+)
+const isEnough = (): boolean => (total - survivors.size) / total >= KILLED_SHARE_MIN
+let budgetMs = Number(values["budget-ms"])
+do {
+  console.log(`Trying ${survivors.size} mutants for up to ${budgetMs} ms each.`)
+  for (const [mutant, untried] of survivors) if (await isKilled(mutant, untried, budgetMs)) survivors.delete(mutant)
+  budgetMs *= 2
+} while (!isEnough() && survivors.values().some((untried) => untried.length > 0))
+
+for (const [file, ofFile] of Map.groupBy(survivors.keys(), (mutant) => mutant.file)) {
   console.log(file)
-  for (const mutant of ofFile) {
-    const reaching = tests.filter((test) => test.counts[mutant.id]! > 0)
-    if (reaching.length === 0 && countsAtLoad[mutant.id]! > 0) continue
-    total++
-    if ((values.survivors && mutant.key in killers) || (await isKilled(mutant, reaching))) killed++
-    else console.log(`  ${reaching.length === 0 ? "not reached" : "survived"} ${mutant.description}`)
-  }
+  for (const one of ofFile)
+    console.log(`  ${reaching(one).length === 0 ? "not reached" : "survived"} ${one.description}`)
 }
+const killed = total - survivors.size
 console.log(`${positionals[0]}: ${killed} of ${total} mutants killed (${((100 * killed) / total).toFixed(1)} %)`)
-if (!(killed / total >= KILLED_SHARE_MIN)) {
+if (!isEnough()) {
   console.error(`The tests must kill ${100 * KILLED_SHARE_MIN} % of the mutants. Add tests for the survivors above.`)
   process.exitCode = 1
 }

@@ -74,7 +74,7 @@ const config = {
   expect: { poll: { timeout: 30_000 } },
   _diffOptions: { truncateThreshold: 1 }
 }
-Object.assign(globalThis, { mutants, __vitest_worker__: { config, ctx: {}, onCleanup() {} } })
+Object.assign(globalThis, { mutants, __vitest_worker__: { config, ctx: {}, metaEnv: process.env, onCleanup() {} } })
 process.on("uncaughtException", fail).on("disconnect", () => process.exit())
 fc.configureGlobal({ seed: 1, endOnFailure: true })
 enableCompileCache(resolve(CACHE, "compiled"))
