@@ -65,7 +65,8 @@ export async function addNode(parsed: Parsed): Promise<number> {
   return report(parsed, node, hasJoined, [
     `Node ${node} has joined the cluster. ${shared ?? SPREAD_HINT}`,
     `Node ${node} will join the cluster once it is running. Start it with --node-id ${node} and two --peer ` +
-      "flags: its own address and the address of an existing node."
+      "flags: its own address and the address of an existing node. If it is already running, check that it has the same " +
+      "release as the other nodes."
   ])
 }
 

@@ -6,9 +6,9 @@
  * row to `FORMATS`, and write it only if the cluster has reached that row. A row never changes after its release.
  */
 import { assert } from "../base/Assert.ts"
-import type { Command, RaiseFormat } from "./Command.ts"
+import type { Command, RaiseFormat, RegisterNode } from "./Command.ts"
 import { writtenVersion } from "./CommandCodec.ts"
-import { FORMAT_BASE, type MetadataImage } from "./MetadataImage.ts"
+import { type EndpointImage, FORMAT_BASE, type MetadataImage } from "./MetadataImage.ts"
 
 export interface Format {
   /** The number in `node.json`. */
@@ -73,3 +73,20 @@ export const commandProblem = (formats: Formats, image: MetadataImage, command: 
     'ends. "cluster status" shows what the upgrade is waiting for.'
   )
 }
+
+const LISTENER = "chronik-format"
+
+/** Returns the pseudo-endpoint with which a registration names its release's newest format. Older releases ignore it. */
+export const formatEndpoint = (formats: Formats): EndpointImage => ({
+  listener: LISTENER,
+  host: "",
+  port: newestOf(formats).format,
+  securityProtocol: "PLAINTEXT"
+})
+
+/** Returns why a node's release may not register, or undefined if it may. It could not serve the partitions that it got. */
+export const releaseProblem = (image: MetadataImage, { nodeId, endpoints }: RegisterNode): string | undefined =>
+  (endpoints.find(({ listener }) => listener === LISTENER)?.port ?? FORMAT_BASE) >= image.format
+    ? undefined
+    : `Node ${nodeId} cannot join, because its release does not support the cluster's data format ${image.format}. ` +
+      "Start it with the same release as the other nodes."

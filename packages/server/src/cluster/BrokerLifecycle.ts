@@ -9,6 +9,7 @@
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { claimEndpoints, type DirectoryClaim, type Objection } from "@chronik-effect/core/metadata/DirectoryChange.ts"
+import { formatEndpoint } from "@chronik-effect/core/metadata/Formats.ts"
 import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { archiveEndpoints } from "@chronik-effect/core/metadata/TieredTopics.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -18,6 +19,7 @@ import type { AdminRequest, PeerAddress } from "@chronik-effect/core/peer/PeerMe
 import { Context, Deferred, Effect, Layer, Random } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
+import { Release } from "../config/Release.ts"
 import { MetadataLog, type QuorumState } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { AdminPort } from "../network/AdminPort.ts"
@@ -141,7 +143,8 @@ const endpointsOf = Effect.fnUntraced(function* (own: PeerAddress | undefined, c
     own === undefined
       ? []
       : [{ listener: PEER_LISTENER, host: own.host, port: own.port, securityProtocol: "PLAINTEXT" }]
-  return [...ports, ...peer, ...archiveEndpoints((yield* NodeConfig).archive), KNOWN_COMMANDS, ...claimEndpoints(claim)]
+  const release = [KNOWN_COMMANDS, formatEndpoint((yield* Release).formats)]
+  return [...ports, ...peer, ...archiveEndpoints((yield* NodeConfig).archive), ...release, ...claimEndpoints(claim)]
 })
 
 /** Adds a listener to those that the controller calls after each round. */

@@ -10,8 +10,9 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { acksOf, type MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
 import { checkAdmission } from "@chronik-effect/core/metadata/Admission.ts"
-import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import type { Command, RegisterNode } from "@chronik-effect/core/metadata/Command.ts"
 import { withFormerDirectories } from "@chronik-effect/core/metadata/DirectoryChange.ts"
+import { releaseProblem } from "@chronik-effect/core/metadata/Formats.ts"
 import { firstIdOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { formationCommand } from "@chronik-effect/core/metadata/WantedReplicas.ts"
@@ -126,6 +127,10 @@ export class Forwarder {
   #isChangingDirectory = false
   /** The number of registrations that this node has proposed as the leader, and not applied yet. */
   #registrations = 0
+  /** The incarnation of each node that was last turned away because of its release. */
+  readonly #outdated = new Map<number, number>()
+  /** The messages that the actor has not logged yet. */
+  readonly problems: Array<string> = []
 
   constructor(host: StoreHost, log: SharedLog, state: State, actor: Recipient<StoreMessage>) {
     this.#log = log
@@ -195,6 +200,8 @@ export class Forwarder {
     const { image } = this.#state
     if ("decidedAt" in command && !this.#isCurrent(command.decidedAt)) return ended(ErrorCode.NONE, STALE_DECISION, 0)
     const isRegistration = command._tag === "RegisterNode"
+    // This is an error and not a rejection, after which some releases would mark their directory as unusable.
+    if (isRegistration && !this.#admitsRelease(command)) return ended(ErrorCode.UNSUPPORTED_VERSION, null, -1)
     const changesDirectory =
       isRegistration && (image.brokers.get(command.nodeId) ?? command).directoryId !== command.directoryId
     // Rule 37: the review of a directory must see every earlier change of a directory. The node retries.
@@ -223,6 +230,17 @@ export class Forwarder {
     // an existing node yet.
     if (this.#log.leadsAndCommittedBelow(image.offset)) ended(ErrorCode.NONE, rejection, image.offset)
     else ended(ErrorCode.NOT_CONTROLLER, null, -1)
+  }
+
+  #admitsRelease(command: RegisterNode): boolean {
+    const { nodeId, incarnation } = command
+    const problem = releaseProblem(this.#state.image, command)
+    if (problem === undefined) this.#outdated.delete(nodeId)
+    else if (this.#outdated.get(nodeId) !== incarnation) {
+      this.#outdated.set(nodeId, incarnation)
+      this.problems.push(problem)
+    }
+    return problem === undefined
   }
 
   /**

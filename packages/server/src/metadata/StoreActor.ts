@@ -182,7 +182,10 @@ export class StoreActor implements Behavior<StoreMessage, StoreMessage> {
 
   afterRound(): Effect.Effect<unknown> | undefined {
     const { state, log, snapshotDue } = this.#parts
-    const problems = state.unapplied > 0 ? state.applyCommitted() : []
+    const problems = [
+      ...(state.unapplied > 0 ? state.applyCommitted() : []),
+      ...(this.#forwarder?.problems.splice(0) ?? [])
+    ]
     this.#forwarder?.afterRound()
     if (log.bytesSinceSnapshot() > this.#snapshotBytes || log.shared?.snapshotWanted())
       Queue.offerUnsafe(snapshotDue, undefined)

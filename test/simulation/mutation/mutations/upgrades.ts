@@ -33,6 +33,12 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
     "this.#registrations > 0",
     "false"
   ),
+  foundBy("an upgrade that has ended keeps an older release from joining")(
+    "an upgrade admits an older release afterward",
+    "server/src/metadata/SharedStore.ts",
+    "!this.#admitsRelease(command)",
+    "false"
+  ),
   remembered("an upgrade's hold ends with a restart", NODE_FILE, "stored.heldAt === stored.format", "false"),
   remembered("an upgrade's hold ends with a rebuild", NODE_FILE, "...next, heldAt,", "...next,"),
   replaced("an upgrade gives an empty disk the newest format", NODE_FILE, "hasPeers || holdsUpgrade", "holdsUpgrade"),

@@ -264,6 +264,19 @@ const returnsDuringCommit = (rollout: Rollout, learnsFrom: "entry" | "snapshot")
   rollout.mustReach(NEW)
 }
 
+const joinsAfterEnd = (rollout: Rollout): void => {
+  const { scene } = rollout
+  rollout.install(rollout.all, NEW)
+  rollout.mustReach(NEW)
+  const registration = () => imageAt(scene.cluster.node(1))!.brokers.get(3)!
+  const { directoryId } = registration()
+  rollout.start(3, OLD, { volume: "empty" })
+  scene.pass(SETTLE_MS)
+  scene.must("the old release has not registered", registration().fenced && registration().directoryId === directoryId)
+  rollout.install([3], NEW)
+  rollout.mustReach(NEW)
+}
+
 const noSpace = (rollout: Rollout): void => {
   const { scene, all } = rollout
   rollout.install(all, NEW, { holds: true })
@@ -392,6 +405,7 @@ export const UPGRADE_SCENES: ReadonlyArray<Play> = [
       returnsDuringCommit(rollout, from)
     )
   ),
+  play("an upgrade that has ended keeps an older release from joining", 3, joinsAfterEnd),
   play("an upgrade waits on a node that cannot mark its directory", 3, fullDisk),
   play("an upgrade stays held while the disk of a single node is full", 1, noSpace),
   play("an upgrade stays held while one of three disks is full", 3, noSpace),
