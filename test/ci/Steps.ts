@@ -26,6 +26,8 @@ const inParts = (count: number, { name, command, needs }: Step): ReadonlyArray<S
 /** Many short processes load the sources that `npm test` has compiled. The checks of a user's installation do without this. */
 const CACHED = 'export NODE_COMPILE_CACHE="$PWD/node_modules/.cache/test-compile";'
 const VITEST = `${CACHED} npm run test:all --`
+/** Vitest would load every file to read its tags. A file of shared cases stands for its folder. */
+const WITH_FULL_TAG = `$(git grep -lE 'tags:.*"full"' -- '*.ts' ':!test/ci' | sed -E '/test.ts$/!s|[^/]*$||')`
 const KILL = "npm run kill:cluster -- --seed 1"
 const LIBRDKAFKA = 'LIBRDKAFKA_PREFIX="$PROGRAMS_HOME/librdkafka"'
 const CONFORMANCE = "npm run conformance -- --nodes 3 --only"
@@ -72,7 +74,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
 export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "costly-tests",
-    `${VITEST} --tagsFilter full`,
+    `${VITEST} --tagsFilter full ${WITH_FULL_TAG}`,
     ...(["root", "chromium", "go", "otelcol", "minio", "garage"] as const)
   ),
   ...RELEASES.slice(0, -1).map(release),
