@@ -74,7 +74,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
 export const FULL_STEPS: ReadonlyArray<Step> = [
   step(
     "costly-tests",
-    `${VITEST} --tagsFilter full ${WITH_FULL_TAG}`,
+    `${VITEST} --tagsFilter full --maxWorkers 1 ${WITH_FULL_TAG}`,
     ...(["root", "chromium", "go", "otelcol", "minio", "garage"] as const)
   ),
   ...RELEASES.slice(0, -1).map(release),
