@@ -22,7 +22,10 @@ export const clusterCases = async (cases: Cases, tools: JavaTools): Promise<void
     match(told, /\(id: \d+ rack: null.*\) -> \(/)
     match(told, /Produce\(0\): 0 to \d+ \[usable: \d+\]/)
     match(told, /Fetch\(1\): \d+ to \d+ \[usable: \d+\]/)
-    equal(/UNKNOWN\(\d+\)|usable: UNKNOWN/.test(told), false, told)
+    equal(told.includes("usable: UNKNOWN"), false, told)
+    // The APIs for the offsets of share groups are newer than Kafka 3.9.
+    const unknown = new Set(told.match(/(?<=UNKNOWN\()\d+/g))
+    deepEqual([...unknown], tools.modern ? [] : ["90", "91", "92"])
   })
 
   await cases.add("LeaderElectionCommand finds that every leader is the preferred one", async () => {
