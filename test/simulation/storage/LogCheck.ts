@@ -1,4 +1,5 @@
 /** Finds the state of the model that a store holds, and checks that every error in reading it has a cause. */
+import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import type { History, LogHistory } from "./History.ts"
 import { differenceOf, type Finding, seenIn } from "./LogComparison.ts"
@@ -54,9 +55,11 @@ const checkErrors = (history: History, model: LogHistory, store: PartitionStore,
   if (failure !== undefined) history.reached(`outcome: a replica has failed as ${failure.kind}`)
   if (errors.size > 0) history.reached("outcome: a read reports damage")
   for (const [offset, error] of errors) {
-    const path = offset < store.segments.endOffset ? store.segments.find(offset)?.logPath : undefined
+    // A read passes over a file in which compaction has left only an empty batch.
+    const later = store.segments.files.filter((file) => file.endOffset > offset)
+    const read = later.filter((_, i) => later.slice(0, i).every((file) => file.size === HEADER_BYTES))
     const isDamaged =
-      model.damage.some(({ paths }) => paths.includes(path ?? "")) ||
+      model.damage.some(({ paths }) => read.some((file) => paths.includes(file.logPath))) ||
       history.nodeDamage.length > 0 ||
       (model.isUnverified && failure !== undefined)
     if (!isDamaged) throw new Error(`an intact record cannot be read, at ${offset}: ${error.message}`)

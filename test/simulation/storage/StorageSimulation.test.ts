@@ -43,3 +43,7 @@ it("a wrong entry in the middle of an index does not fail the replica", () => {
     "small:818 small:597 small:870 large:839 move:120 small:624 large:970 move:56 large:867 small:752 commit:325 flush:826 others:152 start:299 damage:853"
   expect(simulate(42686, parseSteps(steps))).toBeUndefined()
 })
+
+it("a read of an emptied file may report the damage of the next one", () => {
+  expect(simulate(463)).toBeUndefined()
+})
