@@ -124,7 +124,7 @@ do {
   console.log(`Trying ${survivors.size} mutants for up to ${budgetMs} ms each.`)
   for (const [mutant, untried] of survivors) if (await isKilled(mutant, untried, budgetMs)) survivors.delete(mutant)
   budgetMs *= 2
-} while (!isEnough() && survivors.values().some((untried) => untried.length > 0))
+} while (!isEnough() && [...survivors.values()].some((untried) => untried.length > 0))
 
 for (const [file, ofFile] of Map.groupBy(survivors.keys(), (mutant) => mutant.file)) {
   console.log(file)

@@ -120,7 +120,7 @@ describe("a failed test", () => {
 test.for([
   ["unset", {}, undefined],
   ["overridden", { strict: true }, { strict: false }],
-  ["cleared", { strict: true }, { strict: undefined }]
+  ["cleared", { strict: true }, { strict: undefined as never }]
 ] as const)("a fixture only warns about a fork's unused faults if strict is %s", async ([topic, options, changes]) => {
   const { kit, verify } = await brokerFixture(options)
   await using broker = kit

@@ -94,7 +94,9 @@ export const openNodeFile: (
     disk.makeDirectory(directory)
     return disk.exists(path)
   })
-  const stored = exists ? yield* readNodeFile(disk, path) : yield* newNodeFile(identity, yield* firstFormat(identity))
+  const stored: NodeFile = exists
+    ? yield* readNodeFile(disk, path)
+    : yield* newNodeFile(identity, yield* firstFormat(identity))
   const reason = identityConflict(stored, identity)
   if (reason !== undefined) return yield* new NodeFileRejected({ path, reason })
   const isHeld = stored.format < (yield* newestFormat) && (identity.holdsUpgrade ?? stored.heldAt === stored.format)
