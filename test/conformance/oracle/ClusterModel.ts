@@ -102,6 +102,8 @@ export class ClusterModel {
     )
     if (response?.topics[0]?.errorCode !== 0)
       throw new Error(`Kafka did not create ${name}: ${JSON.stringify(response)}`)
+    // Kafka's coordinators learn of a topic after its logs do.
+    await this.barrier()
     return this.adopt(name, partitions, all)
   }
 
