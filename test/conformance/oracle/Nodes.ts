@@ -94,6 +94,17 @@ class Scenario {
         `settle@${node}`
       )
     }
+    // Kafka shows a leader before that node has opened the log.
+    for (const [partitionIndex, leader] of leaders.entries()) {
+      await this.run.waitUntil(
+        `node ${leader} serves ${name}-${partitionIndex}`,
+        ListOffsetsApi,
+        { replicaId: -1, topics: [{ name, partitions: [{ partitionIndex, timestamp: -1 }] }] },
+        ({ topics }) => topics[0]?.partitions[0]?.errorCode === 0,
+        7,
+        `settle@${leader}`
+      )
+    }
   }
 
   async create(what: string, replicas: Replicas): Promise<{ readonly name: string; readonly id: string }> {
