@@ -96,14 +96,9 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
       "SEEDS=50 npm run test:all -- firstBatches"
     )
   ),
-  step(
-    "sweeps",
-    each(
-      "node test/durability/crashEverywhere.ts --points 2000",
-      "node test/durability/cleanEverywhere.ts --points 2000",
-      "node test/durability/salvageEverywhere.ts 0"
-    )
-  ),
+  step("sweep-appends", "node test/durability/crashEverywhere.ts --points 2000"),
+  step("sweep-compaction", "node test/durability/cleanEverywhere.ts --points 2000"),
+  step("sweep-salvage", "node test/durability/salvageEverywhere.ts 0"),
   step(
     "kills",
     each(
