@@ -127,6 +127,8 @@ export class Forwarder {
   #isChangingDirectory = false
   /** The number of registrations that this node has proposed as the leader, and not applied yet. */
   #registrations = 0
+  /** The same for commands that raise the format. */
+  #raises = 0
   /** The incarnation of each node that was last turned away because of its release. */
   readonly #outdated = new Map<number, number>()
   /** The messages that the actor has not logged yet. */
@@ -200,6 +202,7 @@ export class Forwarder {
     const { image } = this.#state
     if ("decidedAt" in command && !this.#isCurrent(command.decidedAt)) return ended(ErrorCode.NONE, STALE_DECISION, 0)
     const isRegistration = command._tag === "RegisterNode"
+    const isRaise = command._tag === "RaiseFormat"
     // This is an error and not a rejection, after which some releases would mark their directory as unusable.
     if (isRegistration && !this.#admitsRelease(command)) return ended(ErrorCode.UNSUPPORTED_VERSION, null, -1)
     const changesDirectory =
@@ -208,8 +211,10 @@ export class Forwarder {
     if (isRegistration && (!this.#log.leadsAndCommittedBelow(image.offset) || this.#isChangingDirectory))
       return ended(ErrorCode.NOT_CONTROLLER, null, -1)
     // The end of an upgrade must see every earlier registration, which may be that of an older release.
-    if (command._tag === "RaiseFormat" && (this.#registrations > 0 || !this.#log.leadsAndCommittedBelow(image.offset)))
+    if (isRaise && (this.#registrations > 0 || !this.#log.leadsAndCommittedBelow(image.offset)))
       return ended(ErrorCode.NOT_CONTROLLER, null, -1)
+    // In turn, the check of a node's release must see every earlier end of an upgrade.
+    if (isRegistration && this.#raises > 0) return ended(ErrorCode.NOT_CONTROLLER, null, -1)
     const formation = isRegistration ? formationCommand(image, this.#log.configuration().voters.length) : undefined
     // The registration reports a failure for both, because it cannot commit without the entry before it.
     if (formation !== undefined) this.#state.propose(formation, "quorum", origin, () => {})
@@ -217,9 +222,11 @@ export class Forwarder {
     if (rejection === undefined) {
       this.#isChangingDirectory ||= changesDirectory
       if (isRegistration) this.#registrations++
+      if (isRaise) this.#raises++
       const proposed = isRegistration ? withFormerDirectories(image, command) : command
       this.#state.propose(proposed, acksOf(command, this.#policy), origin, (outcome, endOffset) => {
         if (isRegistration) this.#registrations--
+        if (isRaise) this.#raises--
         if (changesDirectory) this.#isChangingDirectory = false
         if (Result.isSuccess(outcome)) ended(ErrorCode.NONE, outcome.success, endOffset)
         else ended(codeOf(outcome.failure), null, -1)

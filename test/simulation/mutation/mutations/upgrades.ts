@@ -39,6 +39,12 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
     "!this.#admitsRelease(command)",
     "false"
   ),
+  foundBy("an upgrade that is ending keeps an older release from joining")(
+    "an upgrade admits an older release during its commit",
+    "server/src/metadata/SharedStore.ts",
+    "this.#raises > 0",
+    "false"
+  ),
   remembered("an upgrade's hold ends with a restart", NODE_FILE, "stored.heldAt === stored.format", "false"),
   remembered("an upgrade's hold ends with a rebuild", NODE_FILE, "...next, heldAt,", "...next,"),
   replaced("an upgrade gives an empty disk the newest format", NODE_FILE, "hasPeers || holdsUpgrade", "holdsUpgrade"),

@@ -2,8 +2,8 @@
 import { gunzipSync } from "node:zlib"
 import { clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { mayRegister } from "@chronik-effect/core/metadata/CommandCodec.ts"
-import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
+import { mayRegister, raisedFormat } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { FORMATS, formatEndpoint } from "@chronik-effect/core/metadata/Formats.ts"
 import type { UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
 import { Archive } from "@chronik-effect/server/archive/Archive.ts"
 import { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
@@ -277,6 +277,26 @@ const joinsAfterEnd = (rollout: Rollout): void => {
   rollout.mustReach(NEW)
 }
 
+const joinsDuringCommit = (rollout: Rollout): void => {
+  const { scene } = rollout
+  rollout.install(rollout.all, NEW, { holds: true })
+  const { controller } = scene
+  const late = scene.othersThan(controller)[0]!
+  const { shared, image, propose } = Context.get(scene.cluster.node(controller).services!, MetadataStore)
+  const before = image().brokers.get(late)!
+  rollout.begin(controller, FINISH)
+  const next = (): Uint8Array => shared!.log.entryAt(image().offset)?.payload ?? new Uint8Array(0)
+  scene.until("the end of the upgrade is in the log", () => raisedFormat(next()) === NEW)
+  const older = {
+    ...before,
+    incarnation: 2 * before.incarnation,
+    endpoints: [formatEndpoint(releaseWith(OLD).formats)]
+  }
+  scene.ended("the registration", rollout.begin(controller, propose({ _tag: "RegisterNode", ...older }, 1_000)))
+  scene.must("the old release has not registered", image().brokers.get(late)!.incarnation === before.incarnation)
+  rollout.mustReach(NEW)
+}
+
 const noSpace = (rollout: Rollout): void => {
   const { scene, all } = rollout
   rollout.install(all, NEW, { holds: true })
@@ -406,6 +426,7 @@ export const UPGRADE_SCENES: ReadonlyArray<Play> = [
     )
   ),
   play("an upgrade that has ended keeps an older release from joining", 3, joinsAfterEnd),
+  play("an upgrade that is ending keeps an older release from joining", 3, joinsDuringCommit),
   play("an upgrade waits on a node that cannot mark its directory", 3, fullDisk),
   play("an upgrade stays held while the disk of a single node is full", 1, noSpace),
   play("an upgrade stays held while one of three disks is full", 3, noSpace),
