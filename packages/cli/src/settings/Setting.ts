@@ -253,9 +253,10 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "hold-upgrade",
     doc: 'Keep the data readable by the previous release until you run "cluster finish-upgrade"',
-    show: ({ holdsUpgrade = false }) => String(holdsUpgrade),
+    show: ({ holdsUpgrade }) => String(holdsUpgrade ?? ""),
     read: (text, where, draft) => {
-      draft.holdsUpgrade = readSwitch(text, where)
+      // No value keeps a stored hold, whereas "false" removes it.
+      if (text.trim() !== "") draft.holdsUpgrade = readSwitch(text, where)
     }
   },
   {
