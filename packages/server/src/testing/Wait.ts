@@ -35,7 +35,7 @@ export class WaitTimeoutError extends Error {
 const FIRST_CHECK_MS = 2_000
 /** After the default timeout, the report must be ready before a test runner gives up. */
 const LATE_REPORT_MS = 450
-/** A wait holds back a doubtful result for this long, or until its timeout. */
+/** A wait holds back a doubtful result for this long, or for half of its remaining time. */
 const DOUBT_MS = 500
 
 /** A wait may spend this long on checks before it begins to pause between them. */
@@ -49,8 +49,7 @@ const nowMs = (): number => runtime.micros() / 1000
  * Returns a function that computes the pause after a check. A check may read a whole topic, and would otherwise run
  * after every request and starve the clients that it waits for. No pause reaches the timeout.
  */
-function makePacer(timeoutMs: number): (checkMs: number) => number {
-  const deadlineMs = nowMs() + timeoutMs
+function makePacer(deadlineMs: number): (checkMs: number) => number {
   let spentMs = 0
   return (checkMs) => {
     const isPaced = spentMs > UNPACED_MS
@@ -82,7 +81,8 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   const signal = callerSignal
   const checkedOnce = Deferred.makeUnsafe<void>()
   let saw = "The broker did not respond."
-  const pauseAfter = makePacer(timeoutMs)
+  const deadlineMs = nowMs() + timeoutMs
+  const pauseAfter = makePacer(deadlineMs)
   let hasDoubted = false
   /** The last check's result, while it is held back. */
   let doubtful: { readonly value: A } | undefined
@@ -97,7 +97,7 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
       hasDoubted = true
       doubtful = outcome
       yield* Deferred.succeed(checkedOnce, undefined)
-      return yield* Effect.as(Effect.sleep(DOUBT_MS), undefined)
+      return yield* Effect.as(Effect.sleep(Math.min(DOUBT_MS, (deadlineMs - nowMs()) / 2)), undefined)
     }
     doubtful = undefined
     saw = outcome.saw
