@@ -39,6 +39,10 @@ export const statusClient = (bootstrap: string, timeoutMs: number) =>
 
 const keyOf = ({ topicId, partition }: Partition): string => `${topicId}/${partition}`
 
+/** Reads the node's clock, so it must run in the node's process. */
+const acceptsWrites = (replica: Partition): boolean =>
+  replica.leads && replica.isEpochCommitted && !replica.lacksReplicas && replica.highWatermark === replica.logEndOffset
+
 export class StatusWatch {
   readonly #world: ClientWorld
   readonly #samples: Array<Sample> = []
@@ -133,18 +137,20 @@ export class StatusWatch {
 
   /** The first partition that should accept writes with one node down, and does not. */
   #unwritable(): string | undefined {
-    const serving = this.#serving
-    const controller = serving.find((services) => Context.get(services, MetadataLog).shared?.leads())
+    const controller = this.#serving.find((services) => Context.get(services, MetadataLog).shared?.leads())
     if (controller === undefined) return "there is no controller"
-    const available = serving.filter((services) => !Context.get(services, NodeHealth).isUnavailable)
+    const available = this.#world.cluster.nodes.filter(
+      ({ services }) => services !== undefined && !Context.get(services, NodeHealth).isUnavailable
+    )
     for (const { name, partitions } of Context.get(controller, MetadataStore).image().topics()) {
       for (const { partition, replicas, target } of partitions) {
         if (replicas.length < 3 || target.length > 0) continue
-        const held = available.flatMap((services) => Context.get(services, Partitions).find(name, partition) ?? [])
-        if (held.some(({ settings }) => settings.minInsyncReplicas >= replicas.length)) continue
-        const accepts = (one: Partition) =>
-          one.leads && one.isEpochCommitted && !one.lacksReplicas && one.highWatermark === one.logEndOffset
-        if (!held.some(accepts)) return `${name}/${partition} accepts no writes`
+        const held = available.flatMap(({ services, process }) => {
+          const replica = Context.get(services!, Partitions).find(name, partition)
+          return replica === undefined ? [] : [{ replica, accepts: process!.call(() => acceptsWrites(replica)) }]
+        })
+        if (held.some(({ replica }) => replica.settings.minInsyncReplicas >= replicas.length)) continue
+        if (!held.some(({ accepts }) => accepts)) return `${name}/${partition} accepts no writes`
       }
     }
     return undefined

@@ -76,9 +76,10 @@ const tooFew = (scene: Scene): void => {
   const away = scene.cluster.node(scene.othersThan(leader)[0]!)
   away.crash("killed")
   scene.until("Metadata names two in sync", () => partition.inSyncReplicas === 2)
-  scene.must("acks=all is rejected before the append", partition.lacksReplicas)
+  const lacksReplicas = () => scene.cluster.node(leader).process!.call(() => partition.lacksReplicas)
+  scene.must("acks=all is rejected before the append", lacksReplicas())
   away.start()
-  scene.until("acks=all is accepted again", () => !partition.lacksReplicas)
+  scene.until("acks=all is accepted again", () => !lacksReplicas())
   write(scene, 0)
 }
 
