@@ -193,6 +193,13 @@ export class ClusterModel {
     await Promise.all([work(this.run.kafka), work(this.run.ours)])
   }
 
+  /** Calls `named` in turn, because it may create a topic, and concurrent barriers would overwrite each other. */
+  async severalNamed(count: number): Promise<Array<NamedTopic & { readonly topic: Topic | undefined }>> {
+    const topics = []
+    while (topics.length < count) topics.push(await this.named())
+    return topics
+  }
+
   /**
    * Returns a topic for a request: usually a valid one, otherwise one that is unknown, deleted, invalid, or has another
    * topic's id.

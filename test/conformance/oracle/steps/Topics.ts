@@ -104,7 +104,7 @@ const assignments = ({ random }: ClusterModel) =>
 
 const remove = async (model: ClusterModel): Promise<void> => {
   const { random, run } = model
-  const named = await Promise.all(Array.from({ length: random.between(1, 2) }, () => model.named()))
+  const named = await model.severalNamed(random.between(1, 2))
   const wrong = named.filter(({ topic }) => topic === undefined)
   const byId = random.chance(0.4)
   const both = random.chance(0.1)
@@ -155,7 +155,7 @@ const grow = async (model: ClusterModel): Promise<void> => {
 
 const metadata = async (model: ClusterModel): Promise<void> => {
   const { random, run } = model
-  const named = await Promise.all(Array.from({ length: random.between(0, 3) }, () => model.named()))
+  const named = await model.severalNamed(random.between(0, 3))
   // A Metadata request can auto-create an unknown topic. A separate step tests that.
   const allowAutoTopicCreation = false
   const byId = random.chance(0.3)
@@ -191,7 +191,7 @@ const autoCreate = async (model: ClusterModel): Promise<void> => {
 
 const describe = async (model: ClusterModel): Promise<void> => {
   const { random, run } = model
-  const named = await Promise.all(Array.from({ length: random.between(0, 4) }, () => model.named()))
+  const named = await model.severalNamed(random.between(0, 4))
   const cursor = random.chance(0.3)
     ? { topicName: named[0]?.name ?? "a", partitionIndex: random.pick([0, 1, 5, -1]) }
     : null
