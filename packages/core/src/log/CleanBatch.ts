@@ -192,6 +192,9 @@ const cleanEmptyBatch = (bytes: Uint8Array, pos: number, rules: CleanRules): Cle
   return { _tag: "Rewritten", bytes: empty, deleteHorizonMillis: NO_HORIZON }
 }
 
+/** The most offsets that one batch can cover, because its last offset is stored as a 32-bit delta. */
+export const FILLER_OFFSETS_MAX = 2 ** 31
+
 /**
  * Creates a filler batch: an empty batch, without a producer, that covers the offsets [baseOffset, endOffset) of
  * removed batches. Fillers keep the batches of a compacted log contiguous, which makes a flipped bit in a base offset
@@ -200,7 +203,7 @@ const cleanEmptyBatch = (bytes: Uint8Array, pos: number, rules: CleanRules): Cle
  */
 export const fillerBatch = (baseOffset: number, endOffset: number, leaderEpoch: number): Uint8Array => {
   assert(
-    endOffset > baseOffset && endOffset - baseOffset <= 2 ** 31,
+    endOffset > baseOffset && endOffset - baseOffset <= FILLER_OFFSETS_MAX,
     "a filler batch must cover from 1 to 2^31 offsets"
   )
   const batch = new Uint8Array(RecordBatch.HEADER_BYTES)

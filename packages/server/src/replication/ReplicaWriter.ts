@@ -4,7 +4,7 @@
  * as a signal.
  */
 import { unreachable } from "@chronik-effect/core/base/Assert.ts"
-import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { FILLER_OFFSETS_MAX, fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ownedBatches } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { NO_PRODUCER_ID, partitionLeaderEpoch, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
@@ -157,11 +157,12 @@ export class ReplicaWriter {
           while (appends.length > 0 || epochs.length > 0) {
             const next = write.batches[write.batches.length - appends.length]
             const startsEpoch = epochs[0] !== undefined && (next === undefined || epochs[0].offset <= next.baseOffset)
+            if (startsEpoch && !this.#fillTo(epochs[0]!.offset)) return false
             if (startsEpoch) store.beginEpoch(epochs[0]!.epoch, epochs.shift()!.unclean)
             else if (appends[0]!()) appends.shift()
             else return false
           }
-          return store.mark(sequence)
+          return this.#fillTo(write.end.offset) && store.mark(sequence)
         }
       }
       default:
@@ -174,26 +175,31 @@ export class ReplicaWriter {
    * gaps, so empty batches (fillers) cover those offsets.
    */
   #append(batches: ReadonlyArray<Batch<Uint8Array>>, endOffset: number, sequence: number): Attempt {
-    let dense: ReadonlyArray<Batch<Uint8Array>> | undefined
     let next = 0
     return () => {
-      // Compute this now and not when the state machine emitted the write, because earlier writes may have been waiting
-      // for space.
-      dense ??= withoutGaps(this.#store, batches, endOffset)
-      for (; next < dense.length; next++) {
-        if (!this.#appendOne(dense[next]!, next === dense.length - 1 ? sequence : 0)) return false
+      for (; next < batches.length; next++) {
+        const batch = batches[next]!
+        if (!this.#fillTo(batch.baseOffset)) return false
+        if (!this.#appendOne(batch, batch.endOffset === endOffset ? sequence : 0)) return false
       }
-      return dense.length > 0 || sequence === 0 || this.#store.mark(sequence)
+      if (batches.at(-1)?.endOffset === endOffset) return true
+      return this.#fillTo(endOffset) && (sequence === 0 || this.#store.mark(sequence))
     }
   }
 
   /**
-   * Completes a truncation. A truncation point inside a compacted range removes the whole filler batch that covers the
-   * range, so a new filler is appended up to that point. It has the epoch of its first offset, which reads verify.
+   * Appends as many fillers as it takes to reach `offset`. Each has the epoch of its first offset, which reads verify.
+   * A truncation needs this too, because a point inside a compacted range removes the whole filler that covers it.
    */
   #fillTo(offset: number): boolean {
-    const { logEndOffset, epochs } = this.#store
-    return logEndOffset >= offset || this.#appendOne(filler(logEndOffset, offset, epochs.epochAt(logEndOffset)), 0)
+    while (this.#store.logEndOffset < offset) {
+      const { logEndOffset: baseOffset, epochs } = this.#store
+      const endOffset = Math.min(offset, baseOffset + FILLER_OFFSETS_MAX)
+      const epoch = Math.max(0, epochs.epochAt(baseOffset))
+      if (!this.#appendOne({ epoch, baseOffset, endOffset, data: fillerBatch(baseOffset, endOffset, epoch) }, 0))
+        return false
+    }
+    return true
   }
 
   /** Appends a batch exactly as it is in the leader's log. Its bytes already contain the offsets and the epoch. */
@@ -227,30 +233,6 @@ export class ReplicaWriter {
     this.#store.noteHighWatermark(highWatermark)
     this.#persistedMicros = nowMicros
   }
-}
-
-const filler = (baseOffset: number, endOffset: number, epoch: number): Batch<Uint8Array> => ({
-  epoch,
-  baseOffset,
-  endOffset,
-  data: fillerBatch(baseOffset, endOffset, epoch)
-})
-
-const withoutGaps = (
-  { logEndOffset, epochs }: PartitionStore,
-  batches: ReadonlyArray<Batch<Uint8Array>>,
-  endOffset: number
-): ReadonlyArray<Batch<Uint8Array>> => {
-  const epoch = Math.max(0, epochs.latestEpoch)
-  const dense: Array<Batch<Uint8Array>> = []
-  let next = logEndOffset
-  for (const batch of batches) {
-    if (batch.baseOffset > next) dense.push(filler(next, batch.baseOffset, epoch))
-    dense.push(batch)
-    next = batch.endOffset
-  }
-  if (endOffset > next) dense.push(filler(next, endOffset, epoch))
-  return dense
 }
 
 /** Returns a replica's state as recovered from its store. All of it is durable. */
