@@ -14,12 +14,15 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Clock, Context, Duration, Effect, Random, Scheduler, Supervisor } from "effect"
+import { countedSlices } from "../../support/CountedSlices.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
 import { NodeClock } from "../kernel/NodeClock.ts"
 import type { Timer } from "../World.ts"
 
 /** The time between two ticks of a busy event loop. */
 const ROUND_MS = 0.01
+/** Few, so that even the work of a small cluster is interrupted. */
+const STEPS_PER_SLICE = 4
 /** The wall clock at the start of each run. */
 export const EPOCH_MS = Date.UTC(2030, 0, 1)
 /** The resolution of Node's timers. */
@@ -61,6 +64,7 @@ export const simulatedRuntime: Runtime = {
   micros: () => here().nowMicros(),
   afterCallback: (callback) => here().afterCallback(callback),
   afterNextPoll: (callback) => void here().nextRound(callback),
+  slices: () => here().slices,
   randomBytes: (length) => here().random.bytes(length),
   hasThreads: false
 }
@@ -86,6 +90,7 @@ export class SimProcess {
   readonly sockets = { writes: 0, reads: 0, readBytes: 0 }
   /** The amount by which the wall clock has been changed. */
   wallOffsetMs = 0
+  readonly slices = countedSlices(STEPS_PER_SLICE, (callback) => this.nextRound(callback))
   readonly #kernel: Kernel
   readonly #clock: NodeClock
   readonly #after: Array<() => void> = []

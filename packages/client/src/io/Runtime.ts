@@ -7,8 +7,10 @@
  * everything that runs. Code outside `io` must not call Node's or the browser's functions for any of this; `test/tidy`
  * checks that.
  */
+
 import { randomBytes } from "node:crypto"
 import { closeSync, openSync, readSync } from "node:fs"
+import { SliceQueue } from "@chronik-effect/core/base/SliceQueue.ts"
 
 export interface Runtime {
   /** Returns the monotonic time in whole microseconds. */
@@ -17,6 +19,8 @@ export interface Runtime {
   readonly afterCallback: (callback: () => void) => void
   /** Runs `callback` after the event loop has next polled its sockets. */
   readonly afterNextPoll: (callback: () => void) => void
+  /** Returns the queue that `Slices` uses. */
+  readonly slices: () => SliceQueue
   /** Returns cryptographically secure random bytes. */
   readonly randomBytes: (length: number) => Uint8Array
   readonly hasThreads: boolean
@@ -42,11 +46,16 @@ const kernelRandomBytes = (length: number): Uint8Array => {
   }
 }
 
+const micros = (): number => Math.trunc(performance.now() * 1000)
+const afterNextPoll = (callback: () => void): void => void setImmediate(callback)
+const slices = new SliceQueue(micros, afterNextPoll)
+
 /** The current runtime. It can be replaced, so read this binding at each use. */
 export let runtime: Runtime = {
-  micros: () => Math.trunc(performance.now() * 1000),
+  micros,
   afterCallback: (callback) => process.nextTick(callback),
-  afterNextPoll: (callback) => void setImmediate(callback),
+  afterNextPoll,
+  slices: () => slices,
   randomBytes: kernelRandomBytes,
   hasThreads: true
 }

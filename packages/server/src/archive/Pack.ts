@@ -1,5 +1,6 @@
 /** Collects the batches of many logs in one buffer. They are copied, so that a slow store pins no memory of the log. */
 
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import type { Obstacle, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import { ExtentScan } from "@chronik-effect/core/archive/ExtentScan.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
@@ -10,9 +11,6 @@ import type { StoreError } from "../client/objects/ObjectStore.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { readRange } from "./LedLog.ts"
 
-/** Other work gets a turn after this many bytes. Each read counts as at least 1/64 of them. */
-const TURN_BYTES = 512 * 1024
-
 export class Pack {
   readonly name: string
   crc32c = 0
@@ -21,7 +19,6 @@ export class Pack {
   readonly #fullBytes: number
   #buffer: Uint8Array
   #length = 0
-  #turnBytes = 0
   /** A range has one extent per pack, so its rest needs the next pack. */
   #hasRest = false
 
@@ -70,9 +67,7 @@ export class Pack {
         rest = { ...range, baseOffset: endOffset, previous: { epoch, open: extent.open ?? [] } }
       })
       if (obstacle !== undefined) return obstacle
-      if (this.#turnBytes < TURN_BYTES) continue
-      this.#turnBytes = 0
-      yield* Effect.yieldNow
+      yield* pace
     }
     return rest
   }
@@ -131,6 +126,5 @@ export class Pack {
       this.#buffer.set(slice, this.#length)
       this.#length += slice.length
     }
-    this.#turnBytes += Math.max(bytes, TURN_BYTES / 64)
   }
 }

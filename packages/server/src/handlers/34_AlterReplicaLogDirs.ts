@@ -8,6 +8,7 @@
  * Versions: v2 flexible.
  * @see KIP-113
  */
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   AlterReplicaLogDirsApi,
@@ -18,9 +19,6 @@ import { Effect } from "effect"
 import { Partitions } from "../replication/Partitions.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import type { Handler } from "./Handler.ts"
-
-/** How many partitions to process before yielding to the event loop. */
-const PARTITIONS_PER_TICK = 10_000
 
 export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
@@ -34,14 +32,13 @@ export const make = Effect.gen(function* () {
 
   const alter = Effect.fnUntraced(function* ({ dirs }: AlterReplicaLogDirsRequest) {
     const topics = new Map<string, Map<number, ErrorCode>>()
-    let seen = 0
     for (const { path, topics: moved } of dirs) {
       for (const { name, partitions: indexes } of moved) {
         const responses = topics.get(name) ?? new Map<number, ErrorCode>()
         topics.set(name, responses)
         for (const index of indexes) {
           responses.set(index, errorCodeOf(path, name, index))
-          if (++seen % PARTITIONS_PER_TICK === 0) yield* Effect.yieldNow
+          yield* pace
         }
       }
     }

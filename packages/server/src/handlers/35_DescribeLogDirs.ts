@@ -11,6 +11,7 @@
  * indexes.
  * @see KIP-113, KIP-784, KIP-827
  */
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DescribeLogDirsApi,
@@ -25,10 +26,6 @@ import type { Handler } from "./Handler.ts"
 
 type TopicResponse = DescribeLogDirsResponse["results"][number]["topics"][number]
 
-/**
- * How many partitions to measure before yielding to the event loop. Measuring a partition scans its batches in the WAL.
- */
-const PARTITIONS_PER_TICK = 256
 const UNKNOWN_BYTES = -1
 
 export const make = Effect.gen(function* () {
@@ -38,7 +35,6 @@ export const make = Effect.gen(function* () {
 
   const describe = Effect.fnUntraced(function* (asked: Iterable<Partition>) {
     const topics = new Map<string, Array<TopicResponse["partitions"][number]>>()
-    let seen = 0
     for (const partition of asked) {
       const responses = topics.get(partition.topic) ?? []
       topics.set(partition.topic, responses)
@@ -48,7 +44,7 @@ export const make = Effect.gen(function* () {
         offsetLag: Math.max(0, partition.highWatermark - partition.logEndOffset),
         isFutureKey: false
       })
-      if (++seen % PARTITIONS_PER_TICK === 0) yield* Effect.yieldNow
+      yield* pace
     }
     return [...topics].map(([name, responses]): TopicResponse => ({ name, partitions: responses }))
   })

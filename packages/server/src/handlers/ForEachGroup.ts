@@ -4,10 +4,11 @@
  * A coordinator resumes its caller within the same tick. Without the batches, a request for tens of thousands of groups
  * would block the event loop until the last group was done.
  */
+import { nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import { Effect } from "effect"
 
 /** About 1 ms of work. */
-const GROUPS_PER_TICK = 64
+const GROUPS_PER_STEP = 64
 
 /** Returns the results in the order of `groups`. */
 export const forEachGroup = Effect.fnUntraced(function* <Group, A>(
@@ -16,9 +17,9 @@ export const forEachGroup = Effect.fnUntraced(function* <Group, A>(
 ): Effect.fn.Return<ReadonlyArray<A>> {
   const all = [...groups]
   const results: Array<A> = []
-  for (let from = 0; from < all.length; from += GROUPS_PER_TICK) {
-    if (from > 0) yield* Effect.yieldNow
-    const some = yield* Effect.forEach(all.slice(from, from + GROUPS_PER_TICK), call, { concurrency: "unbounded" })
+  for (let from = 0; from < all.length; from += GROUPS_PER_STEP) {
+    if (from > 0) yield* nextSlice
+    const some = yield* Effect.forEach(all.slice(from, from + GROUPS_PER_STEP), call, { concurrency: "unbounded" })
     for (const result of some) results.push(result)
   }
   return results

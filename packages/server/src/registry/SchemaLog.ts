@@ -10,6 +10,7 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/Connection.ts"
 import { type Fetched, fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import { md5 } from "@chronik-effect/client/io/Secret.ts"
+import { nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { assert, costlyAssertions, rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
@@ -25,7 +26,6 @@ import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
 import { topicProblem } from "./SchemasTopic.ts"
-import { nextPoll } from "./Tasks.ts"
 
 /** Replaying this much takes a few milliseconds. */
 const FETCH_BYTES = 512 * 1024
@@ -135,7 +135,7 @@ export class SchemaLog {
 
   /** Completes when the content of all versions is indexed. After a start, that takes many ticks, and reads do not wait for it. */
   readonly indexed: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
-    while (this.#replayed.state.indexSome(FETCH_BYTES)) yield* nextPoll
+    while (this.#replayed.state.indexSome(FETCH_BYTES)) yield* nextSlice
   })
 
   #until(holds: () => boolean): Effect.Effect<void> {
@@ -242,7 +242,7 @@ export class SchemaLog {
         if (costlyAssertions) assert(next >= replayed.offset, "no record may be replayed twice")
         replayed.offset = next
         for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
-        if (next < fetched.highWatermark) yield* nextPoll
+        if (next < fetched.highWatermark) yield* nextSlice
         else {
           replayed.isLoaded = true
           this.#notify()

@@ -11,7 +11,9 @@
  * **Defects.** The actor keeps no state between groups. The write that it was deciding fails, the callers of the others
  * may try again, and the actor restarts.
  */
+
 import { md5 } from "@chronik-effect/client/io/Secret.ts"
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -28,7 +30,7 @@ import { withBackoff } from "../actor/Supervisor.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { SchemaLog } from "./SchemaLog.ts"
-import { nextPoll, type RunTask } from "./Tasks.ts"
+import type { RunTask } from "./Tasks.ts"
 
 /** Commits a write, and returns the response's body. */
 export type Write = (run: Step<Outcome>) => Effect.Effect<string, RegistryError | WriteFailed>
@@ -54,8 +56,6 @@ export const WRITES_MAX = 4_096
 /** A group takes no further write after this time, so that slow checks do not keep its first write waiting. */
 export const GROUP_MS_MAX = 100
 const GROUP_BYTES_MAX = 512 * 1024
-/** A response is sent within the call that completes its reply. */
-const REPLIES_PER_TICK = 16
 
 export const writeFailed = (reason: string, isUnchanged = true): WriteFailed => ({
   _tag: "WriteFailed",
@@ -135,9 +135,9 @@ class Round {
       const { results, changes } = yield* this.#decide(partition.settings.maxMessageBytes, isCurrent)
       this.waitsFor = `the write to ${SCHEMAS_TOPIC} is not committed`
       if (changes.size > 0) yield* append(partition, offset!, changes)
-      let replies = 0
       for (const [{ reply }, result] of results) {
-        if (++replies % REPLIES_PER_TICK === 0) yield* nextPoll
+        // A response is sent within the call that completes its reply.
+        yield* pace
         yield* Deferred.completeWith(reply, Effect.fromResult(result))
       }
     })

@@ -1,11 +1,11 @@
 /** Runs the registry's tasks: small jobs on the event loop, in short time slices, and large ones in a thread. */
+import { isSliceOver, pace } from "@chronik-effect/client/io/Slices.ts"
 import { INLINE_CHARACTERS_MAX } from "@chronik-effect/schemas/model/Limits.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Task } from "@chronik-effect/schemas/registry/Task.ts"
 import { loadFormat } from "@chronik-effect/schemas/rules/Formats.ts"
 import { type RuleJob, type RuleResult, sizeOf } from "@chronik-effect/schemas/rules/RuleJob.ts"
 import { Effect, Scope, Semaphore } from "effect"
-import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
 
 export type RunTask = <A>(task: Task<A>) => Effect.Effect<A, RegistryError>
 
@@ -19,37 +19,21 @@ export const attempt = <A>(compute: () => A): Effect.Effect<A, RegistryError> =>
     }
   })
 
-/** Completes when the event loop has read its sockets. */
-export const nextPoll: Effect.Effect<void> = Effect.callback((resume) => afterNextPoll(() => resume(Effect.void)))
-
-/** Tasks start no further job after they have had the event loop for this long. */
-const SLICE_MICROS = 2_000
-
 type Progress<A> = IteratorResult<RuleJob, A>
 /** Returns undefined if no thread can start. */
 type RunInThread = (job: RuleJob) => Effect.Effect<RuleResult | undefined, RegistryError>
 
 const isSmall = (job: RuleJob): boolean => sizeOf(job) <= INLINE_CHARACTERS_MAX
 
-/** The tasks of one runner share one slice per tick, however many wait. */
 const runnerOf = (inThread: RunInThread): RunTask => {
   const turn = Semaphore.makeUnsafe(1)
-  let endMicros = 0
   // A task keeps its turn for the slice. In lockstep, many tasks would all compute what the first one is about to cache.
   const slice = Effect.fnUntraced(function* <A>(task: Task<A>, first: RuleJob) {
     const run = yield* Effect.promise(() => loadFormat(first.type))
-    if (monotonicMicros() >= endMicros) {
-      yield* nextPoll
-      endMicros = monotonicMicros() + SLICE_MICROS
-    }
+    yield* pace
     return yield* attempt((): Progress<A> => {
       let step = task.next(run(first))
-      while (
-        step.done !== true &&
-        step.value.type === first.type &&
-        isSmall(step.value) &&
-        monotonicMicros() < endMicros
-      )
+      while (step.done !== true && step.value.type === first.type && isSmall(step.value) && !isSliceOver())
         step = task.next(run(step.value))
       return step
     })

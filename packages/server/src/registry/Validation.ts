@@ -7,6 +7,7 @@
  */
 
 import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
@@ -20,12 +21,11 @@ import { Effect } from "effect"
 import { decompressInThread } from "../io/CodecPool.ts"
 import type { RegistryPort, SchemaRejection, SchemaVerdict } from "../network/RegistryPort.ts"
 import type { SchemaLog } from "./SchemaLog.ts"
-import { nextPoll } from "./Tasks.ts"
 
 const INLINE_BYTES_MAX = 256 * 1024
 /** The batch has passed the same limit before. */
 const CONTENT_BYTES_MAX = 128 * 1024 * 1024
-const RECORDS_PER_TICK = 20_000
+const RECORDS_PER_STEP = 20_000
 const RECORD_ERRORS_MAX = 100
 const CATCH_UP_MS = 5_000
 
@@ -54,7 +54,7 @@ class Scan {
 
   /** Checks some more records. Returns false when it is done. */
   advance(records: RecordReader): boolean {
-    for (let left = RECORDS_PER_TICK; left > 0; left -= 1 + records.headersCount) {
+    for (let left = RECORDS_PER_STEP; left > 0; left -= 1 + records.headersCount) {
       if (this.errors.length === RECORD_ERRORS_MAX || !records.next()) return false
       for (const part of this.#parts) {
         const message = this.#problem(records, part)
@@ -105,7 +105,7 @@ export const makeValidate = (log: SchemaLog): RegistryPort["validate"] => {
         if (reader instanceof CompressionFault) return retriable(reader.message)
         const { state, isLoaded } = log.replayed
         const scan = new Scan(state, topic, settings)
-        while (scan.advance(reader)) yield* nextPoll
+        while (scan.advance(reader)) yield* nextSlice
         if (isCurrent || (isLoaded && !scan.hasUnknown)) return scan.verdict
         yield* Effect.timeout(log.catchUp, CATCH_UP_MS)
       }
@@ -127,6 +127,6 @@ export const makeValidate = (log: SchemaLog): RegistryPort["validate"] => {
       if (!scan.advance(records) && !scan.hasUnknown) return scan.verdict
     }
     // The pause keeps the effect from completing in the caller's call.
-    return Effect.andThen(nextPoll, validateSlowly(topic, settings, batch))
+    return Effect.andThen(nextSlice, validateSlowly(topic, settings, batch))
   }
 }

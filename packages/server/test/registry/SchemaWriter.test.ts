@@ -72,7 +72,9 @@ const setUp = Effect.gen(function* () {
   const [partition, reader, fibers] = [node.partition(1), new ManualReader(), new FiberRegistry()]
   const serving = () => (partition.closedWith === ErrorCode.NONE ? partition : partition.closedWith)
   const scope = yield* Scope.fork(yield* Effect.scope)
-  const write = yield* makeWriter(reader, (yield* makeRunners).writes).pipe(
+  const { writes } = yield* makeRunners
+  // The pause lets a test see that a check is running.
+  const write = yield* makeWriter(reader, (task) => Effect.andThen(Effect.yieldNow, writes(task))).pipe(
     Effect.updateService(Partitions, (none) => ({ ...none, serving })),
     Effect.provide(new Serving().layer),
     Effect.provideService(Fibers, fibers),

@@ -5,6 +5,7 @@
  * the busiest topics. A topic keeps its slot until it is deleted, so that its counters stay continuous.
  * `chronik_topics_unnamed` counts the omitted topics.
  */
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"
 import type { MeasureSet } from "../../observe/Measures.ts"
@@ -14,11 +15,6 @@ import type { Partitions } from "../../replication/Partitions.ts"
 
 export const TOPICS_MAX = 100
 const MICROS = 1e-6
-/**
- * The number of partitions that are measured per event-loop tick. Measuring a partition inspects its batches in the
- * log.
- */
-const PARTITIONS_PER_TICK = 256
 
 interface TopicSums {
   inBytes: number
@@ -68,7 +64,7 @@ export const topicMetrics = Effect.fnUntraced(function* (
       counts.led++
       if (partition.lacksReplicas) counts.underMinIsr++
     }
-    if (counts.here % PARTITIONS_PER_TICK === 0) yield* Effect.yieldNow
+    yield* pace
   }
   updateExportedTopics(measures.namedTopics, topics)
   partitionMetrics(page, counts, image, measures)

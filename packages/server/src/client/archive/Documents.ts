@@ -1,5 +1,7 @@
 /** Reads and writes the single objects of an archive, and verifies their checksums. */
+
 import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { ARCHIVE_FORMAT, type Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -45,7 +47,7 @@ export const putDocument = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, StoreError> {
   const members: Array<Uint8Array> = []
   for (const line of [{ format, lines: 1 + rest.length, ...document }, ...rest]) {
-    if (members.length > 0) yield* Effect.yieldNow
+    if (members.length > 0) yield* pace
     const json = new TextEncoder().encode(`${JSON.stringify(line)}\n`)
     assert(json.length <= LINE_BYTES_MAX, "an archive must contain only documents that can be read")
     countGarbage(json.length)
@@ -104,7 +106,7 @@ export const getDocument = Effect.fnUntraced(function* <A>(
   }
   let count = 1
   for (const line of unread) {
-    yield* Effect.andThen(checked(onLine(yield* parse(line))), Effect.yieldNow)
+    yield* Effect.andThen(checked(onLine(yield* parse(line))), pace)
     count++
   }
   if (count !== lines) return yield* damaged(store, key, "is truncated")

@@ -1,5 +1,6 @@
 /** Lists an archive's timelines and entries, and builds the catalog as of an entry. */
 
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { Catalog, isContiguous, logKey, slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
 import { Entry, LogChange, Timeline } from "@chronik-effect/core/archive/Format.ts"
 import {
@@ -163,7 +164,7 @@ const loadFrom = Effect.fnUntraced(function* (
   for (const names of Arrays.chunksOf(chain.reverse(), CONCURRENT_READS))
     for (const entry of yield* Effect.forEach(names, read, { concurrency: "unbounded" })) {
       catalog.apply(entry)
-      if (entry.logs.length > LINE_ITEMS) yield* Effect.yieldNow
+      if (entry.logs.length > LINE_ITEMS) yield* pace
     }
   if (catalog.isEmpty || !catalog.logs.every(isContiguous))
     return yield* damaged(store, journal, `describes an incomplete state in entry ${last.sequence}`)

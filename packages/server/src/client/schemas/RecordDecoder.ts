@@ -4,6 +4,7 @@
  * Any binary data may start like a schema id, so the requests are rationed. A failed lookup is remembered for
  * `RETRY_MS`. In that time, keys and values each get `MISSES_MAX` failed lookups, and a registry that is down gets none.
  */
+import { isSliceOver, nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import type { DecodedView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import { framedPart, type RecordBytes } from "@chronik-effect/schemas/records/FramedParts.ts"
 import type { RecordPart, SchemaHandle } from "@chronik-effect/schemas/records/Framing.ts"
@@ -35,9 +36,8 @@ export const MISSES_MAX = 20
 export const RETRY_MS = 30_000
 const CODECS_MAX = 1_000
 const SOURCE_BYTES_CACHED_MAX = 16 * 1024 * 1024
-/** A few bytes can decode to megabytes, so `decodeSome` stops after this much text or time. */
+/** A few bytes can decode to megabytes, so `decodeSome` stops after this much text. */
 const SLICE_CHARACTERS = 1024 * 1024
-const SLICE_MS = 10
 
 const missing = (message: string): RegistryError => new RegistryError({ kind: "missing", message })
 
@@ -64,15 +64,14 @@ export class RecordDecoder {
   readonly decodeSome = Effect.fnUntraced(
     { self: this },
     function* (records: ReadonlyArray<RecordBytes>, from: number) {
-      yield* Effect.yieldNow
-      const endMs = (yield* Clock.currentTimeMillis) + SLICE_MS
+      yield* nextSlice
       const slice: Array<DecodedParts> = []
       let characters = 0
       for (let at = from; at < records.length && characters < SLICE_CHARACTERS; at++) {
         const parts = yield* this.decode(records[at]!)
         slice.push(parts)
         characters += (parts.key?.json?.length ?? 0) + (parts.value?.json?.length ?? 0)
-        if ((yield* Clock.currentTimeMillis) > endMs) break
+        if (isSliceOver()) break
       }
       return slice
     }

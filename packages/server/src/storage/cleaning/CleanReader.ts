@@ -5,6 +5,7 @@
  * The reader yields to the event loop after 0.3 ms of work (`CleanWork`) and obeys
  * `log.cleaner.io.max.bytes.per.second`. If the file is truncated or removed meanwhile, the walk ends.
  */
+import { isSliceOver, nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -19,9 +20,8 @@ import { attempt, type StorageError } from "../segment/StorageError.ts"
 const CRC_INLINE_BYTES_MAX = 128 * 1024
 /** No batch is larger than this, compacted or not. A greater length means damage, so no memory is allocated for it. */
 const BATCH_BYTES_MAX = 4 * MAX_MESSAGE_BYTES_LIMIT
-const BATCHES_PER_SLICE = 1_000
 
-const PAUSE: Exclude<VisitResult, undefined> = Effect.as(Effect.yieldNow, undefined)
+const PAUSE: Exclude<VisitResult, undefined> = Effect.as(nextSlice, undefined)
 
 type BatchStart = { readonly position: number; readonly baseOffset: number }
 
@@ -114,10 +114,8 @@ class Walk {
   /** Visits batches until an effect has to run. Returns `more` when the chunk is used up. Throws `StorageError`. */
   step(): Exclude<VisitResult, undefined> | "more" {
     const { bytes } = this.#buffer
-    const { disk } = this.#file.context
-    const since = disk.nowMicros()
     for (let seen = 0; this.#pos + RecordBatch.HEADER_BYTES <= this.#length; seen++) {
-      if (seen > 0 && (seen === BATCHES_PER_SLICE || disk.nowMicros() - since > SLICE_MICROS)) return PAUSE
+      if (seen > 0 && isSliceOver(SLICE_MICROS)) return PAUSE
       const pos = this.#pos
       const size = this.#sizeAt(pos)
       if (pos + size > this.#length) break

@@ -3,6 +3,7 @@
  * compaction would do it, with fillers (empty batches) in place of the lost offsets, so all other records keep their
  * offsets. The damaged file is set aside, not deleted.
  */
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -20,8 +21,7 @@ import type { WalFailed } from "../wal/Wal.ts"
 import { CleanedFile } from "./CleanedFile.ts"
 import { IntactBatches } from "./IntactBatches.ts"
 
-/** The bytes to read before yielding to the event loop. */
-const YIELD_BYTES = 1 << 18
+const READ_BYTES = 1 << 18
 
 export interface OffsetRange {
   readonly baseOffset: number
@@ -46,7 +46,7 @@ const walk = (
     attempt(() => new IntactBatches(file, store.epochs)),
     Effect.fnUntraced(function* (batches) {
       const lost: Array<OffsetRange> = []
-      let [baseOffset, isCorrected, bytes] = [file.baseOffset, false, 0]
+      let [baseOffset, isCorrected] = [file.baseOffset, false]
       const fillTo = (endOffset: number) => {
         if (endOffset === baseOffset) return Effect.void
         assert(baseOffset < endOffset, "intact batches must be in offset order, and end within their file")
@@ -61,10 +61,7 @@ const walk = (
           baseOffset = RecordBatch.endOffset(batch.bytes, 0)
           isCorrected ||= batch.isCorrected
         }
-        bytes += batch?.bytes.length ?? YIELD_BYTES
-        if (bytes < YIELD_BYTES) continue
-        bytes = 0
-        yield* Effect.yieldNow
+        yield* pace
       }
       yield* fillTo(batches.entry.endOffset)
       return { isDamaged: isCorrected || lost.length > 0, lost }
@@ -80,7 +77,7 @@ export const findDamage = Effect.fnUntraced(function* (store: PartitionStore): E
   const { segments, index } = store
   const gap = gapProblem(store.manifest, segments.directory)
   if (gap !== undefined) return yield* new StorageError({ path: segments.directory, reason: gap })
-  const buffer = new Uint8Array(YIELD_BYTES)
+  const buffer = new Uint8Array(READ_BYTES)
   yield* attempt(() => {
     for (let i = index.indexOf(store.logStartOffset); i < index.size; i++) walBatch(store, i, buffer)
   })

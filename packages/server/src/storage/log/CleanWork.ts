@@ -5,6 +5,7 @@
  * Most batches are small and are processed inline, without an effect. Only one batch is processed at a time, so memory
  * use is bounded by its decompressed size.
  */
+import { isSliceOver, nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import {
   type CodecRequest,
   type CodecResult,
@@ -21,7 +22,7 @@ import { attempt, StorageError } from "../segment/StorageError.ts"
 import type { StoreContext } from "./StoreContext.ts"
 
 /**
- * The time after which the cleaner yields. It is short because acknowledging a record takes several ticks, and each
+ * The part of a slice that the cleaner uses. It is short because acknowledging a record takes several ticks, and each
  * tick may have to wait for one slice.
  */
 export const SLICE_MICROS = 300
@@ -35,11 +36,9 @@ export type WalkDecision = "stop" | undefined
 export type VisitResult = Effect.Effect<WalkDecision, DiskError | StorageError> | WalkDecision
 
 export class CleanWork {
-  readonly #context: StoreContext
   readonly #codecs: Codecs
 
   constructor(context: StoreContext, compress: Codecs["compress"]) {
-    this.#context = context
     this.#codecs = { compress, decompress: context.decompress }
   }
 
@@ -61,7 +60,7 @@ export class CleanWork {
     let next: IteratorResult<CodecRequest | undefined, A> = paused
     while (next.done !== true) {
       const request: CodecRequest | undefined = next.value
-      if (request === undefined) yield* Effect.yieldNow
+      if (request === undefined) yield* nextSlice
       next = this.#advance(steps, request && (yield* inCodecThread(request)))
     }
     const { value } = next
@@ -71,14 +70,12 @@ export class CleanWork {
 
   /** Advances the steps until they finish, the slice ends, or a job needs the codec thread. */
   #advance<A>(steps: Steps<A>, response: CodecResult | undefined): IteratorResult<CodecRequest | undefined, A> {
-    const { disk } = this.#context
-    const since = disk.nowMicros()
     let next = steps.next(response)
     while (next.done !== true) {
       const request = next.value
       const inlineResult = request && this.#runInline(request)
       if (request !== undefined && inlineResult === undefined) return next
-      if (request === undefined && disk.nowMicros() - since > SLICE_MICROS) return next
+      if (request === undefined && isSliceOver(SLICE_MICROS)) return next
       next = steps.next(inlineResult)
     }
     return next

@@ -8,6 +8,7 @@
  * processes only the batches added since the previous call, so an idle partition costs one comparison. The result is
  * not stored on disk, because it can be recomputed from the manifest.
  */
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { type LogSegment, SegmentRolls } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -15,8 +16,8 @@ import { Effect } from "effect"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { LogView } from "./StoreContext.ts"
 
-/** The number of batches to process before yielding to the event loop. */
-const BATCHES_PER_TICK = 20_000
+/** The number of batches that one step processes. */
+const BATCHES_PER_STEP = 20_000
 
 export class LogRolls {
   readonly #log: LogView
@@ -36,9 +37,9 @@ export class LogRolls {
   /** Updates the rolls, yielding in between. They are up to date in the tick in which this completes. */
   updateFully(): Effect.Effect<SegmentRolls> {
     const { index } = this.#log.manifest
-    const rolls = this.#update(BATCHES_PER_TICK)
+    const rolls = this.#update(BATCHES_PER_STEP)
     if (rolls.endOffset >= index.endOffset) return Effect.succeed(rolls)
-    return Effect.flatMap(Effect.yieldNow, () => this.updateFully())
+    return Effect.flatMap(pace, () => this.updateFully())
   }
 
   /** Returns the rolls up to the log end, plus one batch that is about to be appended. */

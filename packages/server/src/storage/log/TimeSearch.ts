@@ -10,6 +10,7 @@
  */
 
 import { compress } from "@chronik-effect/client/io/Compression.ts"
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { RECORDS_PER_STEP, type Steps } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -33,9 +34,9 @@ const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 /** The maximum decompressed size and record count for an inline scan, which takes about a millisecond. */
 const INLINE_BYTES_MAX = 256 * 1024
 const INLINE_RECORDS_MAX = 10_000
-/** The number of batches to scan, and of headers to skip, per tick. */
-const BATCHES_PER_TICK = 8
-const HEADERS_PER_TICK = 1_000
+/** The number of batches to scan, and of headers to skip, per step. */
+const BATCHES_PER_STEP = 8
+const HEADERS_PER_STEP = 1_000
 
 /** Only one large decompressed batch is in memory at a time, across all searches. */
 const largeBatches = Semaphore.makeUnsafe(1)
@@ -74,7 +75,7 @@ export const offsetForTimestamp = Effect.fnUntraced(function* (
     const paused = yield* reading(log, () => search(log, timestamp, from, endOffset, visit))
     if (paused === undefined) break
     from = paused.from
-    if (!paused.large) yield* Effect.yieldNow
+    if (!paused.large) yield* pace
     else from = yield* walkLarge(log, from, visit)
   }
   return hit !== undefined && hit.offset < endOffset ? hit : undefined
@@ -82,7 +83,7 @@ export const offsetForTimestamp = Effect.fnUntraced(function* (
 
 /** Scans the batches that can contain the timestamp, starting at `from`, until `visit` returns false. */
 const search = (log: LogView, timestamp: number, from: number, endOffset: number, visit: Visit): Paused | undefined => {
-  let left = BATCHES_PER_TICK
+  let left = BATCHES_PER_STEP
   let paused: Paused | undefined
   /** Returns false if the search is finished or has to pause. */
   const scanBatch = (batch: Uint8Array): boolean => {
@@ -138,7 +139,7 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
     if (file.baseOffset >= startOffset && consider(file.baseOffset, file.endOffset, file.entry.maxTimestamp))
       return true
     const before = from
-    let left = HEADERS_PER_TICK
+    let left = HEADERS_PER_STEP
     scanFrom(file, from, (bytes, pos) => {
       const timestamp = RecordBatch.maxTimestamp(bytes, pos)
       return (
@@ -148,7 +149,7 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
     })
     return from > before
   }
-  while (from < segments.endOffset && (yield* reading(log, considerFile))) yield* Effect.yieldNow
+  while (from < segments.endOffset && (yield* reading(log, considerFile))) yield* pace
   const { index } = manifest
   for (let i = index.indexOf(from); i < index.size; i++)
     consider(index.baseOffset(i), index.endOffsetOf(i), index.maxTimestamp(i))
@@ -168,7 +169,7 @@ export const walkBatches = Effect.fnUntraced(function* (
   wanted: () => number,
   visit: Visit
 ): Effect.fn.Return<void, StorageError> {
-  for (let pos = 0, scanned = 0; pos < batches.length; pos += RecordBatch.sizeInBytes(batches, pos)) {
+  for (let pos = 0; pos < batches.length; pos += RecordBatch.sizeInBytes(batches, pos)) {
     if (RecordBatch.maxTimestamp(batches, pos) < wanted()) continue
     const batch = batches.subarray(pos, pos + RecordBatch.sizeInBytes(batches, pos))
     const walked = yield* Effect.try({
@@ -176,7 +177,7 @@ export const walkBatches = Effect.fnUntraced(function* (
       catch: (error) => storageError(log.segments.directory, error)
     })
     if (walked === "large") yield* largeBatches.withPermit(walkInSteps(log, batch, visit))
-    if (++scanned % BATCHES_PER_TICK === 0) yield* Effect.yieldNow
+    yield* pace
   }
 })
 
