@@ -1,7 +1,6 @@
 /** The readers of a tiered log other than Fetch: searches by time, share groups, the console and the metrics. */
 import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -246,12 +245,16 @@ test("a scrape measures the lag in local records while the store hangs, and late
   await node.offload(1)
   await node.write(node.topic, "local", { timestamp: 2 })
   const groups = [0, 0, 0, 0, 0, 1].map((offset, i) => ({
-    groupId: `g${i}`,
-    offsets: [{ topic: "orders", partition: 0, offset }]
+    group: `g${i}`,
+    topic: "orders",
+    activity: "members" as const,
+    lag: 1,
+    partitions: 1,
+    offsets: [{ partition: 0, offset }]
   }))
   const measured = async () => {
     const page = new MetricPage()
-    await Effect.runPromiseWith(node.services)(lagTimeMetrics(page, groups as unknown as Array<GroupSummary>, ""))
+    await Effect.runPromiseWith(node.services)(lagTimeMetrics(page, groups, ""))
     return page.text().match(/g\d/g)
   }
   const { release } = node.hold()

@@ -7,6 +7,7 @@
  * and a topic take turns, and so do the partitions of a pair. Each pair therefore gets a value early, and repeated
  * measurements find every partition in which a group is stuck.
  */
+import { grouping } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import * as Clock from "effect/Clock"
@@ -16,6 +17,7 @@ import { EARLIEST, LATEST } from "./Admin.ts"
 import { type ClientError, clientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
 import { fetchOnce, recordsOf, visitBatches } from "./Fetch.ts"
+import { forEachInSlices, inSlices, pace } from "./io/Slices.ts"
 import type { BrokerAddress, KafkaClient } from "./KafkaClient.ts"
 
 const REMEMBERED_MAX = 100_000
@@ -169,7 +171,7 @@ export class LagTimes {
     return Effect.gen({ self: this }, function* () {
       const pairs: Array<ReadonlyArray<Reading>> = []
       yield* Effect.forEach(
-        Map.groupBy(places, ({ leader }) => leader.nodeId),
+        yield* inSlices(grouping(places, ({ leader }) => leader.nodeId)),
         ([node, led]) =>
           this.#askLeader(client, led, pairs, readsPerLeader).pipe(
             Effect.timeout(timeoutMs),
@@ -180,13 +182,14 @@ export class LagTimes {
       )
       const nowMs = yield* Clock.currentTimeMillis
       const lags = new Map<LagPlace, number>()
-      for (const pair of pairs)
+      yield* forEachInSlices(pairs, (pair) => {
         for (const { place, search, end } of pair) {
           const { offset, timestamp = -1 } = search
           if (offset >= end) lags.set(place, 0)
           else if (timestamp >= 0 && timestamp <= nowMs + CLOCK_SKEW_MS_MAX)
             lags.set(place, Math.max(0, nowMs - timestamp))
         }
+      })
       return lags
     })
   }
@@ -216,22 +219,23 @@ export class LagTimes {
       const connect = yield* Effect.cached(client.dedicated(client.reach(places[0]!.leader)))
       const unbounded = places.filter((place) => place.bounds === undefined)
       const listed = unbounded.length === 0 ? undefined : yield* boundsAt(yield* connect, unbounded)
-      const pairs = [...Map.groupBy(places, ({ group }) => group).values()]
-        .flatMap((ofGroup) => [...Map.groupBy(ofGroup, ({ topic }) => topic).values()])
-        .map((pair) => {
+      const pairs: Array<ReadonlyArray<Reading>> = []
+      yield* forEachInSlices(yield* inSlices(grouping(places, ({ group }) => group)), ([, ofGroup]) => {
+        for (const pair of Map.groupBy(ofGroup, ({ topic }) => topic).values()) {
           const searches = this.#searches.get(pairOf(pair[0]!))
-          return pair
-            .map((place) => {
-              const log = place.bounds ?? listed?.(place)
-              return log && { place, end: log.end, search: resume(searches?.get(place.partition), place, log.start) }
-            })
-            .filter((reading) => reading !== undefined)
-        })
-      for (const pair of pairs) results.push(pair)
+          const readings = pair.map((place) => {
+            const log = place.bounds ?? listed?.(place)
+            return log && { place, end: log.end, search: resume(searches?.get(place.partition), place, log.start) }
+          })
+          pairs.push(readings.filter((reading) => reading !== undefined))
+          results.push(pairs.at(-1)!)
+        }
+      })
       const atMs = yield* Clock.currentTimeMillis
       let reads = 0
       for (const reading of inTurns(pairs, atMs)) {
         if (reads >= readsMax) return
+        yield* pace
         const { place, search: known, end } = reading
         // A read that fails or hangs has had its turn too.
         this.#remember(reading, { ...known, atMs })

@@ -73,6 +73,23 @@ export class DecisionBuilder<Record, Response> implements Decision<Record, Respo
   }
 }
 
+/** A command that concerns every group or transactional id, divided into one decision per key. */
+export interface Sweep<Record, Response> {
+  /** A live view, which may repeat a key. */
+  readonly keys: IterableIterator<string>
+  /** Adds the records for one key, which need not exist. */
+  readonly visit: (builder: DecisionBuilder<Record, Response>, key: string) => void
+}
+
+/** Adds a whole sweep to one decision. */
+export const sweepAtOnce = <Record, Response>(
+  { keys, visit }: Sweep<Record, Response>,
+  builder: DecisionBuilder<Record, Response>
+): void => {
+  builder.divisible = true
+  for (const key of new Set(keys)) visit(builder, key)
+}
+
 export interface CoordinatorMachine<Command, Record, Response> {
   /** Applies one committed record while the coordinator loads the log. */
   readonly load: (record: Record) => void
@@ -100,6 +117,8 @@ export interface CoordinatorMachine<Command, Record, Response> {
    * this decision too, instead of writing it. A state machine without this method never depends on uncommitted state.
    */
   readonly isStillValid?: (decision: Decision<Record, Response>) => boolean
+  /** Returns the sweep that has the effect of `decide`, if the command concerns every key. */
+  readonly sweepOf: (command: Command) => Sweep<Record, Response> | undefined
   readonly nextDeadline: () => number | undefined
   /** Handles the deadlines that have expired by `now`. */
   readonly tick: (now: number) => Decision<Record, Response>

@@ -15,7 +15,14 @@
 
 import { assert } from "../base/Assert.ts"
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
-import { type CoordinatorMachine, type Decision, DecisionBuilder, type Ticket } from "../coordinator/Decision.ts"
+import {
+  type CoordinatorMachine,
+  type Decision,
+  DecisionBuilder,
+  type Sweep,
+  sweepAtOnce,
+  type Ticket
+} from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import {
   type CommitCommand,
@@ -118,8 +125,10 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     for (const groupId of [...this.#groups.keys()]) this.#dropIfUnused(groupId)
     this.#consumers.loaded(builder)
     builder.divisible = true
-    for (const groupId of this.shares.groups.keys()) this.shares.restore(groupId, now)
-    removeDeletedTopics(this.shares, builder)
+    for (const groupId of this.shares.groups.keys()) {
+      this.shares.restore(groupId, now)
+      removeDeletedTopics(this.shares, builder, groupId)
+    }
     for (const { group } of this.#groups.values()) {
       if (group.type !== "classic") continue
       for (const member of group.members.values()) {
@@ -139,11 +148,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     }
     switch (command._tag) {
       case "ExpireOffsets":
-        this.#expireOffsets(builder)
-        builder.respond(ticket, { _tag: "Done" })
-        return builder
       case "TopicsDeleted":
-        this.#topicsDeleted(builder, command.topics)
+        sweepAtOnce(this.sweepOf(command)!, builder)
         builder.respond(ticket, { _tag: "Done" })
         return builder
       case "ConsumerHeartbeat":
@@ -186,6 +192,27 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
         this.#consumers.dependOnInFlight(builder.records, command.groupId)
         return builder
     }
+  }
+
+  sweepOf(command: GroupCommand): Sweep<GroupRecord, GroupResult> | undefined {
+    if (command._tag !== "ExpireOffsets" && command._tag !== "TopicsDeleted") return undefined
+    return {
+      keys: this.groupIds(),
+      visit: (builder, groupId) => {
+        // An expiration check retries this, in case the tombstones of a deleted topic could not be written.
+        removeDeletedTopics(this.shares, builder, groupId)
+        const entry = this.#groups.get(groupId)
+        if (entry === undefined) return
+        if (command._tag === "ExpireOffsets") this.#expireOffsets(builder, entry)
+        else this.#topicsDeleted(builder, entry, command.topics)
+      }
+    }
+  }
+
+  /** Yields the ids of the groups of all types. */
+  *groupIds(): IterableIterator<string> {
+    yield* this.#groups.keys()
+    yield* this.shares.groups.keys()
   }
 
   replay(record: GroupRecord, now: number): GroupDecision {
@@ -378,29 +405,17 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     builder.respond(ticket, result)
   }
 
-  #expireOffsets(builder: GroupDecisionBuilder): void {
+  #expireOffsets(builder: GroupDecisionBuilder, { group, offsets }: GroupEntry): void {
+    if (group.type === "consumer") return this.#consumers.expire(builder, group, offsets, this.#config)
     const { offsetsRetentionMs, skippedSinceMs } = this.#config
-    builder.divisible = true
-    // Retry in case the tombstones of a deleted topic could not be written.
-    removeDeletedTopics(this.shares, builder)
-    for (const { group, offsets } of [...this.#groups.values()]) {
-      if (group.type === "consumer") {
-        this.#consumers.expire(builder, group, offsets, this.#config)
-        continue
-      }
-      const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now, offsetsRetentionMs, skippedSinceMs)
-      for (const record of plan.records) builder.append(record)
-    }
+    const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now, offsetsRetentionMs, skippedSinceMs)
+    for (const record of plan.records) builder.append(record)
   }
 
-  #topicsDeleted(builder: GroupDecisionBuilder, topics: ReadonlyArray<string>): void {
-    builder.divisible = true
-    removeDeletedTopics(this.shares, builder)
-    for (const [groupId, { offsets }] of this.#groups) {
-      for (const topic of topics) {
-        for (const partition of offsets.partitionsWithOffsetsOf(topic)) {
-          builder.append({ _tag: "Offset", groupId, topic, partition, value: null })
-        }
+  #topicsDeleted(builder: GroupDecisionBuilder, { group, offsets }: GroupEntry, topics: ReadonlyArray<string>): void {
+    for (const topic of topics) {
+      for (const partition of offsets.partitionsWithOffsetsOf(topic)) {
+        builder.append({ _tag: "Offset", groupId: group.groupId, topic, partition, value: null })
       }
     }
   }

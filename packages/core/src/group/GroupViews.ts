@@ -1,7 +1,9 @@
 /**
  * Read-only views of groups: descriptions, listings and committed offsets.
  */
+
 import { ZERO_UUID } from "../base/Uuid.ts"
+import { visiting, type Work } from "../base/Work.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { NO_BYTES } from "./Commands.ts"
 import { metadataFor } from "./classic/Member.ts"
@@ -9,7 +11,8 @@ import { validateConsumerFetch } from "./consumer/ConsumerOffsets.ts"
 import { type ConsumerGroupDescription, describeConsumer, noConsumerGroup } from "./consumer/ConsumerViews.ts"
 import { preferredAssignor } from "./consumer/TargetAssignment.ts"
 import type { GroupMachine } from "./GroupMachine.ts"
-import type { GroupEntry } from "./GroupTable.ts"
+import type { Group, GroupEntry } from "./GroupTable.ts"
+import type { ShareGroup } from "./share/ShareGroup.ts"
 
 export interface MemberDescription {
   readonly memberId: string
@@ -75,42 +78,53 @@ export interface GroupListing {
   readonly groupType: string
 }
 
+/** Views one group per step. A group that is deleted and created again meanwhile has only one result. */
+function* viewGroups<A>(
+  machine: GroupMachine,
+  view: (group: Group | ShareGroup) => A | undefined
+): Work<ReadonlyArray<A>> {
+  const results = new Map<string, A>()
+  yield* visiting(machine.groupIds(), (groupId) => {
+    const result = view(machine.groups.get(groupId)?.group ?? machine.shares.groups.get(groupId)!)
+    if (result !== undefined) results.set(groupId, result)
+  })
+  return [...results.values()]
+}
+
 /** Lists groups. The filters are case-insensitive, and an empty filter matches everything. */
 export const listGroups = (
   machine: GroupMachine,
   states: ReadonlyArray<string>,
   types: ReadonlyArray<string>
-): ReadonlyArray<GroupListing> => {
+): Work<ReadonlyArray<GroupListing>> => {
   const wantedStates = new Set(states.map((state) => state.toLowerCase()))
   const wantedTypes = new Set(types.map((type) => type.toLowerCase()))
-  const listed: Array<GroupListing> = []
-  for (const group of [
-    ...Array.from(machine.groups.values(), (entry) => entry.group),
-    ...machine.shares.groups.values()
-  ]) {
-    if (wantedTypes.size > 0 && !wantedTypes.has(group.type)) continue
+  return viewGroups(machine, (group) => {
+    if (wantedTypes.size > 0 && !wantedTypes.has(group.type)) return undefined
     // Read the state only once: for a consumer group, the getter scans all members.
     const groupState = group.state
-    if (wantedStates.size > 0 && !wantedStates.has(groupState.toLowerCase())) continue
+    if (wantedStates.size > 0 && !wantedStates.has(groupState.toLowerCase())) return undefined
     const protocolType = group.type === "classic" ? (group.protocolType ?? "") : group.type
-    listed.push({ groupId: group.groupId, protocolType, groupState, groupType: group.type })
-  }
-  return listed
+    return { groupId: group.groupId, protocolType, groupState, groupType: group.type }
+  })
 }
 
 export interface TopicLag {
   readonly topic: string
   /**
    * The number of records between the committed offset and the end offset, summed over all partitions known to this
-   * node.
+   * node. Undefined if it knows none.
    */
-  readonly lag: number
+  readonly lag: number | undefined
+  /** The number of committed offsets, and the time of the newest. */
+  readonly partitions: number
+  readonly committedAtMs: number
 }
 
-export interface GroupSummary extends GroupListing {
+export interface GroupSummary extends Omit<GroupListing, "protocolType"> {
   readonly members: number
+  /** Empty for a share group. */
   readonly topics: ReadonlyArray<TopicLag>
-  readonly offsets: ReadonlyArray<{ readonly topic: string; readonly partition: number; readonly offset: number }>
 }
 
 /**
@@ -120,24 +134,19 @@ export interface GroupSummary extends GroupListing {
 export const summarizeGroups = (
   machine: GroupMachine,
   endOf: (topic: string, partition: number) => number | undefined
-): ReadonlyArray<GroupSummary> =>
-  listGroups(machine, [], []).map((listing) => {
-    if (listing.groupType === "share") {
-      return { ...listing, members: machine.shares.groups.get(listing.groupId)!.members.size, topics: [], offsets: [] }
-    }
-    const { group, offsets } = machine.groups.get(listing.groupId)!
-    const topics = new Map<string, number>()
-    const committed = Array.from(offsets.entries(), ([topic, partition, { offset }]) => ({ topic, partition, offset }))
-    for (const { topic, partition, offset } of committed) {
-      const end = endOf(topic, partition)
-      if (end !== undefined) topics.set(topic, (topics.get(topic) ?? 0) + Math.max(0, end - offset))
-    }
-    return {
-      ...listing,
-      members: group.members.size,
-      topics: Array.from(topics, ([topic, lag]) => ({ topic, lag })),
-      offsets: committed
-    }
+): Work<ReadonlyArray<GroupSummary>> =>
+  viewGroups(machine, ({ groupId, state: groupState, type: groupType, members }) => {
+    const topics = Array.from(machine.groups.get(groupId)?.offsets.byTopic ?? [], ([topic, offsets]): TopicLag => {
+      let lag: number | undefined
+      let committedAtMs = 0
+      offsets.forEach(({ offset, commitTimestamp }, partition) => {
+        const end = endOf(topic, partition)
+        if (end !== undefined) lag = (lag ?? 0) + Math.max(0, end - offset)
+        committedAtMs = Math.max(committedAtMs, commitTimestamp)
+      })
+      return { topic, lag, partitions: offsets.size, committedAtMs }
+    })
+    return { groupId, groupState, groupType, members: members.size, topics }
   })
 
 export interface OffsetsOfTopic {

@@ -17,7 +17,14 @@
  */
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
-import { type CoordinatorMachine, type Decision, DecisionBuilder, type Ticket } from "../coordinator/Decision.ts"
+import {
+  type CoordinatorMachine,
+  type Decision,
+  DecisionBuilder,
+  type Sweep,
+  sweepAtOnce,
+  type Ticket
+} from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import {
   type AddPartitionsCommand,
@@ -150,7 +157,7 @@ export class TransactionMachine
         this.#marked(builder, ticket, command)
         return builder
       case "Forget":
-        this.#expireIds(builder)
+        sweepAtOnce(this.sweepOf(command)!, builder)
         builder.respond(ticket, transactionResult(ErrorCode.NONE))
         return builder
       case "CheckTimeouts":
@@ -159,6 +166,11 @@ export class TransactionMachine
         builder.respond(ticket, transactionResult(ErrorCode.NONE))
         return builder
     }
+  }
+
+  sweepOf(command: TransactionCommand): Sweep<TransactionRecord, TransactionResult> | undefined {
+    if (command._tag !== "Forget") return undefined
+    return { keys: this.#entries.keys(), visit: (builder, id) => this.#expire(builder, id) }
   }
 
   replay({ transactionalId, value }: TransactionRecord, now: number): TransactionDecision {
@@ -272,15 +284,12 @@ export class TransactionMachine
     builder.respond(ticket, transactionResult(ErrorCode.NONE))
   }
 
-  #expireIds(builder: TransactionDecisionBuilder): void {
-    builder.divisible = true
-    const before = builder.now - this.#config.expirationMs()
-    for (const entry of this.#entries.values()) {
-      const { planned, committed } = entry
-      if (planned === undefined || planned !== committed || !isIdle(planned)) continue
-      if (planned.updatedAt - (this.#config.skippedSinceMs?.(planned.updatedAt, "producers") ?? 0) > before) continue
-      this.#plan(builder, entry, undefined)
-    }
+  #expire(builder: TransactionDecisionBuilder, transactionalId: string): void {
+    const entry = this.#entries.get(transactionalId)
+    if (entry?.planned === undefined || entry.planned !== entry.committed || !isIdle(entry.planned)) return
+    const { updatedAt } = entry.planned
+    const idleMs = builder.now - updatedAt + (this.#config.skippedSinceMs?.(updatedAt, "producers") ?? 0)
+    if (idleMs >= this.#config.expirationMs()) this.#plan(builder, entry, undefined)
   }
 
   /** Plans the new state from a transition, or returns its error code. */

@@ -1,6 +1,7 @@
 /**
  * Read-only views of transactions: descriptions and listings.
  */
+import { visiting, type Work } from "../base/Work.ts"
 import { NO_PARTITIONS, type PartitionSet } from "./PartitionSet.ts"
 import { type Transaction, TransactionState } from "./Transaction.ts"
 import type { TransactionMachine } from "./TransactionMachine.ts"
@@ -16,8 +17,8 @@ export interface TransactionDescription extends Transaction {
  * filters.
  */
 const NAMES = new Map<string, TransactionState>(Object.entries(TransactionState))
-const stateName = (state: TransactionState): string =>
-  Object.entries(TransactionState).find(([, value]) => value === state)?.[0] ?? "Unknown"
+const STATE_NAMES = new Map(Array.from(NAMES, ([name, state]) => [state, name]))
+const stateName = (state: TransactionState): string => STATE_NAMES.get(state) ?? "Unknown"
 
 export const describeTransaction = (
   machine: TransactionMachine,
@@ -42,19 +43,23 @@ export interface TransactionFilter {
 export const unknownStates = (states: ReadonlyArray<string>): ReadonlyArray<string> =>
   states.filter((name) => !NAMES.has(name))
 
-export const listTransactions = (
+export type TransactionListing = Pick<TransactionDescription, "transactionalId" | "producerId" | "stateName">
+
+export function* listTransactions(
   machine: TransactionMachine,
   filter: TransactionFilter,
   now: number
-): ReadonlyArray<TransactionDescription> => {
+): Work<ReadonlyArray<TransactionListing>> {
   const states = new Set(filter.states.map((name) => NAMES.get(name)))
   const producerIds = new Set(filter.producerIds)
-  const listed: Array<TransactionDescription> = []
-  for (const [transactionalId, { state, producerId, startedAt }] of machine.transactions()) {
-    if (states.size > 0 && !states.has(state)) continue
-    if (producerIds.size > 0 && !producerIds.has(producerId)) continue
-    if (filter.longerThanMs >= 0 && now - startedAt <= filter.longerThanMs) continue
-    if (filter.matches(transactionalId)) listed.push(describeTransaction(machine, transactionalId)!)
-  }
-  return listed
+  // An id that expires and returns meanwhile is visited twice.
+  const listed = new Map<string, TransactionListing>()
+  yield* visiting(machine.transactions(), ([transactionalId, { state, producerId, startedAt }]) => {
+    if (states.size > 0 && !states.has(state)) return
+    if (producerIds.size > 0 && !producerIds.has(producerId)) return
+    if (filter.longerThanMs >= 0 && now - startedAt <= filter.longerThanMs) return
+    if (filter.matches(transactionalId))
+      listed.set(transactionalId, { transactionalId, producerId, stateName: stateName(state) })
+  })
+  return [...listed.values()]
 }

@@ -6,6 +6,7 @@
  * `tick` advances time. Records are committed after each command, unless `hold` defers them until `commit` or `fail
  * CODE`.
  */
+import { atOnce } from "../../src/base/Work.ts"
 import type { GroupCommand, GroupResult, JoinCommand } from "../../src/group/Commands.ts"
 import { defaultGroupConfig, type GroupConfig } from "../../src/group/GroupConfig.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
@@ -258,7 +259,7 @@ export class Scenario {
       )
     } else if (verb === "list") {
       const wanted = (name: string) => args.get(name)?.split(",") ?? []
-      for (const g of listGroups(this.#driver.machine, wanted("states"), wanted("types"))) {
+      for (const g of atOnce(listGroups(this.#driver.machine, wanted("states"), wanted("types")))) {
         this.#driver.trace.push(`${g.groupId} ${g.groupState} type=${g.protocolType} ${g.groupType}`)
       }
     } else if (verb === "fetch") {

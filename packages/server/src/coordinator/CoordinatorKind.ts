@@ -21,6 +21,8 @@ export interface CoordinatorKind<Machine, Command, Record, Response> {
   readonly makeMachine: () => Machine & CoordinatorMachine<Command, Record, Response>
   /** Runs after loading, before the state machine serves requests. */
   readonly prepare: (machine: Machine) => Effect.Effect<void>
+  /** Returns the group or transactional id that a command is for, so that unfinished sweeps visit it first. */
+  readonly keyOf?: (command: Command) => string | undefined
   readonly encode: (record: Record) => EncodedRecord
   /** Returns the producer of a transactional record. A decision with such records gets its own batch. */
   readonly originOf?: (record: Record) => BatchOrigin | undefined

@@ -6,6 +6,9 @@
  */
 
 import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
+import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
+import type { Work } from "@chronik-effect/core/base/Work.ts"
 import type { BatchOrigin } from "@chronik-effect/core/coordinator/Decision.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import {
@@ -57,7 +60,9 @@ const RECORD_OVERHEAD_BYTES = 40
 export const bytesOf = ({ key, value }: { readonly key: Uint8Array; readonly value: Uint8Array | null }): number =>
   key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES
 
-const READ_BYTES = 4 * 1024 * 1024
+/** All shards of a node may load at once, and each holds one read. */
+const READ_BYTES = 256 * 1024
+const RECORDS_PER_STEP = 16
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
 export const partitionLog = (partition: Partition): CoordinatorLog => {
@@ -81,19 +86,17 @@ export const partitionLog = (partition: Partition): CoordinatorLog => {
       // The end is fixed during loading: only this coordinator appends, and not until it has loaded.
       const end = partition.highWatermark
       while (offset < end) {
+        yield* pace
         const read = yield* readSome(partition, offset, end)
-        try {
-          for (const slice of read.slices) visitBatches(name, slice, visit)
-        } finally {
-          for (const lease of read.leases) lease.release()
-        }
+        const batches = concatBytes(read.slices)
+        for (const lease of read.leases) lease.release()
+        yield* inSlices(visitBatches(name, batches, visit))
         if (read.nextOffset <= offset) {
           return yield* new CoordinatorLogUnreadable({
             message: `${name} has no batch at offset ${offset} although it ends at ${end}`
           })
         }
         offset = read.nextOffset
-        yield* Effect.yieldNow
       }
     })
   }
@@ -120,13 +123,16 @@ const readSome = (partition: Partition, offset: number, end: number): Effect.Eff
   )
 
 /** Visits the records of complete batches. Throws if they do not parse, which is a bug because their CRC was valid. */
-export const visitBatches = (name: string, bytes: Uint8Array, visit: VisitRecord): void => {
+export function* visitBatches(name: string, bytes: Uint8Array, visit: VisitRecord): Work<void> {
   for (let pos = 0; pos < bytes.length; pos += sizeInBytes(bytes, pos)) {
     const origin = isTransactional(bytes, pos) ? originAt(bytes, pos) : undefined
     const records = openRecords(bytes, pos, decompress, DECOMPRESSED_BYTES_MAX)
     if (records instanceof CompressionFault)
       throw new Error(`${name}: a batch cannot be decompressed: ${records.message}`)
-    while (records.next()) visit(records, origin)
+    while (records.next()) {
+      visit(records, origin)
+      if (records.index % RECORDS_PER_STEP === 0) yield
+    }
     if (records.malformed) throw new Error(`${name}: a batch is malformed: ${records.problem}`)
   }
 }

@@ -5,6 +5,9 @@
  * machine in order, and `DecisionWriter` persists the resulting decisions as one batch. Requests that arrive in the
  * meantime form the next round. Reads run at the end of their round, so they see only committed state.
  *
+ * Work on all groups or transactional ids takes one slice per round, after the reads. A *scan* only reads, and a *sweep*
+ * writes. The actor waits for that slice, so nothing is uncommitted during it.
+ *
  * The shard has one alarm, regardless of the number of members. The state machine's clock is the wall clock at startup
  * plus the monotonic time since then, so a jump in the wall clock does not expire any session.
  *
@@ -16,13 +19,17 @@
  *
  * `CoordinatorRuntime` decides which shards exist on this node.
  */
+
+import { isSliceOver, pace, runSlice } from "@chronik-effect/client/io/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import type { Work } from "@chronik-effect/core/base/Work.ts"
 import {
   type Decision,
   NO_TICKET,
   type Ticket,
   type TicketResponse
 } from "@chronik-effect/core/coordinator/Decision.ts"
+import { Sweeps } from "@chronik-effect/core/coordinator/Sweeps.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Latch } from "effect"
 import type { Actor, Rejection, Spawn } from "../actor/Actor.ts"
@@ -45,6 +52,8 @@ interface Ask<Command, Response> {
 
 interface Read<Machine> {
   readonly _tag: "Read"
+  /** The group or transactional id that is read, if there is one. */
+  readonly key?: string | undefined
   readonly respond: (machine: Machine) => void
   readonly call: AnyCall
 }
@@ -86,6 +95,9 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   #round: { readonly now: number; readonly reads: Array<Read<Machine>> } | undefined
   /** The commands from `tell` that found the mailbox full. Equal commands are idempotent, and are kept once. */
   readonly #overflow = new Map<string, Command>()
+  #sweeps = new Sweeps<Record, Response>()
+  /** The unfinished scans, which take turns. Each ends by sending its response. */
+  #scans: Array<Work<void>> = []
 
   /** Creates the shard, which starts loading. */
   constructor(
@@ -129,6 +141,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     return this.#loadError !== undefined && this.#log.needsRepair?.() === true
   }
 
+  get isSweeping(): boolean {
+    return !this.#sweeps.isEmpty
+  }
+
   ask(command: Command): Effect.Effect<Response> {
     return this.#call(
       (errorCode) => this.#kind.rejection(command, errorCode),
@@ -142,12 +158,25 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   }
 
   /** Reads the committed state. */
-  read<A>(view: (machine: Machine) => A, reject: (errorCode: ErrorCode) => A): Effect.Effect<A> {
+  read<A>(view: (machine: Machine) => A, reject: (errorCode: ErrorCode) => A, key?: string): Effect.Effect<A> {
     return this.#call(reject, (call) => ({
       _tag: "Read",
+      key,
       call,
       respond: (machine) => this.#respond(call, view(machine))
     }))
+  }
+
+  /** Like `read`, for a view of all keys. Each of its steps sees the state that is committed at that time. */
+  scan<A extends object>(view: (machine: Machine) => Work<A>): Effect.Effect<A | ErrorCode> {
+    return this.#call<A | ErrorCode>(
+      (errorCode) => errorCode,
+      (call) => ({ _tag: "Read", call, respond: (machine) => this.#scans.push(this.#scanning(call, view(machine))) })
+    )
+  }
+
+  *#scanning<A>(call: CoordinatorCall<A>, view: Work<A>): Work<void> {
+    this.#respond(call, yield* view)
   }
 
   /** Closes the shard because the coordinator is moving or stopping. All waiting requests fail, and the actor stops. */
@@ -236,8 +265,14 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       if (message.call.isDone) return
       message.call.received(nowMicros)
     }
+    if (this.isSweeping) {
+      const key = message._tag === "Read" ? message.key : this.#kind.keyOf?.(message.command)
+      if (key !== undefined) this.#swept(this.#sweeps.before(key, this.#round.now))
+    }
     if (message._tag === "Read") return void this.#round.reads.push(message)
     const { command } = message
+    const sweep = message._tag === "Tell" ? machine.sweepOf(command) : undefined
+    if (sweep !== undefined) return this.#sweeps.add(JSON.stringify(command), sweep)
     const ticket = this.#nextTicket++
     const decision = machine.decide(ticket, command, this.#round.now)
     this.#decided(ticket, command, decision)
@@ -253,6 +288,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#writer!.add(ticket, command, decision)
     // Describe the waits that this decision ends now, because the next command may start another rebalance.
     for (const response of decision.responses) this.#endDelay(this.#asks.get(response.ticket))
+  }
+
+  #swept(decision: Decision<Record, Response>): void {
+    if (decision.records.length + decision.responses.length > 0) this.#decided(NO_TICKET, undefined, decision)
   }
 
   #endDelay(ask: Ask<Command, Response> | undefined): void {
@@ -275,12 +314,27 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     writer: DecisionWriter<Machine, Command, Record, Response>,
     reads: ReadonlyArray<Read<Machine>>
   ): Effect.Effect<void> {
-    return Effect.map(writer.persist, () => {
+    return Effect.flatMap(writer.persist, () => {
       for (const { call, respond } of reads) if (!call.isDone) respond(writer.machine)
-      if (this.#writer !== writer) return
+      if (this.#writer !== writer) return Effect.void
       this.#watcher?.roundEnded()
       this.#alarm.set(writer.machine.nextDeadline() ?? Number.POSITIVE_INFINITY)
+      if (!this.isSweeping && this.#scans.length === 0) return Effect.void
+      return Effect.flatMap(pace, () => this.#runSlice(writer))
     })
+  }
+
+  /** Advances one scan and the sweeps, and asks for another round. */
+  #runSlice(writer: DecisionWriter<Machine, Command, Record, Response>): Effect.Effect<void> {
+    const scan = this.#scans.shift()
+    if (scan !== undefined && runSlice(scan).done !== true) this.#scans.push(scan)
+    const now = this.#now()
+    while (this.isSweeping) {
+      this.#swept(this.#sweeps.step(now))
+      if (isSliceOver()) break
+    }
+    this.actor.tell({ _tag: "Wake" })
+    return writer.persistPaced
   }
 
   #send(responses: ReadonlyArray<TicketResponse<Response>>): void {
@@ -316,6 +370,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#watcher?.discarded(errorCode)
     this.#watcher = undefined
     this.#round = undefined
+    this.#sweeps = new Sweeps()
+    this.#scans = []
     this.#asks.clear()
     const calls = [...this.#calls]
     this.#calls.clear()

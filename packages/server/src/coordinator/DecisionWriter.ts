@@ -3,6 +3,7 @@
  * records once they are committed, and only then sends the responses. If an append fails, the state machine rejects the
  * decisions in it.
  */
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import type {
   BatchOrigin,
   CoordinatorMachine,
@@ -35,6 +36,7 @@ export class DecisionWriter<Machine, Command, Record, Response> {
   readonly #builder = new BatchBuilder()
   #decided: Array<Decided<Command, Record, Response>> = []
   #isDiscarded = false
+  #isPaced = false
 
   constructor(
     machine: Machine & CoordinatorMachine<Command, Record, Response>,
@@ -98,6 +100,14 @@ export class DecisionWriter<Machine, Command, Record, Response> {
     }
   )
 
+  /** Like `persist`, but replays in a slice, because one fsync can commit the sweeps of all shards. */
+  readonly persistPaced: Effect.Effect<void> = Effect.suspend(() => {
+    this.#isPaced = true
+    return Effect.map(this.persist, () => {
+      this.#isPaced = false
+    })
+  })
+
   /**
    * Writes one decision as several batches. If a batch fails, the earlier ones stay applied and the remaining records
    * are rejected.
@@ -135,7 +145,8 @@ export class DecisionWriter<Machine, Command, Record, Response> {
     if (builder.count === 0) return Effect.succeed(ErrorCode.NONE)
     const origin = part[0]!.origin
     const batch = builder.finish(origin === undefined ? {} : { ...origin, transactional: true })
-    return Effect.match(this.#log.append(batch, origin?.transactionVersion), {
+    const append = this.#log.append(batch, origin?.transactionVersion)
+    return Effect.match(this.#isPaced ? Effect.andThen(append, pace) : append, {
       onSuccess: () => ErrorCode.NONE,
       onFailure: (error) => error.errorCode
     })

@@ -183,6 +183,7 @@ const groupKind = (
       groupEnvironment(metadata, expressions, authorizer)
     ),
   prepare: (machine) => (usesRegularExpressions(machine) ? expressions.load : Effect.void),
+  keyOf: (command) => ("groupId" in command ? command.groupId : undefined),
   encode: encodeGroupRecord,
   originOf,
   hasOwnLimit: ({ _tag }) => _tag === "SharePartition",
@@ -234,7 +235,11 @@ const make = Effect.gen(function* () {
     Effect.suspend(() => {
       const shard = runtime.shardOf(groupId)
       if (typeof shard === "number") return Effect.succeed(readError(shard))
-      return shard.read<ReadResult<A>>((machine) => ({ errorCode: ErrorCode.NONE, value: view(machine) }), readError)
+      return shard.read<ReadResult<A>>(
+        (machine) => ({ errorCode: ErrorCode.NONE, value: view(machine) }),
+        readError,
+        groupId
+      )
     })
 
   return GroupCoordinator.of({
@@ -300,13 +305,10 @@ const listAll = Effect.fnUntraced(function* (
       errorCode = ErrorCode.KAFKA_STORAGE_ERROR
       continue
     }
-    const listed = yield* shard.read<ReadResult<ReadonlyArray<GroupListing>>>(
-      (machine) => ({ errorCode: ErrorCode.NONE, value: listGroups(machine, states, types) }),
-      readError
-    )
+    const listed = yield* shard.scan((machine) => listGroups(machine, states, types))
     // Fail the whole request, because a partial list would look as if groups had been deleted.
-    if (listed.value === undefined) return listed
-    for (const group of listed.value) groups.push(group)
+    if (typeof listed === "number") return readError(listed)
+    for (const group of listed) groups.push(group)
   }
   return { errorCode, value: groups } as ReadResult<ReadonlyArray<GroupListing>>
 })
@@ -316,13 +318,10 @@ const summarize = (
   endOf: (topic: string, partition: number) => number | undefined
 ): Effect.Effect<ReadonlyArray<GroupSummary>> =>
   Effect.map(
-    Effect.forEach(shards, (shard) =>
-      shard.read<ReadonlyArray<GroupSummary>>(
-        (machine) => summarizeGroups(machine, endOf),
-        () => []
-      )
-    ),
-    (parts) => parts.flat()
+    Effect.forEach(shards, (shard) => shard.scan((machine) => summarizeGroups(machine, endOf)), {
+      concurrency: "unbounded"
+    }),
+    (parts) => ([] as ReadonlyArray<GroupSummary>).concat(...parts.filter((part) => typeof part !== "number"))
   )
 
 const NO_MEMBER: OffsetReader = { memberId: null, memberEpoch: -1 }

@@ -26,7 +26,8 @@ import {
   describeTransaction,
   listTransactions,
   type TransactionDescription,
-  type TransactionFilter
+  type TransactionFilter,
+  type TransactionListing
 } from "@chronik-effect/core/transaction/TransactionViews.ts"
 import { Cause, Context, Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
@@ -74,7 +75,7 @@ export class TransactionCoordinator extends Context.Service<
     ) => Effect.Effect<ReadResult<(topic: string, partition: number) => boolean>>
     /** Describes a transaction. NONE without a value means that the id does not exist. */
     readonly describe: (transactionalId: string) => Effect.Effect<ReadResult<TransactionDescription>>
-    readonly list: (filter: TransactionFilter) => Effect.Effect<ReadResult<ReadonlyArray<TransactionDescription>>>
+    readonly list: (filter: TransactionFilter) => Effect.Effect<ReadResult<ReadonlyArray<TransactionListing>>>
     /** Returns this node's shards, for work that concerns all transactional ids. */
     readonly shards: Runtime["shards"]
     readonly markerHold: MarkerHold
@@ -252,15 +253,12 @@ const make = Effect.gen(function* () {
 })
 
 const listAll = Effect.fnUntraced(function* (runtime: Runtime, filter: TransactionFilter, now: () => number) {
-  const all: Array<TransactionDescription> = []
+  const all: Array<TransactionListing> = []
   for (const shard of runtime.shards()) {
-    const listed = yield* shard.read<ReadResult<ReadonlyArray<TransactionDescription>>>(
-      (machine) => ({ errorCode: ErrorCode.NONE, value: listTransactions(machine, filter, now()) }),
-      (errorCode) => ({ errorCode })
-    )
+    const listed = yield* shard.scan((machine) => listTransactions(machine, filter, now()))
     // Fail the whole request, because a partial list would look as if ids had expired.
-    if (listed.value === undefined) return listed
-    all.push(...listed.value)
+    if (typeof listed === "number") return { errorCode: listed }
+    for (const one of listed) all.push(one)
   }
   return { errorCode: ErrorCode.NONE, value: all }
 })

@@ -29,7 +29,10 @@ const runOnAll = <Machine, Command, Record, Response>(
     (shard) =>
       Effect.suspend(() => {
         shard.tell(command)
-        return readLoaded(shard, () => [])
+        return Effect.repeat(
+          readLoaded(shard, () => [shard.isSweeping]),
+          { while: ([isSweeping]) => isSweeping === true }
+        )
       }),
     { concurrency: "unbounded", discard: true }
   )

@@ -1,4 +1,5 @@
 /** An in-memory coordinator log that can delay or reject appends, and load slowly. */
+import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { recordsCount, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Deferred, Effect, Exit } from "effect"
@@ -48,7 +49,7 @@ export class MemoryLog implements CoordinatorLog {
     Effect.suspend(() => {
       this.loads++
       const load = Effect.sync(() => {
-        for (const batch of this.batches) visitBatches(this.name, batch, visit)
+        for (const batch of this.batches) atOnce(visitBatches(this.name, batch, visit))
       })
       return this.loadMs === 0 ? load : Effect.delay(load, this.loadMs)
     })

@@ -1,4 +1,5 @@
 /** One share group on a coordinator shard with an in-memory log, and commands to send to it. */
+import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import type { GroupCommand, GroupResult } from "@chronik-effect/core/group/Commands.ts"
 import { defaultConsumerEnvironment } from "@chronik-effect/core/group/consumer/ConsumerEnvironment.ts"
 import { defaultGroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
@@ -99,11 +100,13 @@ const show = (result: GroupResult): string => {
 export const compact = (log: MemoryLog): void => {
   const latest = new Map<string, { key: Uint8Array; value: Uint8Array }>()
   for (const batch of log.batches.splice(0)) {
-    visitBatches(log.name, batch, (record) => {
-      const [key, value] = [record.key()!, record.value()]
-      latest.delete(key.join())
-      if (value !== null) latest.set(key.join(), { key, value })
-    })
+    atOnce(
+      visitBatches(log.name, batch, (record) => {
+        const [key, value] = [record.key()!, record.value()]
+        latest.delete(key.join())
+        if (value !== null) latest.set(key.join(), { key, value })
+      })
+    )
   }
   const builder = new BatchBuilder()
   builder.reset(0)

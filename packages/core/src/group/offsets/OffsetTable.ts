@@ -122,6 +122,10 @@ export class OffsetTable {
     }
   }
 
+  get byTopic(): ReadonlyMap<string, ReadonlyMap<number, CommittedOffset>> {
+    return this.#topics
+  }
+
   topics(): IterableIterator<string> {
     return this.#topics.keys()
   }

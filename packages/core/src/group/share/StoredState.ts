@@ -143,13 +143,13 @@ export const removeTopic = (
 }
 
 /** Removes the state of deleted topics. A topic that is newer than this node's metadata does not count as deleted. */
-export const removeDeletedTopics = (table: ShareTable, builder: GroupDecisionBuilder): void => {
+export const removeDeletedTopics = (table: ShareTable, builder: GroupDecisionBuilder, groupId: string): void => {
+  const group = table.groups.get(groupId)
+  if (group === undefined) return
   const topics = table.environment.topics()
-  for (const group of table.groups.values()) {
-    for (const [topicId, partitions] of group.topics) {
-      if (topics.topicById(topicId) !== undefined) continue
-      const wasKnown = [...partitions.values()].some(({ metadataOffset }) => metadataOffset <= topics.version)
-      if (wasKnown) removeTopic(table, builder, group, topicId)
-    }
+  for (const [topicId, partitions] of group.topics) {
+    if (topics.topicById(topicId) !== undefined) continue
+    const wasKnown = [...partitions.values()].some(({ metadataOffset }) => metadataOffset <= topics.version)
+    if (wasKnown) removeTopic(table, builder, group, topicId)
   }
 }

@@ -6,6 +6,7 @@
  * `t:0,1/u:2`. `rights a=t,u` authorizes a to describe only these topics, and `rights a=*` all topics.
  */
 
+import { atOnce } from "../../../src/base/Work.ts"
 import type { ConsumerHeartbeatCommand, GroupResult, JoinCommand } from "../../../src/group/Commands.ts"
 import {
   type AssignorName,
@@ -342,7 +343,7 @@ export class ConsumerScenario {
       }
     } else if (verb === "list") {
       const wanted = (name: string) => args.get(name)?.split(",") ?? []
-      for (const g of listGroups(machine, wanted("states"), wanted("types"))) {
+      for (const g of atOnce(listGroups(machine, wanted("states"), wanted("types")))) {
         trace.push(`${g.groupId} ${g.groupState} type=${g.protocolType} ${g.groupType}`)
       }
     } else if (verb === "may-fetch") {

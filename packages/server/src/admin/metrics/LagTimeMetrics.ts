@@ -5,19 +5,25 @@
  * rare ones. A partition that this node leads needs no request unless the group's offset has moved. Concurrent
  * scrapes share one measurement.
  */
+
+import { forEachInSlices, inSlices } from "@chronik-effect/client/io/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { type LagPlace, LagTimes } from "@chronik-effect/client/LagTimes.ts"
+import { grouping } from "@chronik-effect/core/base/Work.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
-import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
 import { tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Clock, Effect, type Scope, Semaphore } from "effect"
+import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
+import { forEachGroup } from "../../handlers/ForEachGroup.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { METRICS_CLIENT_ID } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { inProcessClients } from "../../security/InProcessClient.ts"
+import { byLag, type LaggingPair, PAIRS_MAX, type Pair, ranking } from "./GroupPairs.ts"
 
-const PAIRS_MAX = 200
+/** Of the groups without members, only the first pairs up to this many partitions are measured. */
+const MEMBERLESS_PARTITIONS_MAX = 10_000
 const TIMEOUT_MS = 2_000
 const READS_PER_SECOND = 50
 const READS_MAX = 1_000
@@ -53,76 +59,106 @@ const nodeMeter = Effect.gen(function* () {
   return meter
 })
 
+type Offsets = NonNullable<LaggingPair["offsets"]>
+
+/** Returns the offsets of each pair whose coordinator responds. */
+const offsetsOf = Effect.fnUntraced(function* (pairs: ReadonlyArray<LaggingPair>) {
+  const coordinator = yield* GroupCoordinator
+  const found = new Map<LaggingPair, Offsets>()
+  yield* forEachGroup(yield* inSlices(grouping(pairs, ({ group }) => group)), ([group, own]) =>
+    Effect.map(coordinator.fetchOffsets(group, null, false), ({ value = [] }) => {
+      const topics = new Map(value.map(({ name, partitions }) => [name, partitions]))
+      for (const pair of own) {
+        const offsets =
+          pair.offsets ??
+          topics.get(pair.topic)?.map((one) => ({ partition: one.partitionIndex, offset: one.committedOffset }))
+        if (offsets !== undefined) found.set(pair, offsets)
+      }
+    })
+  )
+  return found
+})
+
 /** Returns the places of each group and topic. A place is undefined while its partition has no leader. */
-const pairsOf = Effect.fnUntraced(function* (groups: ReadonlyArray<GroupSummary>) {
+const placesOf = Effect.fnUntraced(function* (pairs: ReadonlyMap<LaggingPair, Offsets>) {
   const [metadata, partitions] = [yield* MetadataStore, yield* Partitions]
   const image = metadata.image()
   // Many groups can read one topic.
   const logsByTopic = new Map<string, ReadonlyArray<Pick<LagPlace, "leader" | "leaderEpoch" | "bounds"> | undefined>>()
-  return groups.flatMap(({ groupId: group, offsets }) =>
-    [
-      ...Map.groupBy(
-        offsets.filter(({ offset }) => offset >= 0),
-        ({ topic }) => topic
-      )
-    ].flatMap(([topic, own]) => {
-      const found = image.topic(topic)
-      if (found === undefined) return []
-      const mayCompact = topicSettings(found, metadata.brokerConfig()).compacts
-      const logs =
-        logsByTopic.get(topic) ??
-        found.partitions.map(({ partition, leader: nodeId, leaderEpoch }) => {
-          const endpoint = image.brokers.get(nodeId)?.endpoints[0]
-          if (endpoint === undefined) return undefined
-          const leader = { nodeId, host: endpoint.host, port: endpoint.port }
-          const log = partitions.find(topic, partition)
-          const bounds =
-            log?.leads && log.isEpochCommitted ? { start: log.logStartOffset, end: log.highWatermark } : undefined
-          return { leader, leaderEpoch, bounds }
-        })
-      logsByTopic.set(topic, logs)
-      const places = own.map(({ partition, offset }): LagPlace | undefined => {
-        const log = logs[partition]
-        if (log === undefined) return undefined
-        const { leader, leaderEpoch, bounds } = log
-        return { group, topic, topicId: found.topicId, partition, offset, leader, leaderEpoch, mayCompact, bounds }
+  const all = new Map<Pair, ReadonlyArray<LagPlace | undefined>>()
+  yield* forEachInSlices(pairs, ([pair, offsets]) => {
+    const { group, topic } = pair
+    const own = offsets.filter(({ offset }) => offset >= 0)
+    const found = image.topic(topic)
+    if (found === undefined || own.length === 0) return
+    const mayCompact = topicSettings(found, metadata.brokerConfig()).compacts
+    const logs =
+      logsByTopic.get(topic) ??
+      found.partitions.map(({ partition, leader: nodeId, leaderEpoch }) => {
+        const endpoint = image.brokers.get(nodeId)?.endpoints[0]
+        if (endpoint === undefined) return undefined
+        const leader = { nodeId, host: endpoint.host, port: endpoint.port }
+        const log = partitions.find(topic, partition)
+        const bounds =
+          log?.leads && log.isEpochCommitted ? { start: log.logStartOffset, end: log.highWatermark } : undefined
+        return { leader, leaderEpoch, bounds }
       })
-      return [{ group, topic, places }]
+    logsByTopic.set(topic, logs)
+    const places = own.map(({ partition, offset }): LagPlace | undefined => {
+      const log = logs[partition]
+      if (log === undefined) return undefined
+      const { leader, leaderEpoch, bounds } = log
+      return { group, topic, topicId: found.topicId, partition, offset, leader, leaderEpoch, mayCompact, bounds }
     })
-  )
+    all.set(pair, places)
+  })
+  return all
 })
 
-const measure = Effect.fnUntraced(function* (meter: Meter, groups: ReadonlyArray<GroupSummary>) {
+const measure = Effect.fnUntraced(function* (meter: Meter, pairs: ReadonlyArray<LaggingPair>) {
   const nowMs = yield* Clock.currentTimeMillis
   const readsPerLeader = Math.min(READS_MAX, READS_PER_SECOND * Math.max(1, (nowMs - meter.measuredAtMs) / 1_000))
   meter.measuredAtMs = nowMs
-  const pairs = yield* pairsOf(groups)
-  const led = pairs.flatMap(({ places }) => places.filter((place) => place !== undefined))
+  const chosen: Array<LaggingPair> = []
+  let [memberless, unmeasured] = [0, 0]
+  yield* forEachInSlices(yield* inSlices(ranking(pairs, byLag)), (pair) => {
+    if (pair.activity === "members" || memberless < MEMBERLESS_PARTITIONS_MAX) chosen.push(pair)
+    else unmeasured += pair.partitions
+    if (pair.activity !== "members") memberless += pair.partitions
+  })
+  const offsets = yield* offsetsOf(chosen)
+  for (const pair of chosen) if (!offsets.has(pair)) unmeasured += pair.partitions
+  const placesByPair = yield* placesOf(offsets)
   const image = (yield* MetadataStore).image()
-  const { local = [], tiered = [] } = Object.groupBy(led, ({ topicId, partition, offset }) =>
-    offset < (tierOf(image, topicId, partition)?.endOffset ?? 0) ? "tiered" : "local"
-  )
+  const [local, tiered]: [Array<LagPlace>, Array<LagPlace>] = [[], []]
+  yield* forEachInSlices(placesByPair.values(), (places) => {
+    for (const place of places.filter((one) => one !== undefined)) {
+      if (place.offset < (tierOf(image, place.topicId, place.partition)?.endOffset ?? 0)) tiered.push(place)
+      else local.push(place)
+    }
+  })
   const client = yield* meter.makeClient
   const lags = yield* meter.times.measure(client, local, { readsPerLeader, timeoutMs: TIMEOUT_MS })
   const tierLimits = { readsPerLeader: readsPerLeader / TIER_READ_COST, timeoutMs: TIER_TIMEOUT_MS }
   const tierLags = yield* meter.times.measure(client, tiered, tierLimits)
-  let unmeasured = 0
-  const samples = pairs.flatMap(({ group, topic, places }) => {
+  const measured: Array<Pair & { readonly seconds: number }> = []
+  yield* forEachInSlices(placesByPair, ([pair, places]) => {
     const known = places
       .map((place) => place && (lags.get(place) ?? tierLags.get(place)))
       .filter((ms) => ms !== undefined)
     const largestMs = known.reduce((a, b) => Math.max(a, b), 0)
     unmeasured += places.length - known.length
-    return largestMs === 0 && known.length < places.length ? [] : [[{ group, topic }, largestMs / 1_000] as const]
+    if (largestMs > 0 || known.length === places.length) measured.push({ ...pair, seconds: largestMs / 1_000 })
   })
-  meter.last = { samples: samples.sort((a, b) => b[1] - a[1]).slice(0, PAIRS_MAX), unmeasured }
+  const named = (yield* inSlices(ranking(measured, (a, b) => b.seconds - a.seconds))).slice(0, PAIRS_MAX)
+  meter.last = { samples: named.map(({ group, topic, seconds }) => [{ group, topic }, seconds]), unmeasured }
   return meter.last
 }, Effect.scoped)
 
 /** Measures only if `search` matches one of the metrics, because the console polls others. */
 export const lagTimeMetrics = Effect.fnUntraced(function* (
   page: MetricPage,
-  groups: ReadonlyArray<GroupSummary>,
+  pairs: ReadonlyArray<LaggingPair>,
   search: string
 ) {
   const lagName = "chronik_group_lag_seconds"
@@ -131,18 +167,18 @@ export const lagTimeMetrics = Effect.fnUntraced(function* (
   const meter = yield* nodeMeter
   const before = meter.last
   const { samples, unmeasured } = yield* meter.turn.withPermit(
-    Effect.suspend(() => (meter.last && meter.last !== before ? Effect.succeed(meter.last) : measure(meter, groups)))
+    Effect.suspend(() => (meter.last && meter.last !== before ? Effect.succeed(meter.last) : measure(meter, pairs)))
   )
   page.labelled(
     lagName,
     "gauge",
-    `Age of the oldest unread record in the measured partitions, by group and topic. Limited to the ${PAIRS_MAX} largest values.`,
+    `Age of the oldest unread record in the measured partitions, by group and topic. Limited to ${PAIRS_MAX} pairs: groups in use first, then the largest values.`,
     samples
   )
   page.gauge(
     unknownName,
     "Partitions of groups that chronik_group_lag_seconds leaves out: the leader did not respond, the timestamp is " +
-      "missing or in the future, or the scrape reached its limit of reads.",
+      "missing or in the future, or the scrape reached its limit of reads or of groups without members.",
     unmeasured
   )
 })

@@ -4,7 +4,8 @@
  * Names follow Prometheus conventions. Values that must be recorded as they occur, such as latencies, come from
  * `observe/Measures`. Everything else is read here from the service that owns it.
  */
-import { Effect } from "effect"
+import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
+import { Clock, Effect } from "effect"
 import { Archive } from "../../archive/Archive.ts"
 import { makeHealthReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
@@ -65,17 +66,20 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
     "Replicas created on this node, including those opened at startup.",
     partitions.replicasCreated()
   )
+  yield* pace
   healthMetrics(page, nodeId, (yield* makeHealthReport)())
   archiveMetrics(page, (yield* makeArchiveReport)(), yield* Archive)
   replicaMetrics(page, partitions.replication)
   const groups = yield* (yield* GroupCoordinator).summarize(endOffsets(partitions))
-  const withShares = yield* shareMetrics(page, yield* ShareGroups, groups)
-  groupMetrics(page, withShares)
-  yield* lagTimeMetrics(page, withShares, search)
+  const sharePairs = yield* shareMetrics(page, yield* ShareGroups, groups)
+  const pairs = yield* inSlices(groupMetrics(page, groups, sharePairs, yield* Clock.currentTimeMillis))
+  yield* lagTimeMetrics(page, pairs, search)
   yield* certificateMetrics(page, liveStores)
+  yield* pace
   fiberMetrics(page, yield* Fibers)
   loopMetrics(page)
   processMetrics(page)
+  yield* pace
   return page
 })
 

@@ -2,27 +2,29 @@
  * Metrics for share groups: the work of the partitions that this node leads, and the counts of the groups that it
  * coordinates.
  *
- * **Bounds** Only `PAIRS_MAX` group and topic pairs are exported. Those with pending dead letters or lost records
- * come first, so that the alerts see them. The counts come from the partitions' leaders, and a scrape
- * waits for them only briefly.
+ * **Bounds** `GroupPairs` chooses the exported pairs. Pending dead letters and lost records count before the lag, so that
+ * the alerts see them. The counts come from the partitions' leaders, and a scrape waits for them only briefly.
  */
+
+import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
-import type { GroupSummary, TopicLag } from "@chronik-effect/core/group/GroupViews.ts"
+import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { ShareGroups } from "../../share/ShareGroups.ts"
 import { knownLag } from "../ShareProgress.ts"
+import { byLag, type LaggingPair, PAIRS_MAX, ranking } from "./GroupPairs.ts"
 
-const PAIRS_MAX = 200
 const CONCURRENCY = 64
 const TIMEOUT_MS = 3_000
 
-interface Row extends TopicLag, Deliveries {
-  readonly group: string
-}
+interface Row extends LaggingPair, Deliveries {}
 
-const hasLosses = ({ discarded, deleted = 0 }: Row): boolean => discarded + deleted > 0
+const hasLosses = ({ discarded, deleted = 0 }: Deliveries): boolean => discarded + deleted > 0
+
+const byUrgency = (a: Row, b: Row): number =>
+  b.deadLettersPending - a.deadLettersPending || Number(hasLosses(b)) - Number(hasLosses(a)) || byLag(a, b)
 
 const nodeMetrics = (page: MetricPage, shares: ShareGroups["Service"]): void => {
   const statistics = shares.statistics()
@@ -82,43 +84,38 @@ const deliveryMetrics = (page: MetricPage, rows: ReadonlyArray<Row>): void => {
   )
 }
 
-/** Adds the metrics to the page. Returns `groups` with the lag and the offsets of the share groups filled in. */
+/** Adds the metrics to the page. Returns the pairs of the share groups. */
 export const shareMetrics = Effect.fnUntraced(function* (
   page: MetricPage,
   shares: ShareGroups["Service"],
   groups: ReadonlyArray<GroupSummary>
-): Effect.fn.Return<ReadonlyArray<GroupSummary>> {
+): Effect.fn.Return<ReadonlyArray<LaggingPair>> {
   nodeMetrics(page, shares)
-  const ids = groups.filter(({ groupType }) => groupType === "share").map(({ groupId }) => groupId)
-  const known = new Map<string, ReadonlyArray<Row>>()
-  const offsets = new Map<string, GroupSummary["offsets"]>()
-  const read = (group: string) =>
-    Effect.map(shares.progress(group), ({ errorCode, partitions }) => {
-      const byTopic = Map.groupBy(partitions, ({ topic }) => topic)
-      const rows = Array.from(byTopic, ([topic, own]) => ({ group, topic, lag: knownLag(own), ...sumDeliveries(own) }))
-      if (errorCode !== ErrorCode.NONE) return
-      known.set(group, rows)
-      offsets.set(
-        group,
-        partitions.map(({ topic, partition, startOffset }) => ({ topic, partition, offset: startOffset }))
-      )
-    })
-  yield* Effect.timeoutOption(Effect.forEach(ids, read, { concurrency: CONCURRENCY, discard: true }), TIMEOUT_MS)
-  const rows = ids
-    .flatMap((group) => known.get(group) ?? [])
-    .sort(
-      (a, b) =>
-        b.deadLettersPending - a.deadLettersPending || Number(hasLosses(b)) - Number(hasLosses(a)) || b.lag - a.lag
-    )
+  const all = groups.filter(({ groupType }) => groupType === "share")
+  const found: Array<Row> = []
+  let known = 0
+  const read = Effect.fnUntraced(function* ({ groupId: group, members }: GroupSummary) {
+    yield* pace
+    const { errorCode, partitions } = yield* shares.progress(group)
+    if (errorCode !== ErrorCode.NONE) return
+    known++
+    for (const [topic, own] of Map.groupBy(partitions, ({ topic }) => topic)) {
+      const counts = sumDeliveries(own)
+      const activity =
+        members > 0 ? "members" : counts.deadLettersPending > 0 || hasLosses(counts) ? "recent" : "abandoned"
+      const offsets = own.map(({ partition, startOffset: offset }) => ({ partition, offset }))
+      found.push({ group, topic, activity, lag: knownLag(own), partitions: own.length, offsets, ...counts })
+    }
+  })
+  // Abandoned groups must not use up the time.
+  const liveFirst = all.filter(({ members }) => members > 0).concat(all.filter(({ members }) => members === 0))
+  yield* Effect.timeoutOption(Effect.forEach(liveFirst, read, { concurrency: CONCURRENCY, discard: true }), TIMEOUT_MS)
+  const rows = yield* inSlices(ranking(found, byUrgency))
   deliveryMetrics(page, rows.slice(0, PAIRS_MAX))
   page.gauge(
     "chronik_share_groups_unnamed",
     "Share groups with a topic omitted from the metrics by share group, because of the limit or a late response.",
-    ids.length - known.size + new Set(rows.slice(PAIRS_MAX).map(({ group }) => group)).size
+    all.length - known + new Set(rows.slice(PAIRS_MAX).map(({ group }) => group)).size
   )
-  return groups.map((group) => ({
-    ...group,
-    topics: known.get(group.groupId) ?? group.topics,
-    offsets: offsets.get(group.groupId) ?? group.offsets
-  }))
+  return rows
 })
