@@ -176,3 +176,9 @@ export const compareProducers = (
   const text = `${known[0]!.text} on node ${known[0]!.node}, ${other.text} on node ${other.node}`
   throw new Violation("producers-differ", `${nameOf(place)}: the producers' last sequence numbers are ${text}`)
 }
+
+/** Names a follower that has yet to learn the ages of its producers from the leader. */
+export const estimatingAges = (place: Place, replicas: ReadonlyMap<number, Partition>): string | undefined => {
+  const [node] = [...replicas].find(([, { leads, store }]) => !leads && store.producers.estimates > 0) ?? []
+  return node === undefined ? undefined : `node ${node} only estimates the ages of the producers of ${nameOf(place)}`
+}

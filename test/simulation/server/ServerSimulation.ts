@@ -36,6 +36,7 @@ import { brokerOf, ServerCluster } from "./ServerCluster.ts"
 import {
   compareLogs,
   compareProducers,
+  estimatingAges,
   logOf,
   placesAt,
   producersIn,
@@ -236,7 +237,9 @@ class Run {
       const held = replicas.filter(({ partition }) => !partition.store.deleted)
       const isUnsaved = this.#cluster.unsavedProducers.has(`${place.topic}-${place.partition}`)
       const only = isUnsaved ? producersIn([...logs.values()][0]!) : undefined
-      compareProducers(place, new Map(held.map(({ node, partition }) => [node, partition])), only)
+      const byNode = new Map(held.map(({ node, partition }) => [node, partition]))
+      this.#until(this.#kernel.nowMs() + READ_MS, () => estimatingAges(place, byNode))
+      compareProducers(place, byNode, only)
     }
   }
 

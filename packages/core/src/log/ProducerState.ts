@@ -20,6 +20,9 @@
  * **Bounds** No producer is evicted before it expires, because its next retry would then be stored twice without any
  * error. Instead, new producers are rejected once the node reaches its limit (`ProducerBudget`).
  *
+ * **Ages** A batch does not say when it arrived, because its timestamps are the client's. A copied or replayed batch
+ * therefore gets an *estimated* time, which is never too early. A follower then asks its leader (`askAges`).
+ *
  * **Memory** About 80 bytes for a producer with one batch, and 170 with five or more. Above `PRODUCERS_PER_TABLE`,
  * producers are spread over `TABLES` tables, so that no single step (growth, expiry, one chunk of a snapshot) visits
  * them all.
@@ -45,9 +48,11 @@ export const PRODUCERS_PER_TABLE = 4096
 export const PRODUCER_BYTES = 170
 const TABLES = 256
 /** The number of tables that one `expire` call scans, which takes about 10 ms with ten million producers. */
-const TABLES_PER_EXPIRY = 32
+export const TABLES_PER_EXPIRY = 32
 
 const NO_EPOCH = -1
+/** The age of a producer without state. */
+export const EXPIRED = -1
 
 /** Written instead of the producer count to indicate that encoded transactions come first. */
 const WITH_TRANSACTIONS = -1
@@ -69,9 +74,14 @@ export const SEQUENCE_OF_ENDED_TRANSACTION =
 /** The limit on remembered producers across all partitions of a node. A producer counts once per partition. */
 export class ProducerBudget {
   used = 0
+  /** Producers with an estimated time may have expired long ago, so they do not keep new producers out. */
+  estimates = 0
   readonly max: number
   constructor(max: number) {
     this.max = max
+  }
+  get counted(): number {
+    return this.used - this.estimates
   }
 }
 
@@ -109,11 +119,16 @@ export class ProducerState {
   #tables: Array<ProducerTable> | undefined
   #size = 0
   #nextExpired = 0
+  #estimates = 0
+  /** The producers of the latest `askAges` that have not changed since. */
+  #asked: Set<number> | undefined
   readonly transactions = new TransactionTable()
   readonly #expirationMs: () => number
   readonly #budget: ProducerBudget
   /** Incremented whenever the state is rolled back, which invalidates anything read from it earlier. */
   rewinds = 0
+  /** Incremented when a producer expires or gets older. The log does not show that, so only a snapshot keeps it. */
+  agings = 0
 
   constructor(
     expirationMs: () => number = () => PRODUCER_EXPIRATION_MS,
@@ -127,12 +142,20 @@ export class ProducerState {
   get size(): number {
     return this.#size
   }
+  /** The number of producers whose time is estimated. */
+  get estimates(): number {
+    return this.#estimates
+  }
   /** Whether there is no producer or transaction state. */
   get isEmpty(): boolean {
     return this.#size === 0 && this.transactions.isEmpty
   }
   get expirationMs(): number {
     return this.#expirationMs()
+  }
+  /** An error in a producer's age that is not worth a snapshot: 15 minutes by default. */
+  get toleranceMs(): number {
+    return this.#expirationMs() / 96
   }
   get memoryBytes(): number {
     return this.tables.reduce((sum, table) => sum + table.memoryBytes, 0)
@@ -182,7 +205,7 @@ export class ProducerState {
   ): ProducerCheck {
     const table = this.#tableOf(producerId)
     const row = table?.find(producerId) ?? NO_ROW
-    if (table === undefined || row === NO_ROW) return this.#budget.used < this.#budget.max ? ACCEPTED : TOO_MANY
+    if (table === undefined || row === NO_ROW) return this.#budget.counted < this.#budget.max ? ACCEPTED : TOO_MANY
     if (this.#isExpired(table, row, nowMillis)) return ACCEPTED
     const current = table.epoch(row)
     if (epoch < current) return FENCED
@@ -208,7 +231,7 @@ export class ProducerState {
    * Records that the batch at `pos` was appended at `baseOffset`. This includes batches found during recovery or
    * received from a leader. Only the header is needed, except for control batches.
    */
-  appended(bytes: Uint8Array, pos: number, baseOffset: number, nowMillis: number): void {
+  appended(bytes: Uint8Array, pos: number, baseOffset: number, nowMillis: number, isEstimated = false): void {
     const producerId = readInt64(bytes, pos + PRODUCER_ID)
     if (producerId < 0) return
     const epoch = readInt16(bytes, pos + PRODUCER_EPOCH)
@@ -226,6 +249,8 @@ export class ProducerState {
       this.#adjustCount(1)
     }
     table.setLastAppendMillis(row, nowMillis)
+    this.#setEstimated(table, row, isEstimated)
+    this.#asked?.delete(producerId)
     if (epoch > table.epoch(row)) table.setEpoch(row, epoch)
     // A control batch (transaction marker) has no sequence and only updates the epoch.
     const flags = bytes[pos + FLAGS]!
@@ -267,10 +292,11 @@ export class ProducerState {
    * Returns false if a producer lost all of its remembered batches or markers but had earlier ones. The state then
    * lacks that producer or has an outdated epoch for it, and the caller must rebuild it from a snapshot or the log.
    * **Gotchas** Batches that were evicted to make space for the truncated batches are not restored. Their producer has
-   * already received the responses for them.
+   * already received the responses for them. `times` receives the last append of each producer that may be removed.
    */
-  truncateTo(endOffset: number): boolean {
+  truncateTo(endOffset: number, times?: Map<number, number>): boolean {
     this.rewinds++
+    this.#asked = undefined
     const marked = this.transactions.marks.markedFrom(endOffset)
     let exact = this.transactions.truncateTo(endOffset)
     for (const table of this.tables) {
@@ -278,6 +304,7 @@ export class ProducerState {
         const before = table.batches(row)
         while (table.newest(row) !== NO_ROW && table.endOffset(table.newest(row)) > endOffset) table.dropNewest(row)
         const isTruncated = table.batches(row) < before || marked.has(table.producerId(row))
+        if (table.newest(row) === NO_ROW) times?.set(table.producerId(row), table.lastAppendMillis(row))
         if (!this.#rewind(table, row, isTruncated)) exact = false
       }
     }
@@ -307,20 +334,59 @@ export class ProducerState {
    * Frees the memory of producers that have not appended within the expiration time. An expired producer is already
    * treated as unknown, so it is fine that one call scans only some of the tables.
    */
-  expire(nowMillis: number): void {
-    const { tables } = this
-    for (let i = Math.min(tables.length, TABLES_PER_EXPIRY); i > 0; i--) {
+  expire(nowMillis: number, tablesMax: number = TABLES_PER_EXPIRY): void {
+    const { tables, size } = this
+    for (let i = Math.min(tables.length, tablesMax); i > 0; i--) {
       this.#nextExpired = (this.#nextExpired + 1) % tables.length
       const table = tables[this.#nextExpired]!
       for (const row of table.rows()) if (this.#isExpired(table, row, nowMillis)) this.#remove(table, row)
       if (table.isWasteful) this.#tables![this.#nextExpired] = table.compacted()
     }
+    if (this.#size < size) this.agings++
     if (this.#size === 0) this.#tables = undefined
+  }
+
+  /** Returns the time since the producer's last append, or `EXPIRED`. */
+  ageOf(producerId: number, nowMillis: number): number {
+    const table = this.#tableOf(producerId)
+    const row = table?.find(producerId) ?? NO_ROW
+    return table === undefined || row === NO_ROW ? EXPIRED : Math.max(0, nowMillis - table.lastAppendMillis(row))
+  }
+
+  /** Returns up to `max` producers whose time is estimated. Only a replica that has all of this log may answer. */
+  askAges(max: number): ReadonlyArray<number> {
+    const ids: Array<number> = []
+    for (const table of this.tables) {
+      if (table.estimates === 0 || ids.length === max) continue
+      for (const row of table.rows()) if (table.isEstimated(row) && ids.push(table.producerId(row)) === max) break
+    }
+    this.#asked = new Set(ids)
+    return ids
+  }
+
+  /** Applies the answer to the latest `askAges`. A producer that has written meanwhile may be younger, and is skipped. */
+  adoptAges(producerIds: ReadonlyArray<number>, agesMs: ReadonlyArray<number>, nowMillis: number): void {
+    for (const [i, ageMs] of agesMs.entries()) {
+      const producerId = producerIds[i]!
+      if (this.#asked?.has(producerId) !== true) continue
+      const table = this.#tableOf(producerId)!
+      const row = table.find(producerId)
+      const millis = Math.ceil(nowMillis - (ageMs === EXPIRED ? this.expirationMs + 1 : ageMs))
+      const estimate = table.lastAppendMillis(row)
+      table.setLastAppendMillis(row, Math.min(estimate, millis))
+      if (estimate - millis > this.toleranceMs) this.agings++
+      this.#setEstimated(table, row, false)
+      if (this.#isExpired(table, row, nowMillis)) this.#remove(table, row)
+    }
+    this.#asked = undefined
   }
 
   clear(): void {
     this.rewinds++
     this.#adjustCount(-this.#size)
+    this.#budget.estimates -= this.#estimates
+    this.#estimates = 0
+    this.#asked = undefined
     this.#tables = undefined
     this.transactions.clear()
   }
@@ -328,7 +394,8 @@ export class ProducerState {
   /** Yields the unexpired producers for DescribeProducers, in no particular order. */
   *active(nowMillis: number): Iterable<ActiveProducer> {
     for (const producer of this.entries()) {
-      if (nowMillis - producer.lastAppendMillis < this.expirationMs) yield producer
+      const isOpen = this.transactions.firstOffsetOf(producer.producerId) >= 0
+      if (isOpen || nowMillis - producer.lastAppendMillis < this.expirationMs) yield producer
     }
   }
 
@@ -393,8 +460,17 @@ export class ProducerState {
 
   #remove(table: ProducerTable, row: number): void {
     this.transactions.forget(table.producerId(row))
+    this.#asked?.delete(table.producerId(row))
+    this.#setEstimated(table, row, false)
     table.remove(row)
     this.#adjustCount(-1)
+  }
+
+  #setEstimated(table: ProducerTable, row: number, isEstimated: boolean): void {
+    if (table.isEstimated(row) === isEstimated) return
+    table.setEstimated(row, isEstimated)
+    this.#estimates += isEstimated ? 1 : -1
+    this.#budget.estimates += isEstimated ? 1 : -1
   }
 
   #adjustCount(producers: number): void {
@@ -405,6 +481,7 @@ export class ProducerState {
 
   #assertInvariants(): void {
     assert(this.#size === this.tables.reduce((sum, { size }) => sum + size, 0), "the count must match the tables")
+    assert(this.#estimates === this.tables.reduce((sum, one) => sum + one.estimates, 0), "estimates must be counted")
     for (const table of this.tables) {
       for (const row of table.rows()) {
         assert(this.#tableOf(table.producerId(row)) === table, "a producer must be in the table of its hash")

@@ -7,7 +7,7 @@
  * splits a table before it gets large, because growing copies the whole table in one event-loop tick.
  *
  * ```
- * producer  id f64, last append f64, newest batch i32, next in bucket i32, epoch i32, batches i32 (bit 8: some evicted)
+ * producer  id f64, last append f64, newest batch i32, next in bucket i32, epoch i32, batches and flags i32
  * batch     base offset f64, first sequence i32, last offset delta i32, epoch i32, previous batch i32
  * ```
  */
@@ -25,6 +25,7 @@ const BATCH_WORDS = 3
 const WORDS_MIN = 16
 const BUCKETS_MIN = 2
 const EVICTED_FLAG = 256
+const ESTIMATED_FLAG = 512
 /**
  * The ratio of allocated words to the words in producer rows above which a table is compacted. A table without free
  * space stays below 5, even with five batches per producer.
@@ -42,6 +43,8 @@ export const hashOfProducer = (producerId: number): number => {
 export class ProducerTable {
   /** The number of producers. */
   size = 0
+  /** The number of producers whose last append may be earlier than its time says. */
+  estimates = 0
   #words: Float64Array
   /** A 32-bit view of `#words`. */
   #ints: Int32Array
@@ -86,6 +89,7 @@ export class ProducerTable {
 
   remove(row: number): void {
     if (costlyAssertions) assert(this.find(this.producerId(row)) === row, "only a row in use can be removed")
+    this.setEstimated(row, false)
     while (this.newest(row) !== NO_ROW) this.dropNewest(row)
     assert(this.batches(row) === 0, "a producer's batch count must match its list")
     const bucket = this.#bucketOf(this.#words[row]!)
@@ -121,10 +125,18 @@ export class ProducerTable {
   }
   /** Returns whether older batches of the producer were evicted. */
   hasEvicted(row: number): boolean {
-    return this.#ints[2 * row + 7]! >= EVICTED_FLAG
+    return (this.#ints[2 * row + 7]! & EVICTED_FLAG) !== 0
   }
   setEvicted(row: number): void {
     this.#ints[2 * row + 7] = this.#ints[2 * row + 7]! | EVICTED_FLAG
+  }
+  isEstimated(row: number): boolean {
+    return (this.#ints[2 * row + 7]! & ESTIMATED_FLAG) !== 0
+  }
+  setEstimated(row: number, isEstimated: boolean): void {
+    if (isEstimated === this.isEstimated(row)) return
+    this.#ints[2 * row + 7] = this.#ints[2 * row + 7]! ^ ESTIMATED_FLAG
+    this.estimates += isEstimated ? 1 : -1
   }
 
   newest(row: number): number {
@@ -209,6 +221,7 @@ export class ProducerTable {
       other.addBatch(copy, this.batchEpoch(batch), this.firstSequence(batch), delta, this.baseOffset(batch))
     }
     if (this.hasEvicted(row)) other.setEvicted(copy)
+    other.setEstimated(copy, this.isEstimated(row))
   }
 
   /** Whether most of the table's memory belongs to removed producers. */

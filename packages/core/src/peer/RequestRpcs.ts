@@ -72,6 +72,18 @@ const DescribeRelease = Rpc.make("DescribeRelease", {
   error: PeerUnavailable
 })
 
+/**
+ * Returns `ProducerState.ageOf` for each producer, or null for a log that the node does not lead or that has diverged.
+ * `lastEpoch` is the leader epoch of the caller's last record, or -1 if its log is empty.
+ */
+const ProducerAges = Rpc.make("ProducerAges", {
+  payload: {
+    logs: List(Struct({ topicId: Text, partition: Int, endOffset: Finite, lastEpoch: Int, producerIds: List(Finite) }))
+  },
+  success: List(NullOr(List(Finite))),
+  error: PeerUnavailable
+})
+
 /** The admin API's open unions accept every string, but only a plain string has a binary encoding. */
 const asText = <Name extends string>(_: Schema.Codec<Name>) => Text as unknown as Schema.Codec<Name>
 const api = Schema.optional(asText(ApiNameAsked))
@@ -124,6 +136,7 @@ export const RequestRpcs = RpcGroup.make(
   WriteSchemas,
   PlanRebuild,
   DescribeRelease,
+  ProducerAges,
   Traces,
   ReplicaWrites,
   OwnInFlight,
@@ -138,4 +151,4 @@ export type SuccessOf<Tag extends CallTag> = ByTag[Tag]["successSchema"]["Type"]
 export type ErrorOf<Tag extends CallTag> = ByTag[Tag]["errorSchema"]["Type"] | PeerUnavailable
 
 /** The `PEER_REVISION` that added each call. The calls of revision 1 are not listed. */
-export const REVISION_OF: { readonly [Tag in CallTag]?: number } = { DescribeRelease: 2 }
+export const REVISION_OF: { readonly [Tag in CallTag]?: number } = { DescribeRelease: 2, ProducerAges: 3 }

@@ -1,5 +1,5 @@
 import { writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
-import { PRODUCERS_PER_TABLE, ProducerBudget, ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { EXPIRED, PRODUCERS_PER_TABLE, ProducerBudget, ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { sequenceAfter } from "@chronik-effect/core/log/ProducerTable.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -350,4 +350,50 @@ it("shrinks its table when most producers have expired, and keeps the others as 
   crowded.expire(100)
   expect([crowded.encode(), crowded.memoryBytes]).toEqual([alone.encode(), alone.memoryBytes])
   expect([crowded.truncateTo(205), crowded.truncateTo(202)]).toEqual([true, false])
+})
+
+describe("estimated ages", () => {
+  const copied = (count: number, budget = new ProducerBudget(2)) => {
+    const state = new ProducerState(() => 1_000, budget)
+    for (let id = 0; id < count; id++) state.appended(batch(0, 0, 1, id), 0, id, 5_000, true)
+    return state
+  }
+
+  it("do not keep a new producer out until the leader has confirmed them", () => {
+    const state = copied(2)
+    expect(state.check(batch(0, 0, 1), 0, 5_000).errorCode).toBe(ErrorCode.NONE)
+    state.adoptAges(state.askAges(2), [400, 400], 5_000)
+    expect(state.check(batch(0, 0, 1), 0, 5_000).errorCode).toBe(ErrorCode.POLICY_VIOLATION)
+    expect(state.ageOf(1, 5_100)).toBe(500)
+  })
+
+  it("are all asked for, across tables, and leave the budget", () => {
+    const budget = new ProducerBudget(2)
+    const state = copied(PRODUCERS_PER_TABLE + 1, budget)
+    for (const count of [4_000, 97, 0]) {
+      const ids = state.askAges(4_000)
+      expect(ids).toHaveLength(count)
+      state.adoptAges(ids, Array(count).fill(EXPIRED), 5_000)
+    }
+    copied(3, budget).clear()
+    expect(budget).toMatchObject({ used: 0, estimates: 0 })
+  })
+
+  it("ignore an answer from before the producer's latest batch, or from before a truncation", () => {
+    const state = copied(1)
+    for (const change of [() => state.appended(batch(0, 1, 1, 0), 0, 1, 5_000, true), () => state.truncateTo(1)]) {
+      const ids = state.askAges(1)
+      change()
+      state.adoptAges(ids, [EXPIRED], 5_000)
+      expect([state.ageOf(0, 5_000), state.estimates]).toEqual([0, 1])
+    }
+  })
+
+  it("keep and list an expired producer while its transaction is open", () => {
+    const state = copied(0)
+    const fields = { producerId: PRODUCER, producerEpoch: 0, baseSequence: 0, transactional: true }
+    state.appended(buildBatch([{ timestamp: 1 }], fields), 0, 0, 5_000, true)
+    state.adoptAges(state.askAges(1), [EXPIRED], 5_000)
+    expect([...state.active(5_000)]).toMatchObject([{ producerId: PRODUCER }])
+  })
 })

@@ -113,6 +113,8 @@ export class Disk extends Context.Service<
   {
     readonly open: (path: string, mode: OpenMode) => DiskFile
     readonly exists: (path: string) => boolean
+    /** Returns a time that is not before the file's last write, or undefined if the file is missing. */
+    readonly changedMillis?: (path: string) => number | undefined
     /** Returns the sorted names (not paths) in a directory. Returns an empty array if the directory does not exist. */
     readonly list: (path: string) => ReadonlyArray<string>
     /**

@@ -192,6 +192,11 @@ const truncateInSteps = (at: string, bytes: number, then: () => void): void => {
 export const disk: Disk["Service"] = Disk.of({
   open: (at, mode) => attempt("open", at, () => new NodeDiskFile(at, fs.openSync(at, FLAGS[mode]))),
   exists: (at) => fs.existsSync(at),
+  changedMillis: (at) => {
+    const stats = fs.existsSync(at) ? attempt("open", at, () => fs.statSync(at)) : undefined
+    // A tool that copies files may set any modification time, but cannot set the time of the last status change.
+    return stats && Math.ceil(Math.max(stats.mtimeMs, stats.ctimeMs))
+  },
   list: (at) => {
     try {
       return fs.readdirSync(at).sort()

@@ -54,6 +54,12 @@ export type PartitionSignal =
   /** Retention has removed the records below the offset. */
   | { readonly _tag: "Retain"; readonly offset: number }
   | { readonly _tag: "ExpireProducers"; readonly nowMillis: number }
+  /** The leader's answer to `ProducerState.askAges`. */
+  | {
+      readonly _tag: "ProducerAges"
+      readonly producerIds: ReadonlyArray<number>
+      readonly agesMs: ReadonlyArray<number>
+    }
   /** A handler has temporarily rejected the batch with this header. */
   | { readonly _tag: "BatchRejected"; readonly header: Uint8Array; readonly atMs: number | undefined }
   /** No append will use this verification. */
@@ -143,6 +149,11 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
         return this.#commit.startAt(signal.offset)
       case "ExpireProducers":
         return void state.store.producers.expire(signal.nowMillis)
+      case "ProducerAges":
+        return state.store.producers.adoptAges(signal.producerIds, signal.agesMs, state.nowMillis())
+      case "Frame":
+        state.copiedBelow = signal.highWatermark
+        return this.#commit.onSignal?.(signal, nowMicros)
       case "BatchRejected":
         return state.noteRejected(signal.header, 0, signal.atMs)
       case "AbandonVerification":

@@ -45,6 +45,8 @@ export class PartitionState {
   /** Totals since the process started, for metrics. */
   appendedBytes = 0
   appendedRecords = 0
+  /** On a follower, the batches below this offset were committed before they were sent, so they may have any age. */
+  copiedBelow = 0
   /** A shortcut to `store.producers.transactions`. Each commit checks it, and the long way costs two cache misses. */
   readonly #transactionTable: TransactionTable
 

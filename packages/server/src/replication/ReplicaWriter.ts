@@ -209,7 +209,7 @@ export class ReplicaWriter {
     if (address < 0) return false
     recorder.replicated(this.#store.logId, endOffset, data.length, address, monotonicMicros())
     if (producerId(data, 0) !== NO_PRODUCER_ID) {
-      this.#store.producers.appended(data, 0, baseOffset, this.#state.nowMillis())
+      this.#store.producers.appended(data, 0, baseOffset, this.#state.nowMillis(), baseOffset < this.#state.copiedBelow)
       this.#state.updateLastStableOffset()
     }
     return true

@@ -2,6 +2,7 @@
  * The `Partitions` layer for a node in a cluster. `core/node/HostedReplicas` decides which partitions of a topic are on
  * this node, and their replica state machines decide which partitions this node leads.
  */
+
 import { reassignmentBytesPerSecond } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
@@ -13,6 +14,7 @@ import { Effect, Layer, Queue } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
+import type { PeerRpc } from "../peer/PeerRpc.ts"
 import { Peers } from "../peer/Peers.ts"
 import { AppendQueue } from "./AppendQueue.ts"
 import { CatchUpThrottle } from "./CatchUpThrottle.ts"
@@ -21,6 +23,7 @@ import type { Partition } from "./Partition.ts"
 import { PartitionRegistry } from "./PartitionRegistry.ts"
 import { PartitionReplica, type ReplicaParts } from "./PartitionReplica.ts"
 import { type PartitionServices, Partitions, serviceOf } from "./Partitions.ts"
+import { startProducerAges } from "./ProducerAges.ts"
 import { ReassignmentThrottle } from "./ReassignmentThrottle.ts"
 import { Replication, type ReplicationHost, type ReplicationParts } from "./Replication.ts"
 import { recoveredReplica } from "./ReplicaWriter.ts"
@@ -98,11 +101,15 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const { msAt, replicas } = yield* ClusterTiming
   const history = new CatchUpThrottle()
   const writes = new ReplicaWrites(wal, yield* Queue.unbounded<void>(), () => replication.wake())
+  const noteCopy = yield* startProducerAges((topicId, index) => registry.byId.get(topicId)?.partitions[index])
   const frames = new AppendQueue(
     wal,
     writes,
     yield* Queue.unbounded<void>(),
-    (request) => replication.accept(request),
+    (request) => {
+      if (request._tag === "Frame") noteCopy(request)
+      replication.accept(request)
+    },
     ({ topicId, partition }) => isTieredWithoutMajority(metadata.image(), topicId, partition)
   )
   const replication: Replication = new Replication({
@@ -142,5 +149,5 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   return serviceOf(registry, replication)
 })
 
-export const layer = (host: ReplicationHost): Layer.Layer<Partitions, never, PartitionServices | Peers> =>
+export const layer = (host: ReplicationHost): Layer.Layer<Partitions, never, PartitionServices | Peers | PeerRpc> =>
   Layer.effect(Partitions, make(host))

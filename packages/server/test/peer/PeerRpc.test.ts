@@ -23,6 +23,7 @@ import { PeerNetwork, peerAddressOf } from "../../src/testing/cluster/PeerNetwor
 
 const NONE = [ErrorCode.NONE]
 const RETRY = [ErrorCode.COORDINATOR_NOT_AVAILABLE]
+const ADDED_IN: Readonly<Record<string, number>> = { DescribeRelease: 2, ProducerAges: 3 }
 const WRITE = { method: "POST", url: "/" }
 const OK = { status: 200, body: "1" }
 const about = (producerId: number): TransactionRequest => ({
@@ -79,7 +80,7 @@ const startPair = Effect.fnUntraced(function* (revision = 1) {
   return { network, one, two, hang, untilHanging: (count: number) => until(() => running.count === count) }
 })
 
-describe.each([0, 1, 2])("revision %i", (revision) => {
+describe.each([0, 1, 2, 3])("revision %i", (revision) => {
   it.effect("carries values of every call's schemas", () =>
     Effect.gen(function* () {
       const { one, two } = yield* startPair(revision)
@@ -98,7 +99,7 @@ describe.each([0, 1, 2])("revision %i", (revision) => {
             )
           )
           const result = yield* Effect.catch(one.call(2, _tag, payload), Effect.succeed)
-          const addedIn = _tag === "DescribeRelease" ? 2 : Number(_tag === "NewTraces" || _tag.startsWith("Archive"))
+          const addedIn = ADDED_IN[_tag] ?? Number(_tag === "NewTraces" || _tag.startsWith("Archive"))
           if (revision < addedIn) expect(result).toMatchObject({ reason: "unsupported" })
           else expect(portable([result, ...received]), _tag).toEqual([results[i], payload, 1])
         }

@@ -4,6 +4,7 @@
  */
 
 import type { Mutation } from "../Mutation.ts"
+import { AGE_MUTATIONS } from "./ages.ts"
 import { ARCHIVE_MUTATIONS } from "./archives.ts"
 import { DAMAGE_MUTATIONS } from "./damage.ts"
 import { DAMAGED_DIRECTORY_MUTATIONS } from "./damagedDirectories.ts"
@@ -311,6 +312,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...STATUS_MUTATIONS,
   ...UPGRADE_MUTATIONS,
   ...DEFAULT_MUTATIONS,
+  ...AGE_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...RESTORE_MUTATIONS,
   ...SERVER_REASSIGNMENT_MUTATIONS,

@@ -4,6 +4,7 @@
  */
 
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
+import { AGE_SCENES } from "./ages.ts"
 import { ARCHIVE_SCENES } from "./archives.ts"
 import { BOOTSTRAP_SCENES } from "./bootstrap.ts"
 import { CATCH_UP_SCENES } from "./catchUp.ts"
@@ -75,6 +76,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...SHARE_SCENES,
   ...CHANGED_DIRECTORY_SCENES,
   ...CATCH_UP_SCENES,
+  ...AGE_SCENES,
   ...SLOW_HOST_SCENES,
   ...CONTROLLER_DEFECT_SCENES,
   ...ARCHIVE_SCENES,

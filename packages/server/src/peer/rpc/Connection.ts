@@ -150,6 +150,7 @@ export const acceptConnection = (
     Share: to("Share"),
     WriteSchemas: to("WriteSchemas"),
     PlanRebuild: to("PlanRebuild"),
+    ProducerAges: to("ProducerAges"),
     DescribeRelease: to("DescribeRelease"),
     Traces: to("Traces"),
     ReplicaWrites: to("ReplicaWrites"),

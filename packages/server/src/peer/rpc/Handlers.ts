@@ -17,6 +17,7 @@ const FIBERS = {
   WriteSchemas: { name: "schema write", part: "registry", waits: COMMIT },
   PlanRebuild: { name: "rebuild request", part: "peers", waits: {} },
   DescribeRelease: { name: "release request", part: "peers", waits: {} },
+  ProducerAges: { name: "producer ages request", part: "peers", waits: {} },
   Traces: TRACES,
   ReplicaWrites: TRACES,
   OwnInFlight: TRACES,

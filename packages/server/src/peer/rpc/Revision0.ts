@@ -81,6 +81,7 @@ export const bridgeRevision0 = Effect.fnUntraced(function* (handlers: Handlers, 
     ArchiveUpload: notInRevision0,
     ArchiveReport: notInRevision0,
     ArchiveSync: notInRevision0,
+    ProducerAges: notInRevision0,
     DescribeRelease: notInRevision0
   }
   const call: Call = (node, tag, payload) => calls[tag](node, payload)

@@ -10,9 +10,11 @@
  * Two mistakes do not delete anything at once: a jump of the wall clock (`core/log/ClockJumps`), and a config change,
  * which the operator has a moment to undo.
  */
+
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { durationInWords, UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
+import { TABLES_PER_EXPIRY } from "@chronik-effect/core/log/ProducerState.ts"
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -63,6 +65,11 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     let seen = 0
     let hasSpared = false
     for (const store of [...stores.all()]) {
+      // `applyRetention` scans the last tables. An expired producer counts against the node's limit until it is found.
+      for (let left = store.producers.tables.length; left > TABLES_PER_EXPIRY; left -= TABLES_PER_EXPIRY) {
+        store.listener.expireProducers(stores.context.nowMillis())
+        yield* Effect.yieldNow
+      }
       if (hasLimits(store)) yield* store.rolls.updateFully()
       if (skipped.has(store.identity.topicId)) continue
       const nowMillis = stores.context.nowMillis()
@@ -133,6 +140,7 @@ export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?:
   const { listener } = store
   listener.expireProducers(nowMillis)
   if (store.manifest.awaitsSnapshot) store.saveProducers()
+  else store.saveAges(nowMillis)
   if (!hasLimits(store) || store.identity.settings().isTiered) return false
   const start = plannedStart(store, nowMillis, jumps)
   if (start <= store.logStartOffset) return false

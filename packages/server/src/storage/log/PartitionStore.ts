@@ -76,6 +76,9 @@ export class PartitionStore implements LogView {
   /** The producer state lacks unreadable batches below this offset. */
   #partialBelow = 0
   #unsavedDirectBytes = 0
+  /** `producers.agings` as of the latest snapshot, and the time of the latest `saveAges`. */
+  #savedAgings = 0
+  #agesSavedMillis = Number.NEGATIVE_INFINITY
   /** The page cache's mark at the last read, not counting those that verify the log. */
   #readMark = -1
 
@@ -114,6 +117,9 @@ export class PartitionStore implements LogView {
   get isUnread(): boolean {
     if (this.listener.isLeader() || this.identity.settings().compacts) return false
     return !this.context.pageCache.holds(this.#readMark, 0)
+  }
+  get hasUnsavedAges(): boolean {
+    return this.producers.agings !== this.#savedAgings
   }
   get hasPartialProducers(): boolean {
     return this.#partialBelow > 0
@@ -407,8 +413,16 @@ export class PartitionStore implements LogView {
   saveProducers(): void {
     if (!this.#needsSnapshot) return
     const snapshot = inlineSnapshot(this, this.logEndOffset)
-    if (snapshot === undefined) askFlusher(this.context.pending, "unsaved", this.logId)
-    else this.#record({ _tag: "Snapshot", snapshot })
+    if (snapshot === undefined) return askFlusher(this.context.pending, "unsaved", this.logId)
+    this.#record({ _tag: "Snapshot", snapshot })
+    this.#savedAgings = this.producers.agings
+  }
+
+  /** Takes a snapshot now and then, because a quiet log's batches can stay in the WAL for weeks, without their times. */
+  saveAges(nowMillis: number): void {
+    if (!this.#needsSnapshot || Math.abs(nowMillis - this.#agesSavedMillis) < this.producers.toleranceMs) return
+    this.#agesSavedMillis = nowMillis
+    this.saveProducers()
   }
 
   /** Takes a snapshot of any size if one is missing. It fails only if its file cannot be written. */
@@ -417,12 +431,16 @@ export class PartitionStore implements LogView {
       return Effect.sync(() => this.saveProducers())
     }
     const { generation } = this.manifest
+    const { agings } = this.producers
+    const replaced = this.manifest.state.snapshot
     const id = this.context.nextFileId()
     const discard = () => this.context.garbage.remove(snapshotPath(this, id))
     const offer = (snapshot: SnapshotEntry): void => {
       // A newer snapshot may have overtaken this one, and the batches between the two may be deleted.
-      const isOutdated = snapshot.fromOffset < this.manifest.state.unsavedFrom
+      const { snapshot: current, unsavedFrom } = this.manifest.state
+      const isOutdated = current !== replaced && snapshot.fromOffset < unsavedFrom
       if (isOutdated || !this.offer({ _tag: "Snapshot", snapshot }, generation)) discard()
+      else this.#savedAgings = agings
     }
     return writeSnapshot(this, id).pipe(
       Effect.onError(() => Effect.sync(discard)),
@@ -460,7 +478,9 @@ export class PartitionStore implements LogView {
 
   /** A partial state is not saved while the unreadable batches are in the log, so that the next startup tries again. */
   get #needsSnapshot(): boolean {
-    return this.manifest.state.unsavedFrom < Number.POSITIVE_INFINITY && !this.hasPartialProducers
+    return (
+      (this.hasUnsavedAges || this.manifest.state.unsavedFrom < Number.POSITIVE_INFINITY) && !this.hasPartialProducers
+    )
   }
 
   #notePartial(problem: string | undefined): string | undefined {

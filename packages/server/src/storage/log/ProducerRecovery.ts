@@ -11,17 +11,25 @@ import { damageIn } from "../segment/StorageError.ts"
 import type { LogView } from "./StoreContext.ts"
 import { walBatch } from "./WalBatches.ts"
 
+/** The last appends of the producers that have written below `endOffset`. The others there have expired. */
+interface KnownTimes {
+  readonly times: ReadonlyMap<number, number>
+  readonly endOffset: number
+}
+
 /** Rolls the state back to `endOffset`, and replays the batches from `fromOffset` on. */
 export const rewindProducers = (log: LogView, endOffset: number, fromOffset = endOffset): string | undefined => {
   const { producers, manifest } = log
-  if (producers.truncateTo(endOffset)) return replayProducers(log, Math.min(fromOffset, endOffset))
+  const times = new Map<number, number>()
+  if (producers.truncateTo(endOffset, times)) return replayProducers(log, Math.min(fromOffset, endOffset))
   // A snapshot may remember markers that compaction has since removed. Undoing one would leave its transaction open.
   producers.transactions.startAt(manifest.state.cleanedOffset)
   producers.transactions.firstUnstable(manifest.state.cleanedOffset)
   // A producer has lost all its remembered batches, so its older batches are needed. Keep the state for deleted
   // records, which the log cannot provide.
+  for (const { producerId, lastAppendMillis } of producers.entries()) times.set(producerId, lastAppendMillis)
   producers.truncateTo(manifest.firstOffset)
-  return replayProducers(log, manifest.firstOffset)
+  return replayProducers(log, manifest.firstOffset, undefined, { times, endOffset: Math.min(fromOffset, endOffset) })
 }
 
 /**
@@ -41,19 +49,27 @@ const isIntact = (file: SegmentFile, bytes: Uint8Array, pos: number, position: n
 }
 
 /** Applies the batches from `fromOffset` on. */
-export const replayProducers = (log: LogView, fromOffset: number, headers?: ReplayedHeaders): string | undefined => {
+export const replayProducers = (
+  log: LogView,
+  fromOffset: number,
+  headers?: ReplayedHeaders,
+  known?: KnownTimes
+): string | undefined => {
   const { producers, segments, context, manifest } = log
   const { index, state } = manifest
   const nowMillis = context.nowMillis()
   let readTo = Math.max(fromOffset, state.startOffset)
   let problem: string | undefined
   let firstError: unknown
-  const visit = (bytes: Uint8Array, pos: number): boolean => {
+  const expiredMillis = nowMillis - producers.expirationMs - 1
+  const visit = (bytes: Uint8Array, pos: number, writtenMillis = nowMillis): boolean => {
     const baseOffset = RecordBatch.baseOffset(bytes, pos)
     const endOffset = RecordBatch.endOffset(bytes, pos)
     if (endOffset <= fromOffset) return true
     // Timestamps come from clients and may be years old. A producer that expires too early has a retry stored twice.
-    producers.appended(bytes, pos, baseOffset, Math.max(nowMillis, RecordBatch.maxTimestamp(bytes, pos)))
+    const isKnown = known !== undefined && baseOffset < known.endOffset
+    const millis = isKnown ? (known.times.get(RecordBatch.producerId(bytes, pos)) ?? expiredMillis) : writtenMillis
+    producers.appended(bytes, pos, baseOffset, millis, true)
     if (baseOffset <= readTo) readTo = Math.max(readTo, endOffset)
     return true
   }
@@ -69,10 +85,12 @@ export const replayProducers = (log: LogView, fromOffset: number, headers?: Repl
   for (const file of segments.files) {
     if (file.endOffset <= fromOffset) continue
     tolerateDamage(() => {
+      const writtenMillis = file.lastWriteMillis()
       const position = file.scan(
         file.scanStart(fromOffset),
         (bytes, pos, at, size) =>
-          RecordBatch.endOffset(bytes, pos) <= fromOffset || (isIntact(file, bytes, pos, at, size) && visit(bytes, pos))
+          RecordBatch.endOffset(bytes, pos) <= fromOffset ||
+          (isIntact(file, bytes, pos, at, size) && visit(bytes, pos, writtenMillis))
       )
       if (position < file.size && file.baseOffset < state.startOffset && readTo <= state.startOffset) {
         throw file.damaged(`the batch at position ${position} cannot be read`)
@@ -88,6 +106,7 @@ export const replayProducers = (log: LogView, fromOffset: number, headers?: Repl
       visit(view ?? (RecordBatch.isControl(header, 0) ? walBatch(log, i, header) : header), 0)
     }
   })
+  producers.expire(nowMillis, producers.tables.length)
   // Deletion and compaction have removed the aborted records below these offsets.
   producers.transactions.startAt(Math.max(state.startOffset, state.cleanedOffset))
   if (readTo < state.endOffset)

@@ -70,7 +70,7 @@ export class SegmentFile {
   readonly #path: string
   #entry: FileEntry
   #isRemoved = false
-  /** When this process first used the file, and when it last grew. */
+  /** When the file was written, as of its first use by this process, and when it last grew. */
   #seenMillis: number | undefined
   #grownMillis: number | undefined
   /** The page cache's mark after the last write, or -1 if this process has not written to the file. */
@@ -123,8 +123,14 @@ export class SegmentFile {
   }
   /** The times that stand in for the timestamps of records that have none. */
   get times(): { readonly createdMillis: number; readonly changedMillis: number } {
-    this.#seenMillis ??= this.context.nowMillis()
+    this.#seenMillis ??= this.#entry.firstTimestamp < 0 ? this.lastWriteMillis() : this.context.nowMillis()
     return { createdMillis: this.#seenMillis, changedMillis: this.#grownMillis ?? this.#seenMillis }
+  }
+
+  /** Returns a time by which all of the file's batches had arrived. A restart does not change it. */
+  lastWriteMillis(): number {
+    const nowMillis = this.context.nowMillis()
+    return Math.min(nowMillis, this.#grownMillis ?? this.context.disk.changedMillis?.(this.logPath) ?? nowMillis)
   }
 
   /** Adopts the file's new entry, and drops whatever is cached beyond it. */

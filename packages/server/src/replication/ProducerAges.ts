@@ -1,0 +1,111 @@
+/**
+ * Gives the producers in a copied log the ages that they have on the leader. A new replica would otherwise keep every
+ * producer in its log for another `producer.id.expiration.ms`.
+ *
+ * The follower names its producers, because an offset cannot tell which of them have written again further on. The
+ * leader responds with durations, so the clocks need not agree. Without a response, the estimated times stay.
+ */
+import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
+import { Effect, Queue } from "effect"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import { type Call, PeerRpc } from "../peer/PeerRpc.ts"
+import type { Partition } from "./Partition.ts"
+
+const PRODUCERS_PER_CALL = 8_192
+const LOGS_PER_CALL = 512
+const GATHER_MS = 250
+const TIMEOUT_MS = 10_000
+
+type Question = PayloadOf<"ProducerAges">["logs"][number]
+type FindPartition = (topicId: string, partition: number) => Partition | undefined
+
+/** A follower that is catching up to `endOffset`, or that still has estimates. */
+interface Copy {
+  readonly log: Partition
+  readonly leader: number
+  readonly endOffset: number
+}
+
+const questionOf = ({ topicId, partition, store }: Partition, producersMax: number): Question => {
+  const endOffset = store.logEndOffset
+  const lastEpoch = endOffset > store.logStartOffset ? store.epochs.epochAt(endOffset - 1) : -1
+  return { topicId, partition, endOffset, lastEpoch, producerIds: store.producers.askAges(producersMax) }
+}
+
+/** A producer that the leader does not know has expired only if the leader has seen all of the follower's batches. */
+export const answerOf = (
+  log: Pick<Partition, "leads" | "store"> | undefined,
+  { endOffset, lastEpoch, producerIds }: Question
+): ReadonlyArray<number> | null => {
+  if (log?.leads !== true || log.store.failure !== undefined) return null
+  const { logStartOffset, logEndOffset, epochs, producers, context } = log.store
+  if (endOffset > logEndOffset) return null
+  if (lastEpoch >= 0 && (endOffset <= logStartOffset || epochs.epochAt(endOffset - 1) !== lastEpoch)) return null
+  const nowMillis = context.nowMillis()
+  return producerIds.map((producerId) => producers.ageOf(producerId, nowMillis))
+}
+
+/** Makes one call. Returns whether the next one should follow at once. */
+const askLeader = Effect.fnUntraced(function* (call: Call, copies: Map<Partition, Copy>, leader: number) {
+  const asked: Array<Copy> = []
+  const logs: Array<Question> = []
+  let room = PRODUCERS_PER_CALL
+  for (const copy of copies.values()) {
+    if (copy.leader !== leader || copy.log.store.producers.estimates === 0) continue
+    logs.push(questionOf(copy.log, room))
+    room -= logs.at(-1)!.producerIds.length
+    if (asked.push(copy) === LOGS_PER_CALL || room === 0) break
+  }
+  if (logs.length === 0) return false
+  // The logs take turns, so that one without an answer cannot hold up the others.
+  for (const copy of asked) if (copies.delete(copy.log)) copies.set(copy.log, copy)
+  const result = yield* Effect.result(Effect.timeout(call(leader, "ProducerAges", { logs }), TIMEOUT_MS))
+  if (result._tag === "Failure") {
+    // The next leader, or this one after its upgrade, starts with an append request, which adds the log again.
+    const isOlder = result.failure._tag === "PeerUnavailable" && result.failure.reason === "unsupported"
+    if (isOlder) for (const copy of asked) if (copies.get(copy.log) === copy) copies.delete(copy.log)
+    return false
+  }
+  for (const [i, { log }] of asked.entries())
+    log.actor.signal({ _tag: "ProducerAges", producerIds: logs[i]!.producerIds, agesMs: result.success[i] ?? [] })
+  return (room === 0 || logs.length === LOGS_PER_CALL) && !result.success.includes(null)
+})
+
+/** Serves the followers' calls, and returns the function to call with each append request that this node receives. */
+export const startProducerAges = Effect.fnUntraced(function* (find: FindPartition) {
+  const { call, serve } = yield* PeerRpc
+  const copies = new Map<Partition, Copy>()
+  const wakeUps = yield* Queue.dropping<void>(1)
+  const round = Effect.gen(function* () {
+    const leaders = new Set(Array.from(copies.values(), ({ leader }) => leader))
+    const more = yield* Effect.forEach(leaders, (one) => askLeader(call, copies, one), { concurrency: "unbounded" })
+    for (const { log, endOffset } of copies.values()) {
+      const { store } = log
+      const isDone = store.producers.estimates === 0 && store.logEndOffset >= endOffset
+      if (isDone && store.hasUnsavedAges) store.saveProducers()
+      if (isDone || log.leads || store.deleted || store.failure !== undefined) copies.delete(log)
+    }
+    return more.includes(true)
+  })
+  yield* serve("ProducerAges", ({ logs }) =>
+    Effect.sync(() => logs.map((question) => answerOf(find(question.topicId, question.partition), question)))
+  )
+  const waits = { queue: "a log to be copied", time: "more copied batches" }
+  yield* supervise(
+    { name: "producer ages", part: "partitions", waits, restart: withBackoff },
+    Effect.gen(function* () {
+      for (let hasMore = false; ; hasMore = yield* round) {
+        while (copies.size === 0) yield* Queue.take(wakeUps)
+        if (!hasMore) yield* Effect.sleep(GATHER_MS)
+      }
+    })
+  )
+  return ({ topicId, partition, from, previous, highWatermark }: AppendRequest<Uint8Array>): void => {
+    const log = find(topicId, partition)
+    if (log === undefined) return
+    if (previous.offset >= highWatermark && log.store.producers.estimates === 0 && !copies.has(log)) return
+    copies.set(log, { log, leader: from.node, endOffset: highWatermark })
+    Queue.offerUnsafe(wakeUps, undefined)
+  }
+})
