@@ -19,8 +19,8 @@ export interface LogSegment {
   readonly baseOffset: number
   endOffset: number
   bytes: number
-  /** The largest timestamp of the first batch, or -1 if it has none. */
-  readonly firstTimestamp: number
+  /** The largest timestamp of the first batch that has one, which a filler does not, or else -1. */
+  firstTimestamp: number
   /** -1 when no record has a timestamp. */
   maxTimestamp: number
   /** When the segment was first and last appended to. These give the age of records without timestamps. */
@@ -108,6 +108,7 @@ export class SegmentRolls {
     active.bytesSinceIndex += bytes
     active.endOffset = endOffset
     active.bytes += bytes
+    if (active.firstTimestamp < 0) active.firstTimestamp = maxTimestamp
     active.maxTimestamp = Math.max(active.maxTimestamp, maxTimestamp)
     active.changedMillis = nowMillis
   }

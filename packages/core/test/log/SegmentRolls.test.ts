@@ -25,6 +25,10 @@ describe("SegmentRolls", () => {
     expect(bases([1_000, 5, 10, 1_100, 9_999, 20])).toEqual([0, 4])
   })
 
+  it("counts segment.ms from the first timestamp if the segment starts with a filler", () => {
+    expect(bases([-1, 0, 100, 101])).toEqual([0, 3])
+  })
+
   it("begins a segment with the batch that does not fit into segment.bytes", () => {
     expect(bases(Array(25).fill(0))).toEqual([0, 10, 20])
     expect(bases([0, 0, 0], { segmentBytes: 50 })).toEqual([0, 1, 2])

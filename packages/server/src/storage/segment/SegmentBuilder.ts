@@ -44,7 +44,7 @@ export class SegmentBuilder {
     const timestamp = RecordBatch.maxTimestamp(bytes, pos)
     const lastOffset = RecordBatch.lastOffset(bytes, pos)
     // Skip the empty batches that compaction leaves, because they have no timestamp.
-    if (entry.size === 0 || (entry.isClosed && entry.firstTimestamp < 0)) entry.firstTimestamp = timestamp
+    if (entry.firstTimestamp < 0) entry.firstTimestamp = timestamp
     if (timestamp > entry.maxTimestamp) {
       entry.maxTimestamp = timestamp
       entry.maxTimestampOffset = lastOffset
