@@ -4,12 +4,18 @@
  * Each entry is an epoch start record, which takes up no offset. Two epochs may therefore start at the same offset, in
  * which case the earlier epoch is empty. Epochs strictly increase, and start offsets never decrease.
  *
- * The cache holds at most `EPOCHS_MAX` epochs. The oldest are evicted, and their offsets are attributed to the oldest
- * remaining epoch.
+ * An epoch with records stays until the log start passes it, as in Kafka, because consumers, share groups, replicas and
+ * the archive all compare their positions with its end. Only old empty epochs are evicted, which changes no end offset.
  */
 import { assert, costlyAssertions } from "../base/Assert.ts"
 
+/** An empty epoch is evicted once this many epochs follow it, unless it is unclean or the oldest. */
 export const EPOCHS_MAX = 1024
+/**
+ * Releases up to format 14 keep `EPOCHS_MAX` epochs, and merge all older ones into the oldest. Even after a truncation,
+ * at least this many epochs follow such an entry.
+ */
+export const AFTER_MERGED_MIN = EPOCHS_MAX / 2
 
 export interface EpochEnd {
   readonly leaderEpoch: number
@@ -21,6 +27,19 @@ export const UNKNOWN_EPOCH: EpochEnd = { leaderEpoch: -1, endOffset: -1 }
 /** The empty list of unclean epochs, shared to save memory. Nearly all logs use it. */
 const NONE: ReadonlyArray<number> = []
 
+/** Returns how many of the sorted values are ≤ `limit`. Most lookups are for the last value. */
+const countUpTo = (values: ReadonlyArray<number>, limit: number): number => {
+  let low = 0
+  let high = values.length
+  if (high === 0 || values[high - 1]! <= limit) return high
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (values[middle]! <= limit) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
 export class LeaderEpochs {
   readonly #epochs: Array<number> = []
   readonly #starts: Array<number> = []
@@ -31,6 +50,8 @@ export class LeaderEpochs {
    * known epoch counts as unclean.
    */
   #unclean: ReadonlyArray<number> = NONE
+  /** Whether the oldest entry has had a predecessor here, which proves that it is not a merged one. */
+  #isFirstExact = false
 
   get size(): number {
     return this.#epochs.length
@@ -69,29 +90,30 @@ export class LeaderEpochs {
     this.#epochs.push(epoch)
     this.#starts.push(startOffset)
     if (unclean) this.#unclean = [...this.#unclean, epoch]
-    if (this.#epochs.length > EPOCHS_MAX) {
-      this.#epochs.shift()
-      this.#starts[1] = this.#starts[0]!
-      this.#starts.shift()
+    const old = this.size - 1 - EPOCHS_MAX
+    if (old > 0 && this.#starts[old] === this.#starts[old + 1] && !this.#unclean.includes(this.#epochs[old]!)) {
+      this.#epochs.splice(old, 1)
+      this.#starts.splice(old, 1)
     }
-    assert(this.size <= EPOCHS_MAX, "the number of epochs must stay within its limit")
     return true
   }
 
   /** Returns the epoch in which the record at `offset` was written, or -1 if it is unknown. */
   epochAt(offset: number): number {
-    for (let i = this.#starts.length - 1; i >= 0; i--) if (this.#starts[i]! <= offset) return this.#epochs[i]!
-    return -1
+    const count = countUpTo(this.#starts, offset)
+    return count === 0 ? -1 : this.#epochs[count - 1]!
   }
 
   /** Returns the OffsetForLeaderEpoch result: the largest epoch ≤ the requested epoch, and its end offset. */
   endOffsetFor(epoch: number, logEndOffset: number): EpochEnd {
     if (epoch < 0 || epoch > this.latestEpoch) return UNKNOWN_EPOCH
     if (epoch === this.latestEpoch) return { leaderEpoch: epoch, endOffset: logEndOffset }
-    const higher = this.#epochs.findIndex((candidate) => candidate > epoch)
-    // An epoch older than all known epochs ended where the first known epoch starts.
-    if (higher === 0) return { leaderEpoch: epoch, endOffset: this.#starts[0]! }
-    return { leaderEpoch: this.#epochs[higher - 1]!, endOffset: this.#starts[higher]! }
+    const count = this.#countTo(epoch)
+    if (count > 0) return { leaderEpoch: this.#epochs[count - 1]!, endOffset: this.#starts[count]! }
+    // An older epoch ended where the first known epoch starts, unless it was merged into that epoch. A reader takes an
+    // end that is too low for a truncation, whereas one that is too high matters only after an unclean election.
+    const mayBeMerged = !this.#isFirstExact && this.size >= AFTER_MERGED_MIN && !this.isUnclean(this.firstEpoch)
+    return { leaderEpoch: epoch, endOffset: this.#starts[mayBeMerged ? 1 : 0]! }
   }
 
   /** Returns the start offset of `epoch`, or -1 if the log does not have its epoch start record. */
@@ -137,7 +159,7 @@ export class LeaderEpochs {
     const kept = this.#countTo(epoch)
     assert(kept > 0 && this.#epochs[kept - 1] === epoch, "a log must be truncated at a position that it contains")
     assert(this.#starts[kept - 1]! <= offset, "a log must not be truncated before the start of the given epoch")
-    this.#keep(kept)
+    this.keepTo(epoch)
   }
 
   /**
@@ -181,6 +203,7 @@ export class LeaderEpochs {
   startAt(startOffset: number): void {
     const containing = this.#starts.findLastIndex((start) => start <= startOffset)
     if (containing < 0) return
+    if (containing > 0) this.#isFirstExact = true
     this.#epochs.splice(0, containing)
     this.#starts.splice(0, containing + 1, startOffset)
     if (costlyAssertions) this.#assertInvariants()
@@ -188,6 +211,7 @@ export class LeaderEpochs {
 
   clear(): void {
     this.#keep(0)
+    this.#isFirstExact = false
     this.#unclean = NONE
   }
 
@@ -200,11 +224,9 @@ export class LeaderEpochs {
     }
   }
 
-  /** Returns how many known epochs are ≤ `epoch`. Searches from the end, because most lookups are for recent epochs. */
+  /** Returns how many known epochs are ≤ `epoch`. */
   #countTo(epoch: number): number {
-    let count = this.#epochs.length
-    while (count > 0 && this.#epochs[count - 1]! > epoch) count--
-    return count
+    return countUpTo(this.#epochs, epoch)
   }
 
   /**

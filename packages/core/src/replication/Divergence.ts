@@ -35,8 +35,10 @@ export function containsPrevious<D>(log: ReplicaLog<D>, request: AppendRequest<D
 export function lastAgreed<D>(log: ReplicaLog<D>, request: AppendRequest<D>): Agreement {
   const { start } = log
   const logEnd = log.end.offset
-  let epoch = request.previous.epoch
-  for (let i = 0; ; i++) {
+  // Logs that share an epoch start agree up to it, even if they have evicted different epochs before it.
+  const shared = request.markers.findLastIndex(({ epoch, offset }) => log.markers.startOf(epoch) === offset)
+  let epoch = shared < 0 ? request.previous.epoch : request.markers[shared]!.epoch
+  for (let i = shared + 1; ; i++) {
     const remoteStart = request.markers[i]
     // The request has records of `epoch` up to this offset, where either the next epoch starts or the request ends.
     const until = remoteStart?.offset ?? request.end.offset

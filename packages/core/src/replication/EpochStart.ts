@@ -3,8 +3,8 @@
  * contains, where an epoch ends, and which epochs started with an unclean election. The list is never empty, because it
  * always has the epoch at the log start.
  *
- * `LeaderEpochs` keeps the records ordered and bounded. Old records are dropped when the log start advances or there
- * are too many. If a dropped record was unclean, the first remaining record inherits the flag, which then means "an
+ * `LeaderEpochs` keeps the records ordered, and evicts those of old empty epochs. The others are dropped when the log
+ * start advances. If a dropped record was unclean, the first remaining record inherits the flag, which then means "an
  * unclean election happened at or before this position".
  */
 import { assert } from "../base/Assert.ts"
@@ -89,11 +89,9 @@ export class EpochStart {
   }
 
   append(record: EpochStartRecord): void {
-    const first = this.#epochs.firstEpoch
-    const added = this.#epochs.assign(record.epoch, record.offset)
+    const added = this.#epochs.assign(record.epoch, record.offset, record.unclean)
     assert(added, "an epoch start record must have a newer epoch than the log")
     if (record.unclean) this.#unclean = [...this.#unclean, record.epoch]
-    if (this.#epochs.firstEpoch !== first) this.#inheritUnclean()
   }
 
   truncateTo(position: OffsetAndEpoch): void {

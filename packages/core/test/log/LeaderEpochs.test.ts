@@ -80,12 +80,24 @@ describe("LeaderEpochs", () => {
     expect(() => of(1, 0, 3, 10).truncateToPosition(3, 9)).toThrow("before the start of the given epoch")
   })
 
-  it("assigns forgotten offsets to the oldest remaining epoch", () => {
-    const epochs = new LeaderEpochs()
-    for (let epoch = 0; epoch <= EPOCHS_MAX; epoch++) epochs.assign(epoch, 100 + epoch)
-    expect(epochs.size).toBe(EPOCHS_MAX)
-    expect([epochs.firstEpoch, epochs.firstStart, epochs.epochAt(100)]).toEqual([1, 100, 1])
-    expect(epochs.epochAt(102)).toBe(2)
+  it.each([1, 3, 5_000])("keeps every end offset if one in %i epochs has records", (every) => {
+    const all = Array.from({ length: 3_000 }, (_, epoch) => epoch)
+    const startOf = (epoch: number): number => Math.ceil(epoch / every) * 2 ** 32
+    const epochs = of(...of(...all.flatMap((epoch) => [epoch, startOf(epoch)])).toPairs())
+    const ends = all.map((epoch) => epochs.endOffsetFor(epoch, startOf(all.length)).endOffset)
+    expect(ends).toEqual(all.map((epoch) => startOf(epoch + 1)))
+    const written = all.filter((epoch) => epoch % every === 0)
+    expect(written.map((epoch) => epochs.epochAt(startOf(epoch)))).toEqual(written)
+    expect(epochs.size).toBe(EPOCHS_MAX + Math.ceil((all.length - EPOCHS_MAX) / every))
+  })
+
+  it("reports no truncation for an epoch that an earlier release has merged, unless an election was unclean", () => {
+    const later = Array.from({ length: EPOCHS_MAX - 1 }, (_, i) => [78 + i, 5_000 + i]).flat()
+    const epochs = of(77, 0, ...later)
+    expect(epochs.endOffsetFor(3, 9_000)).toEqual({ leaderEpoch: 3, endOffset: 5_000 })
+    expect(of(~77, 0, ...later).endOffsetFor(3, 9_000).endOffset).toBe(0)
+    epochs.startAt(5_002)
+    expect(epochs.endOffsetFor(3, 9_000).endOffset).toBe(5_002)
   })
 })
 

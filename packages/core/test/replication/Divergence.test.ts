@@ -170,3 +170,10 @@ describe("Divergence", () => {
     )
   })
 })
+
+it.each([
+  ["0@0 1@5 2@5", "2@5"],
+  ["0@0 2@5", "1@5 2@5"]
+])("an evicted empty epoch is no conflict between the log %s and the request %s", (log, request) => {
+  expect(lastAgreed(logOf(log, 9), frameOf(at(0, 3), request, 8))).toEqual({ agreed: at(2, 8), contradicted: false })
+})

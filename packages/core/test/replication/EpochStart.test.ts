@@ -35,11 +35,10 @@ describe("EpochStart", () => {
     expect(markers.lacksUnclean(5)).toBe(true)
   })
 
-  it("is bounded", () => {
-    const markers = new EpochStart([marker(0, 0, true)])
-    for (let epoch = 1; epoch < EPOCHS_MAX + 10; epoch++) markers.append(marker(epoch, epoch))
-    expect(markers.all()).toHaveLength(EPOCHS_MAX)
-    expect(markers.first).toEqual({ epoch: 10, offset: 0 })
-    expect(markers.uncleanEpoch).toBe(10)
+  it("evicts old empty epochs, but no unclean one", () => {
+    const markers = new EpochStart([marker(0, 0)])
+    for (let epoch = 1; epoch < EPOCHS_MAX + 10; epoch++) markers.append(marker(epoch, 7, epoch === 4))
+    expect(markers.all().slice(0, 3)).toEqual([marker(0, 0), marker(4, 7, true), marker(10, 7)])
+    expect([markers.size, markers.lacksUnclean(4)]).toEqual([EPOCHS_MAX + 2, false])
   })
 })

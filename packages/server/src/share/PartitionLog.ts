@@ -79,7 +79,8 @@ export class PartitionLog implements ShareLog {
   /** Returns the offset up to which this log has the records that the leader of an epoch could have delivered. */
   endOfEpoch(leaderEpoch: number): number {
     const { highWatermark, store } = this.source
-    return leaderEpoch < 0 ? highWatermark : Math.min(highWatermark, store.epochs.endOf(leaderEpoch, highWatermark))
+    const { endOffset } = store.epochs.endOffsetFor(leaderEpoch, highWatermark)
+    return endOffset < 0 ? highWatermark : Math.min(highWatermark, endOffset)
   }
 
   read(offset: number, maxBytes: number, committedOnly: boolean): LogBatches | "pending" | "failed" {

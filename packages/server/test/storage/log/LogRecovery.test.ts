@@ -1,4 +1,3 @@
-import { EPOCHS_MAX } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { DiskError } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
@@ -164,10 +163,11 @@ describe("recovery of partition logs", () => {
         world.flusher.start()
         const store = openStream(world, 1)
         const log = new ModelLog()
+        // An earlier release has merged the records' epoch into this one.
+        store.reset(0, 1, false, undefined)
         for (let i = 0; i < 100; i++)
           log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
         yield* pushOut(world, 2)
-        for (let epoch = 1; epoch <= EPOCHS_MAX; epoch++) store.beginEpoch(epoch)
         expect(store.epochs.firstEpoch).toBe(1)
         expect(Buffer.from(yield* readAll(store, 0, 100, 20_000)).equals(log.from(0))).toBe(true)
         expect(store.failure).toBeUndefined()
