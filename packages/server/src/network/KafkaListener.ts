@@ -22,6 +22,7 @@ import type { ListenError, NetSocket } from "../io/Net.ts"
 import { openPipe } from "../io/Pipe.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
+import { makeAcceptBurst } from "./AcceptBurst.ts"
 import { type Authenticator, CurrentAuthenticator } from "./Authenticator.ts"
 import type { Certificates } from "./Certificates.ts"
 import { Connection, type ConnectionHandler } from "./Connection.ts"
@@ -171,7 +172,8 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
   )
   yield* sweeping(connections, warnings, sweepMs)
   for (const listener of port.listeners) {
-    listener.socket.accept((accepted) => connections.arrive(accepted, listener), connections.acceptFailed)
+    const burst = makeAcceptBurst(traffic.stats, listener.certificates !== undefined)
+    listener.socket.accept((accepted) => connections.arrive(accepted, listener), connections.acceptFailed, burst)
   }
   return KafkaListener.of({
     host: port.host,
