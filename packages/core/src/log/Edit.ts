@@ -5,8 +5,11 @@
  * **Format** One positional msgpack array, `[sequence, code, …fields]`, with the codes and fields of `LAYOUTS`. An
  * absent field is nil. Codes and positions are never reused.
  */
+
 import { Packr } from "msgpackr/pack"
 import { assert } from "../base/Assert.ts"
+import { packing, rowsOf } from "../base/Packing.ts"
+import type { Work } from "../base/Work.ts"
 
 /** A segment file. Its first `size` bytes hold the offsets [baseOffset, endOffset), and are never overwritten. */
 export interface FileEntry {
@@ -159,7 +162,7 @@ const toRow = (record: object, fields: ReadonlyArray<string>): Array<unknown> =>
     const value = Reflect.get(record, field)
     const nested = NESTED[field]
     if (nested === undefined || value === undefined) return value
-    return field === "files" ? value.map((file: FileEntry) => toRow(file, nested)) : toRow(value, nested)
+    return field === "files" ? rowsOf(value, (file: FileEntry) => toRow(file, nested)) : toRow(value, nested)
   })
 
 const fromRow = (row: ReadonlyArray<unknown>, fields: ReadonlyArray<string>): Record<string, unknown> => {
@@ -176,9 +179,12 @@ const fromRow = (row: ReadonlyArray<unknown>, fields: ReadonlyArray<string>): Re
   return record
 }
 
-/** Encodes the given fields of a record as a positional array. */
-export const encodeFields = <A extends object>(record: A, fields: ReadonlyArray<keyof A & string>): Uint8Array =>
-  packr.pack(toRow(record, fields))
+/** Encodes the given fields of a record as a positional array, and appends the bytes to `parts`. */
+export const encodeFields = <A extends object>(
+  record: A,
+  fields: ReadonlyArray<keyof A & string>,
+  parts: Array<Uint8Array>
+): Work<void> => packing(toRow(record, fields), (value) => packr.pack(value), parts)
 
 /** The caller has verified a checksum, so the fields have the types that they were encoded with. */
 export const decodeFields = <A>(bytes: Uint8Array, fields: ReadonlyArray<keyof A & string>): A =>

@@ -107,6 +107,16 @@ export class LogIndex {
     return i < this.size && this.baseOffset(i) === baseOffset ? i : -1
   }
 
+  copy(): LogIndex {
+    const copy = new LogIndex()
+    if (this.size === 0) return copy
+    copy.#u32 = this.#u32.slice(this.#head * 8, this.#tail * 8)
+    copy.#f64 = new Float64Array(copy.#u32.buffer)
+    copy.#tail = copy.#capacity = this.size
+    copy.#risingFrom = this.risingFrom
+    return copy
+  }
+
   /** Records that batch `i` was relocated to `address`. */
   moveTo(i: number, address: number): void {
     assert(i >= 0 && i < this.size, "only an indexed batch can be relocated")

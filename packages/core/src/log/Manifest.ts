@@ -7,7 +7,10 @@
  * for each batch: base offset f64, address f64, largest timestamp f64, offset count u32 and length u32. Since format
  * 11, the claims follow in the form of a log with the id 2^32 - 1, whose state is `[names]`.
  */
+
 import { assert, costlyAssertions } from "../base/Assert.ts"
+import { joining, rowsOf } from "../base/Packing.ts"
+import { atOnce, type Work } from "../base/Work.ts"
 import { decodeFields, type Edit, encodeFields } from "./Edit.ts"
 import { LogIndex } from "./LogIndex.ts"
 import { BLANK_LOG, LogManifest, type LogState } from "./LogManifest.ts"
@@ -32,6 +35,7 @@ const STATE_FIELDS: ReadonlyArray<keyof LogState> = [
 const SEQUENCE_BYTES = 8
 const LOG_HEADER_BYTES = 12
 const BATCH_BYTES = 32
+const BATCHES_PER_STEP = 1_024
 const CLAIMS_ID = 0xffff_ffff
 
 /** Returns whether a log equals a log that the manifest does not know. */
@@ -40,10 +44,43 @@ const isUntouched = ({ state, epochs }: LogManifest): boolean =>
   state.kept === undefined &&
   state.snapshot === undefined
 
+/** A copy of a log, or undefined if the log need not be stored. */
+type LogCopy = { readonly state: LogState; readonly index: LogIndex } | undefined
+
+const copyOf = (log: LogManifest | undefined): LogCopy =>
+  log === undefined || isUntouched(log)
+    ? undefined
+    : { state: { ...log.state, epochs: log.epochs.toPairs() }, index: log.index.copy() }
+
+/** `state` appends the log's state to `parts`. */
+function* encodeLog(logId: number, state: Work<void>, index: LogIndex, parts: Array<Uint8Array>): Work<void> {
+  const header = new DataView(new ArrayBuffer(LOG_HEADER_BYTES))
+  const stateFrom = parts.push(new Uint8Array(header.buffer))
+  yield* state
+  const stateBytes = parts.slice(stateFrom).reduce((sum, { length }) => sum + length, 0)
+  header.setUint32(0, logId, true)
+  header.setUint32(4, stateBytes, true)
+  header.setUint32(8, index.size, true)
+  for (let i = 0; i < index.size; ) {
+    const view = new DataView(new ArrayBuffer(Math.min(index.size - i, BATCHES_PER_STEP) * BATCH_BYTES))
+    for (let at = 0; at < view.byteLength; i++, at += BATCH_BYTES) {
+      view.setFloat64(at, index.baseOffset(i), true)
+      view.setFloat64(at + 8, index.address(i), true)
+      view.setFloat64(at + 16, index.maxTimestamp(i), true)
+      view.setUint32(at + 24, index.endOffsetOf(i) - index.baseOffset(i), true)
+      view.setUint32(at + 28, index.length(i), true)
+    }
+    parts.push(new Uint8Array(view.buffer))
+    yield
+  }
+}
+
 export class Manifest {
   readonly #logs: Map<number, LogManifest>
   #sequence: number
   #claims: Set<string> | undefined
+  /** During `encoding`, the logs as they were when it began. Each is copied before its first change. */
+  #copies: Map<number, LogCopy> | undefined
 
   /** `claims` is null for the manifest of a release without claims. */
   constructor(logs = new Map<number, LogManifest>(), sequence = 0, claims: ReadonlyArray<string> | null = []) {
@@ -65,9 +102,10 @@ export class Manifest {
     return this.#sequence
   }
 
-  /** Returns the current incarnation of a log. A log that the manifest does not know is blank. */
+  /** Returns the current incarnation of a log. A log that the manifest does not know is blank. Call this before each change. */
   log(logId: number): LogManifest {
     let log = this.#logs.get(logId)
+    if (this.#copies?.has(logId) === false) this.#copies.set(logId, copyOf(log))
     if (log === undefined) {
       if (costlyAssertions) assert(logId !== CLAIMS_ID, "no log may have the id of the claims")
       log = new LogManifest()
@@ -95,35 +133,40 @@ export class Manifest {
     this.#sequence++
   }
 
-  /** Encodes the manifest after `headerBytes` bytes, which are left for the caller. */
   encode(headerBytes = 0): Uint8Array {
-    const logs = [...this.#logs].filter(([, log]) => !isUntouched(log)).sort(([a], [b]) => a - b)
-    const states = logs.map(([, log]) => encodeFields({ ...log.state, epochs: log.epochs.toPairs() }, STATE_FIELDS))
-    if (this.#claims !== undefined) {
-      logs.push([CLAIMS_ID, new LogManifest()])
-      states.push(encodeFields({ names: [...this.#claims] }, ["names"]))
+    return atOnce(this.encoding(headerBytes))
+  }
+
+  /**
+   * Encodes the manifest as it is at this call, however it changes between the steps. The first `headerBytes` are left
+   * for the caller. A second call ends the work of the first.
+   */
+  encoding(headerBytes: number): Work<Uint8Array> {
+    const header = new Uint8Array(headerBytes + SEQUENCE_BYTES)
+    new DataView(header.buffer).setFloat64(headerBytes, this.#sequence, true)
+    this.#copies = new Map()
+    const logIds = new Uint32Array([...this.#logs.keys()]).sort()
+    return this.#encodeLogs([header], logIds, this.#copies, this.#claims && [...this.#claims])
+  }
+
+  *#encodeLogs(
+    parts: Array<Uint8Array>,
+    logIds: Uint32Array,
+    copies: Map<number, LogCopy>,
+    claims: ReadonlyArray<string> | undefined
+  ): Work<Uint8Array> {
+    for (const logId of logIds) {
+      assert(this.#copies === copies, "a manifest must have one encoding at a time")
+      const log = copies.has(logId) ? copies.get(logId) : copyOf(this.#logs.get(logId))
+      copies.set(logId, undefined)
+      if (log !== undefined) yield* encodeLog(logId, encodeFields(log.state, STATE_FIELDS, parts), log.index, parts)
+      yield
     }
-    const sizes = logs.map(([, { index }], i) => LOG_HEADER_BYTES + states[i]!.length + index.size * BATCH_BYTES)
-    const bytes = new Uint8Array(sizes.reduce((sum, size) => sum + size, headerBytes + SEQUENCE_BYTES))
-    const view = new DataView(bytes.buffer)
-    view.setFloat64(headerBytes, this.#sequence, true)
-    let at = headerBytes + SEQUENCE_BYTES
-    for (const [n, [logId, { index }]] of logs.entries()) {
-      view.setUint32(at, logId, true)
-      view.setUint32(at + 4, states[n]!.length, true)
-      view.setUint32(at + 8, index.size, true)
-      bytes.set(states[n]!, at + LOG_HEADER_BYTES)
-      at += LOG_HEADER_BYTES + states[n]!.length
-      for (let i = 0; i < index.size; i++, at += BATCH_BYTES) {
-        view.setFloat64(at, index.baseOffset(i), true)
-        view.setFloat64(at + 8, index.address(i), true)
-        view.setFloat64(at + 16, index.maxTimestamp(i), true)
-        view.setUint32(at + 24, index.endOffsetOf(i) - index.baseOffset(i), true)
-        view.setUint32(at + 28, index.length(i), true)
-      }
-    }
-    assert(at === bytes.length, "an encoded manifest must have exactly its computed size")
-    return bytes
+    this.#copies = undefined
+    const names = claims && rowsOf(claims, (name) => name)
+    if (names !== undefined)
+      yield* encodeLog(CLAIMS_ID, encodeFields({ names }, ["names"], parts), new LogIndex(), parts)
+    return yield* joining(parts)
   }
 
   /** The caller has verified a checksum, so any inconsistency is a defect. */

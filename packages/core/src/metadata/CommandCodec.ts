@@ -31,7 +31,7 @@ export class MetadataFormatError extends Error {
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 
 /** Encodes arrays, numbers, strings, booleans and null as msgpack. The caller owns the returned bytes. */
-export const pack = (value: unknown): Uint8Array => Uint8Array.from(packr.pack(value))
+export const pack = (value: unknown): Uint8Array => new Uint8Array(packr.pack(value))
 
 /** Decodes the single msgpack value that fills `bytes`. */
 export const unpack = (bytes: Uint8Array): unknown => {

@@ -11,7 +11,10 @@
  * Everything is sorted by id or name, so equal images have equal bytes on every node. `server/metadata/SnapshotFile`
  * handles integrity (checksum and atomic replacement).
  */
+
 import { HashMap } from "effect"
+import { joining, packing, rowsOf } from "../base/Packing.ts"
+import { atOnce, sorting, visiting, type Work } from "../base/Work.ts"
 import { aclKey } from "../security/Acl.ts"
 import type { ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import { type ClientQuota, entityKey } from "./ClientQuotas.ts"
@@ -36,19 +39,24 @@ const VERSION_WITHOUT_FORMAT = 5
 const VERSION_WITHOUT_VARIABLES = 4
 const VERSION_WITHOUT_SECURITY = 3
 
-export const encodeSnapshot = (image: MetadataImage): Uint8Array => {
-  const { acls, scramUsers, delegationTokens, variables } = image
-  if (image.format > FORMAT_BASE || variables.size > 0) {
-    const version = image.format > FORMAT_BASE ? VERSION : VERSION_WITHOUT_FORMAT
-    return pack([...rowOf(image, version), ...securityOf(image), sorted(variables)])
-  }
+const versionOf = ({ format, acls, scramUsers, delegationTokens, variables }: MetadataImage): number => {
+  if (format > FORMAT_BASE) return VERSION
+  if (variables.size > 0) return VERSION_WITHOUT_FORMAT
   const hasNoSecurity = HashMap.isEmpty(acls) && HashMap.isEmpty(scramUsers) && HashMap.isEmpty(delegationTokens)
-  return pack(
-    hasNoSecurity
-      ? rowOf(image, VERSION_WITHOUT_SECURITY)
-      : [...rowOf(image, VERSION_WITHOUT_VARIABLES), ...securityOf(image)]
-  )
+  return hasNoSecurity ? VERSION_WITHOUT_SECURITY : VERSION_WITHOUT_VARIABLES
 }
+
+export function* encodingSnapshot(image: MetadataImage): Work<Uint8Array> {
+  const version = versionOf(image)
+  const row = yield* rowOf(image, version)
+  if (version > VERSION_WITHOUT_SECURITY) row.push(...(yield* securityOf(image)))
+  if (version > VERSION_WITHOUT_VARIABLES) row.push(yield* sortedRows(image.variables, byKey, (entry) => entry))
+  const parts: Array<Uint8Array> = []
+  yield* packing(row, pack, parts)
+  return yield* joining(parts)
+}
+
+export const encodeSnapshot = (image: MetadataImage): Uint8Array => atOnce(encodingSnapshot(image))
 
 /** The first byte of a msgpack array with 16 or more elements. Two bytes of length follow. */
 const LONG_ARRAY = 0xdc
@@ -60,33 +68,51 @@ const LONG_ARRAY = 0xdc
 export const formatOfSnapshot = ([header, , , version = 0, format = FORMAT_BASE]: Uint8Array): number =>
   header === LONG_ARRAY && version > VERSION_WITHOUT_FORMAT ? format : FORMAT_BASE
 
-const rowOf = (image: MetadataImage, version: number): ReadonlyArray<unknown> => [
-  version,
-  ...(version > VERSION_WITHOUT_FORMAT ? [image.format] : []),
-  image.clusterId,
-  image.offset,
-  image.nextLogId,
-  image.nextProducerId,
-  [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map(packBroker),
-  sorted(image.brokerConfigs).map(packConfigs),
-  sorted(image.features),
-  [...image.topics()].sort((a, b) => (a.name < b.name ? -1 : 1)).map(packTopic),
-  [...HashMap.entries(image.fields.commands)]
-    .sort(([, a], [, b]) => a.endOffset - b.endOffset)
-    .map(([id, { endOffset, result }]) => [id, endOffset, packResult(result)]),
-  sorted(HashMap.entries(image.groupConfigs)).map(packConfigs),
-  sorted(HashMap.entries(image.clientMetrics)).map(packConfigs),
-  sorted(HashMap.entries(image.clientQuotas)).map(([, { entity, values }]) => [entity, sorted(values)])
-]
+function* rowOf(image: MetadataImage, version: number): Work<Array<unknown>> {
+  return [
+    version,
+    ...(version > VERSION_WITHOUT_FORMAT ? [image.format] : []),
+    image.clusterId,
+    image.offset,
+    image.nextLogId,
+    image.nextProducerId,
+    [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map(packBroker),
+    sorted(image.brokerConfigs).map(packConfigs),
+    sorted(image.features),
+    yield* sortedRows(image.topics(), (a, b) => (a.name < b.name ? -1 : 1), packTopic),
+    yield* sortedRows(
+      image.fields.commands,
+      ([, a], [, b]) => a.endOffset - b.endOffset,
+      ([id, { endOffset, result }]) => [id, endOffset, packResult(result)]
+    ),
+    yield* sortedRows(image.groupConfigs, byKey, packConfigs),
+    yield* sortedRows(image.clientMetrics, byKey, packConfigs),
+    yield* sortedRows(image.clientQuotas, byKey, ([, { entity, values }]) => [entity, sorted(values)])
+  ]
+}
 
-const securityOf = (image: MetadataImage): ReadonlyArray<unknown> => [
-  sorted(HashMap.entries(image.acls)).map(([, acl]) => packAcl(acl)),
-  sorted(HashMap.entries(image.scramUsers)).map(([user, credentials]) => [
-    user,
-    [...credentials].sort(([a], [b]) => a - b).map(([mechanism, credential]) => [mechanism, packScram(credential)])
-  ]),
-  sorted(HashMap.entries(image.delegationTokens)).map(([, token]) => packToken(token))
-]
+function* securityOf(image: MetadataImage): Work<ReadonlyArray<unknown>> {
+  return [
+    yield* sortedRows(image.acls, byKey, ([, acl]) => packAcl(acl)),
+    yield* sortedRows(image.scramUsers, byKey, ([user, credentials]) => [
+      user,
+      [...credentials].sort(([a], [b]) => a - b).map(([mechanism, credential]) => [mechanism, packScram(credential)])
+    ]),
+    yield* sortedRows(image.delegationTokens, byKey, ([, token]) => packToken(token))
+  ]
+}
+
+function* sortedRows<A>(
+  items: Iterable<A>,
+  compare: (a: NoInfer<A>, b: NoInfer<A>) => number,
+  toRow: (item: NoInfer<A>) => unknown
+): Work<unknown> {
+  const all: Array<A> = []
+  yield* visiting(items, (item) => all.push(item))
+  return rowsOf(yield* sorting(all, compare), toRow)
+}
+
+const byKey = (a: readonly [string, unknown], b: readonly [string, unknown]): number => (a[0] < b[0] ? -1 : 1)
 
 const packConfigs = ([resource, values]: [string, ReadonlyMap<string, string>]): ReadonlyArray<unknown> => [
   resource,
@@ -94,7 +120,7 @@ const packConfigs = ([resource, values]: [string, ReadonlyMap<string, string>]):
 ]
 
 const sorted = <V>(map: Iterable<readonly [string, V]>): Array<[string, V]> =>
-  Array.from(map, ([key, value]): [string, V] => [key, value]).sort(([a], [b]) => (a < b ? -1 : 1))
+  Array.from(map, ([key, value]): [string, V] => [key, value]).sort(byKey)
 
 const packBroker = (broker: BrokerImage): ReadonlyArray<unknown> => [
   broker.nodeId,
@@ -111,7 +137,7 @@ const packTopic = (topic: TopicImage): ReadonlyArray<unknown> => [
   topic.topicId,
   topic.internal,
   sorted(topic.configs),
-  topic.partitions.map((p) => [
+  rowsOf(topic.partitions, (p) => [
     p.logId,
     p.replicas,
     p.isr,

@@ -89,7 +89,10 @@ export class MetadataLog extends Context.Service<
      */
     readonly sealed: (sequence: number) => void
     /** Durably saves a snapshot of everything below `endOffset`. */
-    readonly saveSnapshot: (endOffset: number, payload: Uint8Array) => Effect.Effect<void, DiskError | WalFailed>
+    readonly saveSnapshot: (
+      endOffset: number,
+      encode: Effect.Effect<Uint8Array>
+    ) => Effect.Effect<void, DiskError | WalFailed>
     /** Returns the end offset of the newest saved snapshot, or 0 if there is none. */
     readonly snapshotOffset: () => number
     /** Returns the size of the entries that no snapshot covers. */
@@ -177,7 +180,7 @@ const start = (
     },
     failed: (error) => actor.signal({ _tag: "Failed", error }),
     sealed: (sequence) => actor.signal({ _tag: "Sealed", address: (sequence + 1) * wal.segmentBytes }),
-    saveSnapshot: (endOffset, payload) =>
+    saveSnapshot: (endOffset, encode) =>
       Effect.suspend(() => {
         // A newer snapshot from the leader can overtake this snapshot at any time. The state machine has the leader's
         // snapshot before that snapshot is on disk.
@@ -186,8 +189,9 @@ const start = (
         // and only saving this snapshot can free that space.
         const header = isOvertaken ? shell.lastDeliveredHeaderAt(endOffset - 1) : shell.headerAt(endOffset - 1)
         if (header === undefined || endOffset <= outlet.snapshotOffset) return outlet.awaitSnapshot(endOffset)
-        const snapshot = { endOffset, ...header, payload }
-        return Effect.andThen(files.save(snapshot), () => {
+        // The header comes first, because the log may drop its entry while the image is being encoded.
+        const encoded = Effect.map(encode, (payload) => ({ endOffset, ...header, payload }))
+        return Effect.flatMap(Effect.tap(encoded, files.save), (snapshot) => {
           actor.tell({ _tag: "SnapshotSaved", snapshot })
           return outlet.awaitSnapshot(endOffset)
         })

@@ -14,11 +14,12 @@
  * (`core/metadata/Decide`).
  */
 
+import { inSlices } from "@chronik-effect/client/io/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { decodeSnapshot, encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { Context, Deferred, Effect, Layer, Queue, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
@@ -182,7 +183,7 @@ const makeSnapshots = Effect.fnUntraced(function* (
     Effect.suspend(() => {
       if (log.snapshotOffset() >= upTo) return Effect.void
       const image = state.image
-      return log.saveSnapshot(image.offset, encodeSnapshot(image))
+      return log.saveSnapshot(image.offset, inSlices(encodingSnapshot(image)))
     }).pipe(oneSnapshot.withPermits(1))
   yield* supervise(
     {

@@ -138,7 +138,9 @@ const overtaken = (scene: Scene): void => {
     run(
       scene,
       away,
-      Effect.map(Effect.exit(log.saveSnapshot(offset, new Uint8Array(0))), ({ _tag }) => ends.push(_tag))
+      Effect.map(Effect.exit(log.saveSnapshot(offset, Effect.succeed(new Uint8Array(0)))), ({ _tag }) =>
+        ends.push(_tag)
+      )
     )
   save()
   scene.part(away.node, others, false)

@@ -2,6 +2,7 @@
  * Clears away at startup what the manifest does not list in `topics/`. What the node has claimed is deleted, and each
  * deletion is logged. Anything else that has a broker's name is set aside.
  */
+import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import { decide, FILE_CASES, sizeOf } from "@chronik-effect/core/log/RecoveryCases.ts"
 import { copyTailAside, setAside, tryToClear, warnOfUnknown } from "../directory/Strays.ts"
 import {
@@ -118,6 +119,6 @@ export const releaseMissing = (context: StoreContext, stores: Iterable<Partition
   const missing = claims.missing((path) => listed.has(path))
   tryToClear(context, directory, () => {
     for (const parent of new Set(missing.map(parentOf))) if (disk.exists(parent)) disk.syncDirectory(parent)
-    claims.release(missing)
+    atOnce(claims.releasing(missing))
   })
 }

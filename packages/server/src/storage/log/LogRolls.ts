@@ -61,6 +61,28 @@ export class LogRolls {
   }
 
   /**
+   * Returns the oldest segments that end after `offset`, with at most `filesMax` files. The rest of a longer log counts
+   * as one segment without an end.
+   */
+  oldest(offset: number, filesMax: number): ReadonlyArray<LogSegment> {
+    const { files } = this.#log.segments
+    const inWal = this.#update().segments
+    const walFrom = inWal[0]?.baseOffset ?? Number.POSITIVE_INFINITY
+    const oldest: Array<LogSegment> = []
+    let restBytes = 0
+    for (const file of files) {
+      if (file.endOffset <= offset || file.baseOffset >= walFrom) continue
+      if (oldest.length < filesMax) oldest.push(this.#segmentOf(file))
+      // Records without timestamps age from the first look at their segment.
+      else restBytes += file.entry.maxTimestamp < 0 ? this.#segmentOf(file).bytes : file.size
+    }
+    if (restBytes === 0) return oldest.concat(inWal)
+    const bytes = inWal.reduce((sum, segment) => sum + segment.bytes, restBytes)
+    const last = oldest.at(-1)!
+    return [...oldest, { ...last, baseOffset: last.endOffset, endOffset: Number.POSITIVE_INFINITY, bytes }]
+  }
+
+  /**
    * Returns the base offset of Kafka's active segment. Compaction never touches that segment, because a client that
    * loads a compacted topic waits for its last record.
    *

@@ -5,7 +5,9 @@
  * **Format** Little-endian: magic u32 "CKPM", a u32 CRC-32 of the rest, the address f64, a flag u32 (1 if the WAL was
  * synced), and the manifest (`core/log/Manifest`). The file is written under a temporary name, synced and renamed.
  */
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { atOnce, type Work } from "@chronik-effect/core/base/Work.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import { Data, Effect } from "effect"
 import { attemptDisk, Disk, type DiskError, readWhole } from "../../io/Disk.ts"
@@ -14,6 +16,7 @@ import { SALVAGE_ADVICE } from "../directory/SalvageAdvice.ts"
 
 export const CHECKPOINT_MAGIC = 0x4d50_4b43
 const HEADER_BYTES = 20
+const CRC_BYTES_PER_STEP = 256 * 1024
 
 export interface Checkpoint {
   /** The manifest reflects every WAL record below this address. */
@@ -44,14 +47,30 @@ export class CheckpointLost extends Data.TaggedError("CheckpointLost")<{
   }
 }
 
-export const encodeCheckpoint = ({ address, wasSynced, manifest }: Checkpoint, disk: Disk["Service"]): Uint8Array => {
+/** Encodes the checkpoint with its manifest as it is at this call. */
+export const encodingCheckpoint = (checkpoint: Checkpoint, disk: Disk["Service"]): Work<Uint8Array> =>
+  withHeader(checkpoint, checkpoint.manifest.encoding(HEADER_BYTES), disk)
+
+export const encodeCheckpoint = (checkpoint: Checkpoint, disk: Disk["Service"]): Uint8Array =>
+  atOnce(encodingCheckpoint(checkpoint, disk))
+
+function* withHeader(
+  { address, wasSynced }: Checkpoint,
+  body: Work<Uint8Array>,
+  disk: Disk["Service"]
+): Work<Uint8Array> {
   assert(Number.isSafeInteger(address) && address >= 0, "a checkpoint needs a WAL address")
-  const bytes = manifest.encode(HEADER_BYTES)
+  const bytes = yield* body
   const view = new DataView(bytes.buffer)
   view.setUint32(0, CHECKPOINT_MAGIC, true)
   view.setFloat64(8, address, true)
   view.setUint32(16, Number(wasSynced), true)
-  view.setUint32(4, disk.crc32(bytes.subarray(8)), true)
+  let crc = 0
+  for (let at = 8; at < bytes.length; at += CRC_BYTES_PER_STEP) {
+    crc = disk.crc32(bytes.subarray(at, at + CRC_BYTES_PER_STEP), crc)
+    yield
+  }
+  view.setUint32(4, crc, true)
   return bytes
 }
 

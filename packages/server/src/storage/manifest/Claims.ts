@@ -10,7 +10,9 @@
  * therefore records the claims, and `RecentWrites` has them until they are durable. A power loss in between can turn a
  * new file into a stray, which is harmless.
  */
+
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
+import type { Work } from "@chronik-effect/core/base/Work.ts"
 import { Effect, Queue } from "effect"
 import { DiskError } from "../../io/Disk.ts"
 import { RECENT_WRITES_FILE } from "../directory/Entries.ts"
@@ -107,14 +109,29 @@ export class Claims {
     this.save()
   }
 
-  /** Releases the claims of deleted files and folders. The deletions must be durable. */
-  release(paths: ReadonlyArray<string>): void {
-    const names = new Set(paths.map((path) => this.#nameOf(path)).filter((name) => !this.#exists(name)))
-    const hasFolder = [...names].some((name) => !name.includes("/"))
-    const inFolders = hasFolder ? [...this.#all()].filter((name) => names.has(name.split("/")[0]!)) : []
-    this.#release(
-      [...[...names].flatMap((name) => [name, name + TAIL]), ...inFolders].filter((name) => this.#has(name))
-    )
+  /**
+   * Releases the claims of deleted files and folders. The deletions must be durable. A path that exists again by the
+   * time of its step keeps its claim.
+   */
+  *releasing(paths: Iterable<string>): Work<void> {
+    const folders = new Set<string>()
+    for (const path of paths) {
+      const name = this.#nameOf(path)
+      if (name.includes("/")) this.#releaseIfGone(name, [name, name + TAIL])
+      else folders.add(name)
+      yield
+    }
+    if (folders.size === 0) return
+    for (const name of [...(this.#parts.journal.claims ?? [])].concat([...this.#unsaved.keys()])) {
+      const folder = name.split("/", 1)[0]!
+      if (folders.has(folder)) this.#releaseIfGone(folder, [name])
+      yield
+    }
+  }
+
+  #releaseIfGone(deleted: string, names: ReadonlyArray<string>): void {
+    const claimed = names.filter((name) => this.#has(name))
+    if (claimed.length > 0 && !this.#exists(deleted)) this.#release(claimed)
   }
 
   /** Returns the claimed paths that do not exist, and whose claims a crash has therefore left. */

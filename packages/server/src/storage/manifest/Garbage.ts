@@ -6,13 +6,17 @@
  * Files also wait for `file.delete.delay.ms`, which is only for people and tools that inspect them. The delay is
  * skipped when disk space is low. The list of garbage is not stored, because the next startup finds it again.
  */
+
+import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
+import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import { Effect, Queue } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { type StrayContext, setAside } from "../directory/Strays.ts"
 import { parentOf } from "../segment/Names.ts"
+import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { SegmentFileHandles } from "../segment/SegmentFileHandles.ts"
 import type { WalFailed } from "../wal/Wal.ts"
 import type { Claims } from "./Claims.ts"
@@ -35,6 +39,17 @@ export interface GarbageParts extends StrayContext {
 interface Removal {
   readonly path: string
   readonly from?: number
+  /** Segments in the directory `path`, which are removed first. Listing thousands of them would block the event loop. */
+  readonly segments?: ReadonlyArray<SegmentFile>
+  /** Whether only the segments are removed. */
+  readonly keepsPath?: boolean
+}
+
+function* removedPaths(removals: ReadonlyArray<Removal>): Generator<string> {
+  for (const { path, from, segments = [], keepsPath } of removals) {
+    if (keepsPath === true) for (const { logPath } of segments) yield logPath
+    else if (from === undefined) yield path
+  }
 }
 
 export class Garbage {
@@ -54,8 +69,14 @@ export class Garbage {
     return this.#waiting.size + this.#removing
   }
 
-  remove(path: string, delayMs = 0): void {
-    this.#add({ path }, delayMs)
+  /** For a directory, pass the `segments` that it is known to have. */
+  remove(path: string, delayMs = 0, segments: ReadonlyArray<SegmentFile> = []): void {
+    this.#add({ path, segments }, delayMs)
+  }
+
+  /** Removes some segments of the directory `path`. */
+  removeSegments(path: string, delayMs: number, segments: ReadonlyArray<SegmentFile>): void {
+    if (segments.length > 0) this.#add({ path, segments, keepsPath: true }, delayMs)
   }
 
   /** Removes the bytes from `from` on. The file must be closed, so that it cannot grow again. */
@@ -72,7 +93,7 @@ export class Garbage {
     if (disk.list(path).length > 0) setAside(this.#parts, directory, name)
     else disk.remove(path)
     disk.syncDirectory(directory)
-    claims.release([path])
+    atOnce(claims.releasing([path]))
   }
 
   /** Deletes all waiting files now, because disk space is needed. */
@@ -91,9 +112,12 @@ export class Garbage {
       if (due.length > 0) {
         yield* this.#parts.journal.proven
         for (const removal of due) {
-          yield* Effect.catch(this.#remove(removal), ({ message }) =>
-            Effect.logWarning(`Cannot remove ${removal.path}; the next start will try again: ${message}`)
-          )
+          const { segments = [], keepsPath = false } = removal
+          for (const { paths } of segments) {
+            // An unclaimed file is set aside together with its directory, if that is removed too.
+            for (const path of paths) if (keepsPath || this.#parts.claims.has(path)) yield* this.#tryRemove({ path })
+          }
+          if (!keepsPath) yield* this.#tryRemove(removal)
         }
         yield* Effect.catch(this.#release(due), ({ message }) =>
           Effect.logWarning(`Deleted files may return after a power loss; the next start would remove them: ${message}`)
@@ -106,6 +130,12 @@ export class Garbage {
       else yield* asIdle(Effect.raceFirst(Effect.sleep(Math.max(1, Math.ceil(next - now))), woken))
     }
   })
+
+  #tryRemove(removal: Removal): Effect.Effect<void> {
+    return Effect.catch(Effect.andThen(pace, this.#remove(removal)), ({ message }) =>
+      Effect.logWarning(`Cannot remove ${removal.path}; the next start will try again: ${message}`)
+    )
+  }
 
   #add(removal: Removal, delayMs: number): void {
     assert(parentOf(removal.path).startsWith(this.#parts.directory), "garbage must be inside the topics folder")
@@ -141,11 +171,11 @@ export class Garbage {
         if (handles.get(path).size() > from) handles.get(path).truncate(from)
       })
     }
-    for (const entry of yield* attemptDisk(() => this.#claimedIn(path))) {
+    const parent = parentOf(path)
+    for (const entry of parent === directory ? yield* attemptDisk(() => this.#claimedIn(path)) : []) {
       handles.close(entry)
       yield* diskCallback((done) => disk.removeLater(entry, done))
     }
-    const parent = parentOf(path)
     const isOwn = parent === directory ? (yield* attemptDisk(() => disk.list(path))).length === 0 : claims.has(path)
     if (isOwn) yield* diskCallback((done) => disk.removeLater(path, done))
     else yield* attemptDisk(() => setAside(this.#parts, parent, path.slice(parent.length + 1)))
@@ -166,10 +196,10 @@ export class Garbage {
     removals: ReadonlyArray<Removal>
   ): Effect.fn.Return<void, DiskError> {
     const { disk, claims } = this.#parts
-    const paths = removals.filter(({ from }) => from === undefined).map(({ path }) => path)
-    for (const parent of new Set(paths.map(parentOf))) {
+    const whole = removals.filter(({ from }) => from === undefined)
+    for (const parent of new Set(whole.map(({ path, keepsPath }) => (keepsPath === true ? path : parentOf(path))))) {
       if (disk.exists(parent)) yield* diskCallback((done) => disk.syncDirectoryLater(parent, done))
     }
-    claims.release(paths)
+    yield* inSlices(claims.releasing(removedPaths(removals)))
   })
 }

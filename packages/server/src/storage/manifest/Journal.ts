@@ -5,6 +5,7 @@
  * An edit is never rejected. If the WAL has no space, the edit waits in a backlog, and batches and marks are rejected
  * until the backlog is empty. The WAL keeps its last bytes for edits, so that a full disk can record a deletion.
  */
+import { inSlices } from "@chronik-effect/client/io/Slices.ts"
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { type Edit, encodeEdit } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
@@ -16,7 +17,7 @@ import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { type Disk, type DiskError, writeWholeLater } from "../../io/Disk.ts"
 import { CHECKPOINT_FILE } from "../directory/Entries.ts"
 import type { ExtraSync, Wal, WalFailed } from "../wal/Wal.ts"
-import { encodeCheckpoint } from "./Checkpoint.ts"
+import { encodingCheckpoint } from "./Checkpoint.ts"
 
 /** The delay between attempts on a full disk, where each attempt would otherwise trigger the next. */
 const FULL_DISK_RETRY_MS = 50
@@ -220,7 +221,7 @@ export class Journal {
       const checkpoint = { address: wal.endAddress(), wasSynced: syncs, manifest: this.#manifest }
       const [{ sequence }, last] = [this.#manifest, this.#lastAddress]
       // Encode before waiting for the WAL, so that the checkpoint lists no batch that is not durable.
-      const bytes = encodeCheckpoint(checkpoint, disk)
+      const bytes = yield* inSlices(encodingCheckpoint(checkpoint, disk))
       yield* wal.awaitDurable
       assert(checkpoint.address <= wal.durableAddress(), "a checkpoint must not be ahead of the durable WAL")
       yield* Effect.withSpan(writeWholeLater(disk, dataDirectory, CHECKPOINT_FILE, bytes), "checkpoint")

@@ -94,8 +94,9 @@ export class SegmentFileHandles {
     this.#closing.set(entry.file, entry)
   }
 
-  closeAll(): void {
-    for (const path of [...this.#open.keys()]) this.close(path)
+  /** Closes the files whose path starts with `prefix`. */
+  closeAll(prefix = ""): void {
+    for (const path of [...this.#open.keys()]) if (path.startsWith(prefix)) this.close(path)
   }
 
   #entry(path: string, create: boolean): Entry {

@@ -1,4 +1,5 @@
 /** Which names the node regards as its own, across crashes, and what it does with those that are garbage. */
+import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import { CHECKPOINT_FILE, RECENT_WRITES_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import { encodeCheckpoint } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
@@ -45,7 +46,7 @@ describe("a claim", () => {
       claims.add(fileOf(0))
       claims.save()
       for (const n of [1, 2]) claims.add(fileOf(n))
-      claims.release([fileOf(1)])
+      atOnce(claims.releasing([fileOf(1)]))
       expect(yield* recorded(yield* simulatedNode(disk.crash("killed", 1)))).toEqual([nameOf(0), nameOf(2)])
     })
   )
@@ -75,7 +76,7 @@ describe("a claim", () => {
       const end = wal.endAddress()
       claims.add(FOLDER)
       claims.adopt(fileOf(0))
-      claims.release([fileOf(0), fileOf(1)])
+      atOnce(claims.releasing([fileOf(0), fileOf(1)]))
       claims.save()
       expect([wal.endAddress(), disk.service.exists(RECENT)]).toEqual([end, false])
     })
@@ -114,7 +115,7 @@ describe("a claim", () => {
       claims.add(fileOf(2))
       node.create(fileOf(0, ".index"))
       expect(claims.missing((path) => path.startsWith(other))).toEqual([fileOf(1, ""), fileOf(2, "")])
-      claims.release([FOLDER, fileOf(0), fileOf(1), other])
+      atOnce(claims.releasing([FOLDER, fileOf(0), fileOf(1), other]))
       expect(claims.missing(() => false)).toEqual([fileOf(2, "")])
       expect(yield* recorded(node)).toEqual(["a", nameOf(0), nameOf(2)])
     })
@@ -152,7 +153,7 @@ describe("a startup", () => {
         const node = yield* simulatedNode(disk)
         node.claims.adopt(FOLDER)
         expect([node.claims.isUpgrade, node.claims.missing(() => false)]).toEqual([isUpgrade, [FOLDER]])
-        node.claims.release([FOLDER])
+        atOnce(node.claims.releasing([FOLDER]))
         node.claims.examined()
         expect(yield* recorded(node)).toEqual([])
         yield* node.close
