@@ -9,6 +9,7 @@ import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.t
 import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { checkStoredAcls } from "./access/OpenPeerPort.ts"
+import { ClusterTiming } from "./actor/ClusterTiming.ts"
 import { supervise } from "./actor/Supervisor.ts"
 import { serveTraces } from "./admin/traces/TraceCalls.ts"
 import { Archive } from "./archive/Archive.ts"
@@ -17,6 +18,8 @@ import { watchCatchUp } from "./cluster/CatchUpWatch.ts"
 import { ClusterBootstrap, SelfIdentity } from "./cluster/ClusterBootstrap.ts"
 import { NodeRemoved } from "./cluster/ClusterFile.ts"
 import { ClusterHost } from "./cluster/ClusterHost.ts"
+import { patienceOf } from "./cluster/ControllerSettings.ts"
+import { CurrentExtension } from "./cluster/CurrentExtension.ts"
 import { abandonDirectory, damageOf } from "./cluster/DamagedStart.ts"
 import {
   DirectoryReplaced,
@@ -64,15 +67,17 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
   const port = config.peerPort ?? peers.find(({ node }) => node === config.nodeId)?.port ?? 0
   const sessionMs = config.broker.integer("broker.session.timeout.ms")
   const Links = Layer.unwrap(
-    Effect.zipWith(SelfIdentity, Effect.clockWith(Effect.succeed), (own, clock) =>
-      PeerLinks.layer({
-        host: config.peerHost ?? config.host,
-        port,
-        sessionMs,
-        secret: config.clusterSecret,
-        previousSecret: config.previousClusterSecret,
-        identity: () => ({ ...own.current, wallMs: Math.floor(clock.currentTimeMillisUnsafe()) })
-      })
+    Effect.map(
+      Effect.all([SelfIdentity, CurrentExtension, Effect.clockWith(Effect.succeed)]),
+      ([own, extension, clock]) =>
+        PeerLinks.layer({
+          host: config.peerHost ?? config.host,
+          port,
+          sessionMs: () => sessionMs + extension.ms,
+          secret: config.clusterSecret,
+          previousSecret: config.previousClusterSecret,
+          identity: () => ({ ...own.current, wallMs: Math.floor(clock.currentTimeMillisUnsafe()) })
+        })
     )
   ).pipe(Layer.provide(peersUseTls(config) ? layerPeerSecurity(config) : Layer.empty))
   const Connecting = Layer.effectDiscard(
@@ -86,6 +91,7 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
     Layer.provideMerge(
       dev === undefined ? Links : layerNetworkPartition(dev.isPartitioned).pipe(Layer.provideMerge(Links))
     ),
+    Layer.provideMerge(CurrentExtension.layer),
     Layer.provideMerge(
       SelfIdentity.layer(
         peers.map(({ node }) => node),
@@ -104,6 +110,8 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
       const links = yield* Peers
       const host = yield* ClusterHost
       const network = {
+        options: patienceOf(config.broker, yield* ClusterTiming),
+        liveness: { heardMs: (yield* PeerSwitch).heardMs, extension: yield* CurrentExtension },
         send: (message: Parameters<typeof links.send<"raft">>[2]) => links.send(message.to.node, "raft", message)
       }
       const { listeners } = yield* KafkaPort
@@ -143,6 +151,8 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
           if (!links.isConnected(node)) log.disconnected(node)
         }
       })
+      // A leader's last message can be read after its connection has broken, and makes it look alive again.
+      yield* incoming.subscribe("exited", { tell: ({ node }) => log.disconnected(node) })
       for (const preVote of incoming.takeEarlyPreVotes()) raft.tell(preVote)
       campaignIfFirst()
     })

@@ -13,13 +13,14 @@
  * records are safe. The replicas decide that (`core/replication`).
  *
  * **Usage** Pass in all pending inputs, call `ready()` until it returns undefined (other work may run between calls),
- * then set one timer for `nextDeadline()`. Pass in pending heartbeats before calling `tick` (rule 16). Propose each
+ * then set one timer for `nextDeadline()`. Also call `tick` in every heartbeat interval, or the time counts as a pause.
+ * Pass in pending heartbeats before calling `tick` (rule 16). Propose each
  * command from `ready()` to the metadata log. Once the command is applied, call `applied` and then `commandEnded` with
  * its result. If the log drops the command, the result is "lost". Promise and transfer requests may be lost in transit.
  *
  * | rules | module |
  * |---|---|
- * | 16, 20 sessions and incarnations (process runs) | `Liveness` |
+ * | 16, 20, 46, 47 sessions and incarnations (process runs) | `Liveness` |
  * | 11, 12, 13, 15, 18, 19, 21, 26 elections | `Elections`, with its timers in `Round` |
  * | 14, 26 leader selection | `LeaderSelection` |
  * | 14 leadership transfer, draining, preferred replicas | `LeaderBalancer` |
@@ -55,6 +56,7 @@ import { cancelledTarget } from "./ReassignmentPlan.ts"
 import { ReplicationIncrease } from "./ReplicationIncrease.ts"
 import { Reports } from "./Reports.ts"
 import { Revisit } from "./Revisit.ts"
+import type { TimeoutExtension } from "./TimeoutExtension.ts"
 
 export * from "./ControllerOptions.ts"
 export * from "./Messages.ts"
@@ -105,6 +107,10 @@ export class Controller {
     const broker = this.#work.image.brokers.get(node)
     if (broker?.fenced === false) return broker.directoryId !== directoryId
     return this.#decommission.isLeaving(node)
+  }
+
+  get extension(): TimeoutExtension {
+    return this.#work.extension
   }
 
   get active(): boolean {
@@ -225,6 +231,16 @@ export class Controller {
       this.#liveness.fenceIfStopping(heartbeat.nodeId)
     }
     return { _tag: "Accepted", fenced, mayStop: heartbeat.wantsToStop && fenced }
+  }
+
+  /** Reports when any traffic last arrived from each node. Call it before `tick`. */
+  heard(nowMs: number, heardMs: ReadonlyMap<number, number>): void {
+    if (this.#beginInput(nowMs)) this.#liveness.heard(heardMs)
+  }
+
+  /** Reports that this controller was elected because `nodeId`, the previous one, had become silent. */
+  replaced(nowMs: number, nodeId: number): void {
+    if (this.#beginInput(nowMs)) this.#liveness.replaced(nowMs, nodeId)
   }
 
   /** Shortens a node's session because the connection to it broke, which suggests that the node is down. */

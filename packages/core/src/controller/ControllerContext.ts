@@ -15,6 +15,7 @@ import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { ControllerOptions } from "./ControllerOptions.ts"
 import type { ControllerReady, PromiseRequest, TransferRequest } from "./Messages.ts"
 import { PartitionTable, type TrackedPartition } from "./PartitionTable.ts"
+import { TimeoutExtension } from "./TimeoutExtension.ts"
 
 /** Identifies the part of the controller that handles a command's result. */
 export type Purpose =
@@ -34,6 +35,8 @@ const KINDS: ReadonlyArray<Kind> = ["Elections", "Changes", "InSync"]
 export class ControllerContext {
   readonly options: ControllerOptions
   readonly random: Prng
+  /** Unlike the other state, the extension outlives a term. */
+  readonly extension: TimeoutExtension
   readonly partitions = new PartitionTable()
   /** Partitions whose next step needs to be decided. */
   readonly dirty = new Set<TrackedPartition>()
@@ -54,6 +57,12 @@ export class ControllerContext {
   constructor(options: ControllerOptions, random: Prng) {
     this.options = options
     this.random = random
+    this.extension = new TimeoutExtension(options)
+  }
+
+  /** The current session timeout. */
+  get sessionMs(): number {
+    return this.options.sessionMs + this.extension.ms
   }
 
   isLive(replica: ReplicaId): boolean {

@@ -6,6 +6,10 @@ export interface ControllerOptions {
   readonly heartbeatMs: number
   /** A node that sends no heartbeat for this long is fenced. */
   readonly sessionMs: number
+  /** A controller that is silent for this long is replaced. A node that returns after such a silence was a false alarm. */
+  readonly suspectMs: number
+  /** The most that false alarms (rule 46) and other traffic (rule 47) together add to a session. */
+  readonly extensionMsMax: number
   /**
    * The least time that a node has for its first heartbeat. It sends that heartbeat only after it has stored its
    * registration, which takes long on a slow disk.
@@ -61,6 +65,8 @@ export interface ControllerOptions {
 export const defaultControllerOptions: ControllerOptions = {
   heartbeatMs: 100,
   sessionMs: 600,
+  suspectMs: 300,
+  extensionMsMax: 0,
   firstHeartbeatMs: 0,
   disconnectedMs: 200,
   electionGraceMs: 20,

@@ -183,16 +183,19 @@ export class Elections {
 
   /**
    * Returns whether to replace a live leader (rule 15). That happens only if the other replicas could do better, and
-   * with exponential backoff so that leadership does not bounce between nodes.
+   * with exponential backoff so that leadership does not bounce between nodes. A leader that lacks a quorum first gets a
+   * session timeout to withdraw its report, because it or its followers may only have been paused.
    */
   #mustReplaceLeader(tracked: TrackedPartition): boolean {
     const { leader } = tracked.image
-    if (!tracked.lacking && !tracked.offline && failureOf(this.#work, tracked, leader) === undefined) return false
+    const hasFailed = tracked.offline || failureOf(this.#work, tracked, leader) !== undefined
+    if (!tracked.lacking && !hasFailed) return false
     if (!this.#hasHealthyMajorityWithout(tracked, leader)) return false
     const { nowMs, options } = this.#work
     const pauseMs = Math.min(options.quorumBackoffMs * 2 ** Math.min(tracked.forced, 16), options.quorumBackoffMsMax)
     if (nowMs - tracked.forcedAtMs > 2 * options.quorumBackoffMsMax) tracked.forced = 0
-    else if (nowMs - tracked.forcedAtMs < pauseMs) {
+    const mayBePaused = !hasFailed && nowMs - tracked.lackingSinceMs < this.#work.sessionMs
+    if (mayBePaused || nowMs - tracked.forcedAtMs < pauseMs) {
       this.#awaitingBackoff.add(nowMs, tracked)
       return false
     }

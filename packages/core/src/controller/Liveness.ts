@@ -6,12 +6,16 @@
  * |---|---|
  * | 16 every node gets a full session after activation | `syncSessions` |
  * | 16 controller pauses do not count against a session | `compensateForPause` |
+ * | 16 the previous controller keeps the rest of its session | `replaced` |
+ * | 46 false alarms lengthen the sessions | `heartbeat`, `TimeoutExtension` |
+ * | 47 any traffic is a sign of life | `heard` |
  * | 18, 20 only a node's newest incarnation (process run), on its own directory, is accepted | `heartbeat` |
  *
  * This module runs no elections. A committed fence or registration marks the node's partitions dirty, and `Elections`
  * then reviews them.
  */
 
+import { SilenceTimer } from "../base/SilenceTimer.ts"
 import { isLeaving } from "../metadata/DesiredMembership.ts"
 import type { BrokerImage } from "../metadata/MetadataImage.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
@@ -22,7 +26,9 @@ import type { HeartbeatResponse, NodeHeartbeat } from "./Messages.ts"
 interface Session {
   /** The broker as last seen in the image. */
   broker: BrokerImage
-  deadlineMs: number
+  timer: SilenceTimer
+  /** When the next heartbeat is due. Infinity before the first one, which may be late for other reasons. */
+  heartbeatDueMs: number
   /** Whether the node has asked to shut down. */
   stopping: boolean
   /** Whether an operator has asked to move all leadership off the node. */
@@ -64,7 +70,7 @@ export class Liveness {
       const fresh = session === undefined || session.broker.incarnation !== broker.incarnation
       if (fresh) this.#sessions.set(broker.nodeId, this.#newSession(nowMs, broker))
       else {
-        if (session.broker.fenced && !broker.fenced) session.deadlineMs = nowMs + this.#work.options.sessionMs
+        if (session.broker.fenced && !broker.fenced) session.timer = this.#timerFrom(nowMs)
         session.broker = broker
       }
     }
@@ -74,8 +80,15 @@ export class Liveness {
   #newSession(nowMs: number, broker: BrokerImage): Session {
     const { options, image } = this.#work
     const hasJustRegistered = broker.registeredAt === image.offset
-    const deadlineMs = nowMs + Math.max(options.sessionMs, hasJustRegistered ? options.firstHeartbeatMs : 0)
-    return { broker, deadlineMs, stopping: false, drained: false, commandInFlight: false }
+    const timer = this.#timerFrom(nowMs)
+    timer.notBefore(nowMs + (hasJustRegistered ? options.firstHeartbeatMs : 0))
+    const heartbeatDueMs = Number.POSITIVE_INFINITY
+    return { broker, timer, heartbeatDueMs, stopping: false, drained: false, commandInFlight: false }
+  }
+
+  #timerFrom(startMs: number): SilenceTimer {
+    const { sessionMs, options } = this.#work
+    return new SilenceTimer(startMs, sessionMs, options.sessionMs + options.extensionMsMax)
   }
 
   /** Renews the node's session and returns undefined, or returns the reason for rejecting the heartbeat. */
@@ -90,7 +103,9 @@ export class Liveness {
     if (heartbeat.incarnation !== broker.incarnation || heartbeat.directoryId !== broker.directoryId) {
       return { _tag: "Refused", reason: "not-registered" }
     }
-    session.deadlineMs = nowMs + this.#work.options.sessionMs
+    this.#work.extension.onHeartbeat(nowMs, nowMs - session.heartbeatDueMs)
+    session.heartbeatDueMs = nowMs + this.#work.options.heartbeatMs
+    session.timer = this.#timerFrom(nowMs)
     const stoppingBefore = session.stopping
     session.stopping = heartbeat.wantsToStop
     if (stoppingBefore !== session.stopping) this.#drainChanged(heartbeat.nodeId)
@@ -99,6 +114,19 @@ export class Liveness {
       this.#recordDiskState(session, heartbeat.disk)
     if (broker.fenced && !session.stopping && isCaughtUp) this.#setFenced(session, false)
     return undefined
+  }
+
+  heard(heardMs: ReadonlyMap<number, number>): void {
+    for (const [nodeId, atMs] of heardMs) this.#sessions.get(nodeId)?.timer.heard(atMs, this.#work.sessionMs)
+  }
+
+  /** Counts the silence that the voters have already waited for against the previous controller's session. */
+  replaced(nowMs: number, nodeId: number): void {
+    const session = this.#sessions.get(nodeId)
+    if (session === undefined) return
+    const silentSinceMs = nowMs - this.#work.options.suspectMs - this.#work.extension.ms
+    session.timer = this.#timerFrom(silentSinceMs)
+    session.heartbeatDueMs = silentSinceMs
   }
 
   disconnected(nowMs: number, nodeId: number): void {
@@ -110,8 +138,7 @@ export class Liveness {
   }
 
   #shorten(nodeId: number, deadlineMs: number): void {
-    const session = this.#sessions.get(nodeId)
-    if (session !== undefined) session.deadlineMs = Math.min(session.deadlineMs, deadlineMs)
+    this.#sessions.get(nodeId)?.timer.notAfter(deadlineMs)
   }
 
   isDraining(nodeId: number): boolean {
@@ -140,32 +167,33 @@ export class Liveness {
     if (session === undefined) return
     session.commandInFlight = false
     // A lost fence command is retried at the session's deadline. Other lost commands are retried on the next heartbeat.
-    if (lost) session.deadlineMs = Math.max(session.deadlineMs, nowMs + this.#work.options.retryMs)
+    if (lost) session.timer.notBefore(nowMs + this.#work.options.retryMs)
   }
 
   /**
    * Extends all sessions by the time that this controller was paused (rule 16), because heartbeats from that time may
-   * still be waiting in the sockets. A deadline that is overdue by more than one heartbeat interval indicates a pause.
-   * Called before each input.
+   * still be waiting in the sockets. The other nodes may also have been paused with it. A running controller gets a tick
+   * in every heartbeat interval, so a much longer gap is a pause. Called before each input.
    */
   compensateForPause(nowMs: number): void {
     const pausedMs = nowMs - this.#lastRunMs
-    if (nowMs - this.nextDeadline() > this.#work.options.heartbeatMs) {
-      for (const session of this.#sessions.values()) session.deadlineMs += pausedMs
+    const { heartbeatMs } = this.#work.options
+    if (pausedMs > 2 * heartbeatMs) {
+      for (const { timer } of this.#sessions.values()) timer.postpone(pausedMs - heartbeatMs)
     }
     this.#lastRunMs = nowMs
   }
 
   expire(nowMs: number): void {
     for (const session of this.#sessions.values()) {
-      if (this.#expectsHeartbeat(session) && session.deadlineMs <= nowMs) this.#setFenced(session, true)
+      if (this.#expectsHeartbeat(session) && session.timer.deadlineMs <= nowMs) this.#setFenced(session, true)
     }
   }
 
   nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY
     for (const session of this.#sessions.values()) {
-      if (this.#expectsHeartbeat(session)) next = Math.min(next, session.deadlineMs)
+      if (this.#expectsHeartbeat(session)) next = Math.min(next, session.timer.deadlineMs)
     }
     return next
   }

@@ -41,6 +41,8 @@ export interface TrackedPartition {
   // The flags that the current leader has reported: it accepts requests, lacks a quorum, or has failed.
   serves: boolean
   lacking: boolean
+  /** When `lacking` last became true. */
+  lackingSinceMs: number
   offline: boolean
   /** Replica failures by node id. Read them with `failureOf`. */
   failed: Map<number, Failed> | undefined
@@ -202,6 +204,7 @@ const track = (topicId: string, image: PartitionImage): TrackedPartition => ({
   inSync: undefined,
   serves: false,
   lacking: false,
+  lackingSinceMs: 0,
   offline: false,
   failed: undefined,
   promised: -1,

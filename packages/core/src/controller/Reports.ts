@@ -106,6 +106,7 @@ export class Reports {
         return true
       }
       case "Quorum":
+        if (!tracked.lacking) tracked.lackingSinceMs = this.#work.nowMs
         return this.#set(tracked, "lacking", report.lacking)
       case "Offline":
         return this.#set(tracked, "offline", true)

@@ -7,7 +7,7 @@
  * only once its metadata reaches the controller's offset.
  *
  * Other nodes may take over before the session expires (see `isDoubtful`). The controller fences a node early if it
- * loses the node's connection, or if that node was the previous controller. No data is lost, because the old leader no
+ * loses the node's connection. No data is lost, because the old leader no
  * longer has a quorum. But from then on, the old leader may be unaware of requests that its clients sent to the new
  * leader.
  */
@@ -15,6 +15,7 @@ export class ControllerContact {
   readonly #sessionMs: number
   readonly #doubtMs: number
   #provenMs: number
+  #extensionMs = 0
   /** The end offset of the metadata that was missed while out of contact. */
   #missedEnd = 0
 
@@ -26,13 +27,14 @@ export class ControllerContact {
   }
 
   /**
-   * Records a response to the heartbeat sent at `sentMs`. `metadataOffset` is the controller's applied offset. Do not
-   * call this while the node is fenced.
+   * Records a response to the heartbeat sent at `sentMs`. `metadataOffset` is the controller's applied offset, and
+   * `extensionMs` is the time that it has added to this session. Do not call this while the node is fenced.
    */
-  onResponse(nowMs: number, sentMs: number, metadataOffset: number): void {
+  onResponse(nowMs: number, sentMs: number, metadataOffset: number, extensionMs = 0): void {
     if (sentMs <= this.#provenMs) return
     if (this.#isSessionExpired(nowMs)) this.#missedEnd = metadataOffset
     this.#provenMs = sentMs
+    this.#extensionMs = extensionMs
   }
 
   isLost(nowMs: number, appliedOffset: number): boolean {
@@ -45,6 +47,6 @@ export class ControllerContact {
   }
 
   #isSessionExpired(nowMs: number): boolean {
-    return nowMs - this.#provenMs > this.#sessionMs
+    return nowMs - this.#provenMs > this.#sessionMs + this.#extensionMs
   }
 }

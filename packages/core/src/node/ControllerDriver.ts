@@ -267,6 +267,7 @@ export class ControllerDriver {
         const askedMs = this.#echoedSendMs(from, message.heartbeat.askedMs ?? 0)
         const { offset: metadataOffset, brokers } = this.#ports.image()
         const isReplaced = (brokers.get(from) ?? message.heartbeat).directoryId !== message.heartbeat.directoryId
+        const extensionMs = this.controller.extension.ms
         return this.#send(from, {
           _tag: "HeartbeatAnswer",
           answer: response,
@@ -274,6 +275,7 @@ export class ControllerDriver {
           askedMs,
           metadataOffset,
           knowsDisks: true,
+          ...(extensionMs > 0 ? { extensionMs } : {}),
           ...(isReplaced ? { isReplaced } : {})
         })
       }
@@ -316,13 +318,16 @@ export class ControllerDriver {
     askedMs,
     metadataOffset = 0,
     knowsDisks = false,
+    extensionMs = 0,
     isReplaced = false
   }: HeartbeatResponseMessage): void {
     const nowMs = this.#host.nowMs()
     if (incarnation !== this.#host.incarnation) return
     if (response._tag === "Accepted") {
+      const { extension, active } = this.controller
+      if (!active && extensionMs !== extension.ms) extension.set(nowMs, extensionMs)
       // A fenced node does not count as in contact, because other nodes have taken over its partitions.
-      if (!response.fenced) this.#contact.onResponse(nowMs, askedMs ?? nowMs, metadataOffset)
+      if (!response.fenced) this.#contact.onResponse(nowMs, askedMs ?? nowMs, metadataOffset, extension.ms)
       this.#disk.onHeartbeatAccepted(nowMs, metadataOffset, knowsDisks)
       if (this.cannotFollow) for (const one of this.#disk.movable) this.#resign(one, one.epoch + 1)
       this.mayStop = response.mayStop && this.wantsToStop
@@ -485,7 +490,7 @@ export class ControllerDriver {
 
   tick(): void {
     const nowMs = this.#host.nowMs()
-    if (this.controller.active && this.controller.nextDeadline() <= nowMs) this.controller.tick(nowMs)
+    this.controller.tick(nowMs)
     this.#expire(nowMs)
     this.#adminRequests.tick(nowMs)
     this.#topics.tick(nowMs)

@@ -76,6 +76,8 @@ export type ControllerMessage =
       readonly knowsDisks?: boolean
       /** Whether the node has since registered with another directory than the requester's. */
       readonly isReplaced?: boolean
+      /** The time that the cluster adds to its timeouts (rule 46). Absent if it is 0. Older releases ignore it. */
+      readonly extensionMs?: number
     }
   | { readonly _tag: "Promise"; readonly request: PromiseRequest }
   | { readonly _tag: "Promised"; readonly answers: ReadonlyArray<PromiseResponse> }

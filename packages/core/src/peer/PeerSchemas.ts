@@ -220,7 +220,8 @@ export const ControlMessageSchema = Union([
     askedMs: Schema.optionalKey(Schema.Finite),
     metadataOffset: Schema.optionalKey(Int),
     knowsDisks: Schema.optionalKey(Flag),
-    isReplaced: Schema.optionalKey(Flag)
+    isReplaced: Schema.optionalKey(Flag),
+    extensionMs: Schema.optionalKey(Int)
   }),
   Struct({ _tag: Schema.tag("Promise"), request: PromiseRequestSchema }),
   Struct({ _tag: Schema.tag("Promised"), answers: List(PromiseResponseSchema) }),

@@ -29,6 +29,7 @@ export function becomeFollower(p: Participant, term: number, leader: Member | un
     // The old leader may no longer lead, so fail the reads that were forwarded to it. Their callers retry.
     for (const ticket of p.forwarded.takeAll()) p.readRejected(ticket)
     p.resetFollowing()
+    p.patience.endAll()
     p.leaderContactMs = Number.NEGATIVE_INFINITY
   }
   if (term > p.term) endFastRetry(p)
@@ -49,6 +50,7 @@ function endFastRetry(p: Participant): void {
 
 function leaveLeadership(p: Participant, leadership: Leadership): void {
   p.leadership = undefined
+  p.lostLeader = undefined
   for (const read of leadership.reads.takeAll()) {
     if (read.from === undefined) p.readRejected(read.id)
     else p.send({ _tag: "ReadIndexResponse", from: p.self, to: read.from, term: p.term, id: read.id, index: null })
@@ -66,6 +68,7 @@ function leaveLeadership(p: Participant, leadership: Leadership): void {
 function hasRecentLeader(p: Participant): boolean {
   if (p.role === "leader") return true
   if (p.options.lease && p.nowMs < p.anyLeaderContactMs + p.options.electionTimeoutMs) return true
+  if (p.leader !== undefined && p.nowMs < p.patience.untilMs(p.leader.node)) return true
   return p.leader !== undefined && p.nowMs < p.leaderContactMs + p.options.electionTimeoutMs
 }
 
@@ -177,6 +180,7 @@ function becomeLeader(p: Participant): void {
   p.role = "leader"
   p.leader = p.self
   p.failedElections = 0
+  for (const { node } of p.votes) if (node !== p.self.node) p.patience.renew(p.nowMs, node)
   p.votes = []
   p.leadership = new Leadership(p.term, firstIndex, p.nowMs, p.options.electionTimeoutMs, new LeaderReads())
   p.leadership.updatePeers(p.membership.configuration, p.self, firstIndex)
@@ -197,6 +201,8 @@ function becomeLeader(p: Participant): void {
  * waiting for this disk, and the next one would have to wait even longer.
  */
 export function onPreVote(p: Participant, m: PreVote): void {
+  // A leader that campaigns has stepped down.
+  if (p.leader !== undefined && sameMember(p.leader, m.from) && m.term > p.term) p.patience.end(m.from.node)
   if (!p.persistence.hardStateDurable) {
     p.send({ _tag: "PreVoteResponse", from: p.self, to: m.from, term: p.term, granted: false })
     return

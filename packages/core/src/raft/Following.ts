@@ -27,6 +27,7 @@ function follow(p: Participant, leader: Member): void {
   )
   p.leaderContactMs = p.nowMs
   p.anyLeaderContactMs = p.nowMs
+  p.patience.renew(p.nowMs, leader.node)
   p.restartElectionTimer()
 }
 

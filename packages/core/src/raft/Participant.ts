@@ -15,6 +15,7 @@ import type { Leadership } from "./Leadership.ts"
 import { RaftLog } from "./Log.ts"
 import { Membership, voterDifference } from "./Membership.ts"
 import type { AppendResponse, Message, SnapshotResponse } from "./Message.ts"
+import { Patience } from "./Patience.ts"
 import { Persistence } from "./Persistence.ts"
 import { Proposals } from "./Proposals.ts"
 import type { RaftOptions, Recovered, SnapshotSource } from "./RaftOptions.ts"
@@ -83,6 +84,7 @@ export class Participant {
   readonly membership: Membership
   readonly proposals = new Proposals()
   readonly forwarded: ForwardedReads
+  readonly patience: Patience
 
   role: Role = "follower"
   leader: Member | undefined
@@ -119,6 +121,7 @@ export class Participant {
     this.random = random
     this.snapshots = snapshots
     this.forwarded = new ForwardedReads(1 + random.below(READ_REQUEST_IDS))
+    this.patience = new Patience(options)
     this.startedAtMs = nowMs
     this.nowMs = nowMs
     const { snapshot } = recovered
@@ -188,7 +191,14 @@ export class Participant {
    * would only queue another write behind them.
    */
   get campaignDueMs(): number {
-    return this.mayCampaign && this.persistence.hardStateDurable ? this.electionDueMs : Number.POSITIVE_INFINITY
+    return this.mayCampaign && this.persistence.hardStateDurable ? this.#timerEndMs : Number.POSITIVE_INFINITY
+  }
+
+  /** The end of the election timer. Its random part starts only when the patience with the leader has ended. */
+  get #timerEndMs(): number {
+    if (this.leader === undefined) return this.electionDueMs
+    const fixedEndMs = this.#electionTimerStartedMs + this.options.electionTimeoutMs
+    return this.electionDueMs + Math.max(0, this.patience.untilMs(this.leader.node) - fixedEndMs)
   }
 
   /** Restarts the election timer. A candidate's timeout doubles with each failed election, to outlast slow voters. */

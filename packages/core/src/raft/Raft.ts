@@ -26,6 +26,7 @@
  * | pre-vote (d. 9.6), no votes while a leader is live (d. 4.2.3), rule 28 after a restart | `Election` |
  * | elections on slow disks | `Participant.campaignDueMs`, `Participant.resumeElectionTimer`, `Election.onPreVote` |
  * | check-quorum (d. 6.2) | `Leadership.checkQuorum`, `Raft.tick` |
+ * | waiting for slow nodes (rules 16, 46, 47) | `Patience` |
  * | log matching (5.3), rules 1-3: verified prefix, truncation, the follower's commit index | `Following` |
  * | probing (rule 8), pipelining, flow control (d. 10.2) | `Replication`, `Progress` |
  * | commit by counting, current term only (5.4.2, figure 8) | `Replication.commitByQuorum`, `Quorum` |
@@ -223,7 +224,7 @@ export class Raft {
   nextDeadline(): number {
     const p = this.#p
     const leadership = p.leadership
-    if (leadership === undefined) return Math.min(p.campaignDueMs, p.forwarded.deadlineMs)
+    if (leadership === undefined) return Math.min(p.campaignDueMs, p.forwarded.deadlineMs, p.nowMs + p.patience.tickMs)
     if (leadership.peers.length === 0) return Number.POSITIVE_INFINITY
     const transferDueMs = leadership.pendingTransfer?.deadlineMs ?? Number.POSITIVE_INFINITY
     return Math.min(leadership.heartbeatDueMs, leadership.checkQuorumDueMs, transferDueMs)
@@ -243,6 +244,7 @@ export class Raft {
     const p = this.#p
     if (p.nowMs >= leadership.checkQuorumDueMs) {
       leadership.checkQuorumDueMs = p.nowMs + p.options.electionTimeoutMs
+      for (const peer of leadership.peers) peer.active ||= p.nowMs < p.patience.untilMs(peer.member.node)
       // Check-quorum (dissertation 6.2): a leader without responses from a majority steps down and fails its pending
       // reads.
       if (!leadership.checkQuorum(p.membership.configuration, p.self)) {
@@ -352,9 +354,18 @@ export class Raft {
     Election.campaign(this.#p)
   }
 
+  /**
+   * Reports when any traffic last arrived from each node, and the time to add to `silenceMs`. Call it before `tick`.
+   */
+  heard(nowMs: number, heardMs: ReadonlyMap<number, number>, extensionMs: number): void {
+    this.#advanceClock(nowMs)
+    this.#p.patience.heard(heardMs, extensionMs)
+  }
+
   /** Reports a broken connection. If it was the connection to the leader, this node campaigns sooner. */
   disconnected(nowMs: number, node: number): void {
     this.#advanceClock(nowMs)
+    this.#p.patience.end(node)
     const { leader } = this.#p
     if (leader?.node === node) Election.leaderDisconnected(this.#p, leader)
   }
@@ -460,6 +471,7 @@ export class Raft {
   }
 
   #advanceClock(nowMs: number): void {
+    this.#p.patience.elapsed(nowMs - this.#p.nowMs)
     if (nowMs > this.#p.nowMs) this.#p.nowMs = nowMs
   }
 }

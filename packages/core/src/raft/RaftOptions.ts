@@ -9,6 +9,13 @@ export interface RaftOptions {
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
   /**
+   * How long a connected leader or follower may be silent, if that is longer than the election timeout (`Patience`).
+   * With 0, only the election timeout applies.
+   */
+  readonly silenceMs: number
+  /** The longest time for which other traffic can stand in for a node's Raft messages. */
+  readonly silenceMsMax: number
+  /**
    * Whether the leader serves reads without contacting the voters while they are bound not to elect another leader (its
    * lease, rule 28). If off, each read is confirmed by a ReadIndex round.
    */
@@ -34,6 +41,8 @@ export const defaultRaftOptions = (self: Member): RaftOptions => ({
   self,
   electionTimeoutMs: 150,
   heartbeatMs: 50,
+  silenceMs: 0,
+  silenceMsMax: 0,
   lease: false,
   clockDriftMax: 0.1,
   appendBytesMax: 1024 * 1024,

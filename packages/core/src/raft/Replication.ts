@@ -137,6 +137,7 @@ function respondingPeer(p: Participant, m: AppendResponse | SnapshotResponse): P
   if (peer === undefined) return undefined
   assert(m.round <= leadership.round, "a round must be sent before it is acknowledged")
   peer.onResponse(m.round)
+  p.patience.renew(p.nowMs, m.from.node)
   return peer
 }
 

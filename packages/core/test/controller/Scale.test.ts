@@ -63,7 +63,7 @@ class Cluster {
 
   /** Node 1 fails. */
   fence(): void {
-    this.now = 500
+    for (this.now = 100; this.now < 500; this.now += 100) this.controller.tick(this.now)
     for (const nodeId of [2, 3]) this.heartbeat(nodeId)
     this.now = 600
     this.controller.tick(this.now)

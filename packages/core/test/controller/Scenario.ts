@@ -274,7 +274,8 @@ export class Scenario {
   #tick(ms: number): void {
     const until = this.now + ms
     this.#pump()
-    for (let next = this.controller.nextDeadline(); next <= until; next = this.controller.nextDeadline()) {
+    const nextTick = () => Math.min(this.controller.nextDeadline(), this.now + this.#options.heartbeatMs)
+    for (let next = nextTick(); next <= until; next = nextTick()) {
       this.now = next
       const before = this.#trace.length
       this.controller.tick(this.now)

@@ -38,6 +38,7 @@ const drawWeights = (random: Prng): Weights => ({
 
 const drawOptions = (random: Prng): Partial<RaftOptions> => ({
   lease: random.chance(0.5),
+  silenceMs: random.pick([0, 0, 250]),
   appendBytesMax: random.pick([50, 200, 100_000]),
   inflightBytesMax: random.pick([100, 400, 100_000]),
   uncommittedBytesMax: random.pick([300, 100_000]),

@@ -7,6 +7,8 @@ export interface ClusterTiming {
   readonly msAt: (micros: number) => number
   /** The timeouts of the metadata log. */
   readonly raft: { readonly electionTimeoutMs: number; readonly heartbeatMs: number }
+  /** The most that false alarms add to the timeouts, as a number of session timeouts. */
+  readonly extensionSessionsMax: number
   /** Overrides the defaults of the partitions' replicas. */
   readonly replicas?: Partial<ReplicaOptions>
   /** How long a new node without peers waits for a connection from an existing cluster. */
@@ -17,9 +19,9 @@ export interface ClusterTiming {
 export const ClusterTiming: Context.Reference<ClusterTiming> = Context.Reference("chronik/ClusterTiming", {
   defaultValue: (): ClusterTiming => ({
     msAt: (micros) => micros / 1000,
-    // The election timeout is long enough for a briefly busy leader to keep its role. A crashed leader is detected much
-    // earlier, because its connections close.
+    // This timeout paces the campaigns while there is no leader. The wait for a silent leader follows the session timeout.
     raft: { electionTimeoutMs: 500, heartbeatMs: 100 },
+    extensionSessionsMax: 4,
     // The nodes of a cluster try to reconnect to a missing peer at least once per second.
     listenMs: 1_250
   })

@@ -18,6 +18,7 @@ import { WRITE_PROBLEMS } from "@chronik-effect/core/node/Problem.ts"
 import type { AdminRequest, PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Deferred, Effect, Layer, Random } from "effect"
 import { Actor } from "../actor/Actor.ts"
+import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { Release } from "../config/Release.ts"
 import { MetadataLog, type QuorumState } from "../metadata/MetadataLog.ts"
@@ -35,6 +36,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import { ClusterHost } from "./ClusterHost.ts"
 import { Controller, type ControllerFailed, type ControllerParts } from "./Controller.ts"
+import { CurrentExtension } from "./CurrentExtension.ts"
 import { makeClaim } from "./DirectoryReview.ts"
 import { makeParticipants } from "./Participants.ts"
 import { makeUnhealthyNode } from "./UnhealthyNode.ts"
@@ -72,6 +74,7 @@ export class BrokerLifecycle extends Context.Service<
     never,
     | AdminPort
     | ClusterHost
+    | CurrentExtension
     | MetadataLog
     | MetadataStore
     | Partitions
@@ -176,6 +179,9 @@ const make = Effect.fnUntraced(function* () {
   const parts: ControllerParts = {
     host,
     broker,
+    timing: yield* ClusterTiming,
+    extension: yield* CurrentExtension,
+    heardMs: (yield* PeerSwitch).heardMs,
     random,
     registration,
     metadata,

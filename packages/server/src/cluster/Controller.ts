@@ -36,6 +36,7 @@ import type { AdminRequest, ControlMessage } from "@chronik-effect/core/peer/Pee
 import { Cause, Data, Deferred, Effect, Schedule, type Tracer } from "effect"
 import type { Actor, Behavior, Rejection, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
+import type { ClusterTiming } from "../actor/ClusterTiming.ts"
 import type { Restart } from "../actor/Supervisor.ts"
 import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
 import type { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
@@ -49,7 +50,8 @@ import type { Peers } from "../peer/Peers.ts"
 import type { Replication } from "../replication/Replication.ts"
 import { AdminRequestSpans } from "./AdminRequestSpans.ts"
 import type { ClusterHost } from "./ClusterHost.ts"
-import { controllerSettingsOf, toleratesPauses } from "./ControllerSettings.ts"
+import { controllerSettingsOf } from "./ControllerSettings.ts"
+import type { CurrentExtension } from "./CurrentExtension.ts"
 import { changeLog, type Participants } from "./Participants.ts"
 import { PartitionElections } from "./PartitionElections.ts"
 import type { UnhealthyNode } from "./UnhealthyNode.ts"
@@ -93,6 +95,10 @@ export class ControllerFailed extends Data.TaggedError("ControllerFailed")<{ rea
 export interface ControllerParts {
   readonly host: ClusterHost["Service"]
   readonly broker: BrokerConfig
+  readonly timing: ClusterTiming
+  readonly extension: CurrentExtension["Service"]
+  /** See `PeerSwitch.heardMs`. */
+  readonly heardMs: ReadonlyMap<number, number>
   readonly random: Prng
   readonly registration: DriverPorts["registration"]
   readonly metadata: MetadataStore["Service"]
@@ -181,7 +187,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
 
   constructor(parts: ControllerParts) {
     const { host, metadata } = parts
-    const settings = controllerSettingsOf(parts.broker, metadata.brokerConfig, host.incarnation)
+    const settings = controllerSettingsOf(parts.broker, metadata.brokerConfig, host.incarnation, parts.timing)
     this.#parts = parts
     this.#sessionMs = settings.driver.sessionMs
     this.#elections = new PartitionElections(parts.spans)
@@ -320,6 +326,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
   #tick(): void {
     const { shared, participants, disk, runFork } = this.#parts
     this.#elections.endAbandoned(this.driver.controller)
+    this.driver.controller.heard(this.#parts.host.nowMs(), this.#parts.heardMs)
     this.driver.tick()
     const change = this.driver.standby.holdsBack(this.#parts.host.nowMs()) ? undefined : participants.tick()
     if (change !== undefined) runFork(changeLog(shared, change))
@@ -329,7 +336,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
 
   /**
    * Starts or ends a term as controller. In a new term, every node gets a full session timeout to send its first
-   * heartbeat, except nodes that are known to be down, such as the previous leader whose failure caused the election.
+   * heartbeat, except nodes that are disconnected. A previous leader that fell silent keeps the rest of its session.
    */
   #followLeadership(): void {
     const { driver } = this
@@ -346,12 +353,12 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     this.#isController = true
     driver.termOpened(image)
     standby.running(host.nowMs())
-    const isSuspect = !standby.hasFailed && !toleratesPauses(this.#sessionMs)
-    const unresponsiveNode = isSuspect ? shared.log.unresponsiveLeader()?.node : undefined
+    const unresponsiveNode = standby.hasFailed ? undefined : shared.log.unresponsiveLeader()?.node
     for (const node of image.brokers.keys()) {
       if (node === host.node) continue
       if (peers.hasExited(node)) driver.onPeerExited(node)
-      else if (node === unresponsiveNode || !peers.isConnected(node)) driver.disconnected(node)
+      else if (!peers.isConnected(node)) driver.disconnected(node)
+      else if (node === unresponsiveNode) driver.controller.replaced(host.nowMs(), node)
     }
   }
 
@@ -371,6 +378,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     if (!driver.standby.hasFailed) health.clear(CONTROLLER_FAILED)
     replication.onControllerContact()
     this.#reportContact()
+    this.#publishExtension()
     if (driver.lostController || this.#isLeaving) this.#unconfirmedSinceMicros ??= monotonicMicros()
     else this.#unconfirmedSinceMicros = undefined
     if (driver.registered) Deferred.doneUnsafe(this.registered, Effect.void)
@@ -409,6 +417,16 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
       health.clear(NO_CONTROLLER)
     } else if (driver.cannotFollow) health.report(STALE_METADATA)
     else if (!driver.wantsToStop && host.nowMs() >= this.#contactDueMs) health.report(NO_CONTROLLER)
+  }
+
+  #publishExtension(): void {
+    const { extension, runFork } = this.#parts
+    const { ms } = this.driver.controller.extension
+    if (ms === extension.ms) return
+    const reason = ms > extension.ms ? "A node was silent but had not failed" : "The nodes respond faster again"
+    extension.ms = ms
+    if (this.#isController)
+      runFork(Effect.logInfo(`${reason}, so the session timeout is now ${this.#sessionMs + ms} ms.`))
   }
 
   reject(input: ControllerInput, reason: Rejection): void {

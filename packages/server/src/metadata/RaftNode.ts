@@ -55,6 +55,8 @@ import type { SnapshotFiles, StoredSnapshot } from "./SnapshotFile.ts"
 export interface LogNetwork {
   readonly send: (message: Message) => void
   readonly options?: Partial<RaftOptions>
+  /** The arguments of `Raft.heard`, which change while the node runs. */
+  readonly liveness?: { readonly heardMs: ReadonlyMap<number, number>; readonly extension: { readonly ms: number } }
 }
 
 /** A check that depends on the state of the log, and therefore runs right before the state machine gets the message. */
@@ -147,6 +149,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   readonly #directoryFormat: DirectoryFormat
   readonly #abstention: Abstention
   readonly #report: RaftReport
+  readonly #liveness: LogNetwork["liveness"]
   readonly #alarm: Alarm | undefined
   /** The proposals that are not in the log yet, by ticket and in order. The metadata store limits their number. */
   readonly #proposals = new Map<number, Proposal>()
@@ -166,6 +169,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   ) {
     this.#nowMillis = nowMillis
     this.#wal = wal
+    this.#liveness = peers?.network.liveness
     this.#files = files
     this.#directoryFormat = directoryFormat
     this.#abstention = new Abstention(wal.problem, nowMillis)
@@ -237,6 +241,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
         raft.step(this.#nowMillis(), input.message)
         return this.#report.update()
       case "Tick":
+        if (this.#liveness) raft.heard(this.#nowMillis(), this.#liveness.heardMs, this.#liveness.extension.ms)
         return raft.tick(this.#nowMillis())
       case "Campaign":
         if (raft.leader === undefined) raft.campaign(this.#nowMillis())

@@ -29,8 +29,8 @@ export interface LinkParts {
   readonly credentials: Credentials
   readonly turn: EventLoopTick
   readonly unsentBytesMax: number
-  /** `broker.session.timeout.ms`. */
-  readonly sessionMs: number
+  /** Returns the current session timeout. */
+  readonly sessionMs: () => number
   readonly opened: (peer: PeerIdentity) => void
   readonly broken: () => void
   /** Called when the connection is refused because nothing listens at the peer's address. */
@@ -226,10 +226,10 @@ export class PeerLink implements EndOfTickTask {
   /** Pings the peer, and completes when it has not responded for too long. */
   #pingUntilSilent(): Effect.Effect<string> {
     return Effect.gen({ self: this }, function* () {
-      const silenceMsMax = Math.max(SILENCE_MS_MIN, this.#parts.sessionMs)
+      const silenceMsMax = () => Math.max(SILENCE_MS_MIN, this.#parts.sessionMs())
       let silentMs = 0
       this.#responded = true
-      while (silentMs < (this.#isUpElsewhere ? SILENCE_MS_MIN : silenceMsMax)) {
+      while (silentMs < (this.#isUpElsewhere ? SILENCE_MS_MIN : silenceMsMax())) {
         if (this.#responded) silentMs = 0
         this.#responded = false
         this.#socket?.write(PING)

@@ -35,8 +35,8 @@ export interface PeerLinksOptions extends Credentials {
   readonly host: string
   /** 0 selects any free port. */
   readonly port: number
-  /** `broker.session.timeout.ms`. A connection to or from a silent peer stays open for at least this long. */
-  readonly sessionMs?: number
+  /** Returns the current session timeout. A connection to or from a silent peer stays open for at least this long. */
+  readonly sessionMs?: () => number
 }
 
 /** The descriptions of what a connection's fiber waits for. */
@@ -86,7 +86,7 @@ class PeerLinks {
   /** For each peer, the last incarnation that lost its connection to the process at the peer's address. */
   readonly #displaced = new Map<number, number | undefined>()
   readonly #credentials: Credentials
-  readonly #sessionMs: number
+  readonly #sessionMs: () => number
   /** How long each inbound connection is known to have been idle. */
   readonly #idleMs = new WeakMap<InboundPeer, number>()
   readonly #scope: Scope.Scope
@@ -95,7 +95,7 @@ class PeerLinks {
 
   constructor(options: PeerLinksOptions, scope: Scope.Scope, run: (effect: Effect.Effect<unknown>) => void) {
     this.#credentials = options
-    this.#sessionMs = options.sessionMs ?? 0
+    this.#sessionMs = options.sessionMs ?? (() => 0)
     this.#scope = scope
     this.#run = run
   }
@@ -308,7 +308,7 @@ class PeerLinks {
       const idleMs = connection.isActive ? 0 : (this.#idleMs.get(connection) ?? 0) + SILENCE_MS
       connection.isActive = false
       this.#idleMs.set(connection, idleMs)
-      const idleMsMax = connection.peer === undefined ? SILENCE_MS : Math.max(SILENCE_MS, this.#sessionMs)
+      const idleMsMax = connection.peer === undefined ? SILENCE_MS : Math.max(SILENCE_MS, this.#sessionMs())
       if (idleMs >= idleMsMax && (!connection.isTunnel || connection.kind === "requests")) connection.close()
     }
   }

@@ -14,6 +14,8 @@ import type {
 } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Effect, Layer, type Scope, type Tracer } from "effect"
 import type { Recipient } from "../actor/Actor.ts"
+import { ClusterTiming } from "../actor/ClusterTiming.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { type PeerIdentity, Peers } from "./Peers.ts"
 
 /** A message of the control lane. `parent` is the span that the sender passed along. */
@@ -66,13 +68,18 @@ export class PeerSwitch extends Context.Service<
     readonly identities: ReadonlyMap<number, PeerIdentity>
     /** Each peer's identity from the latest inbound connection, by node. */
     readonly senders: ReadonlyMap<number, PeerIdentity>
+    /**
+     * When each peer's last message arrived, on the cluster's clock (rule 47). Pre-votes do not count, because a node
+     * that hears nothing sends them forever.
+     */
+    readonly heardMs: ReadonlyMap<number, number>
     /** Routes a control message. A node's messages to itself also use this. */
     readonly control: (from: number, message: PeerLanes["control"], parent?: Tracer.AnySpan) => void
   }
 >()("chronik/PeerSwitch") {
   static readonly layer: Layer.Layer<PeerSwitch, never, Peers> = Layer.effect(
     PeerSwitch,
-    Effect.map(Peers, (peers) => make(peers))
+    Effect.zipWith(Peers, ClusterTiming, (peers, timing) => make(peers, timing))
   )
 }
 
@@ -108,29 +115,32 @@ class Subscriptions {
   publish<T extends Topic>(topic: T, event: PeerEvents[T]): void {
     for (const recipient of this.of(topic)) recipient.tell(event)
   }
-}
 
-const make = (peers: Peers["Service"]): PeerSwitch["Service"] => {
-  const topics = new Subscriptions()
-  const identities = new Map<number, PeerIdentity>()
-  const senders = new Map<number, PeerIdentity>()
-  const earlyPreVotes = new Map<number, PeerLanes["raft"]>()
-  let members: MembershipView | undefined
-  let isStale = (_peer: PeerIdentity): boolean => false
-  const control: PeerSwitch["Service"]["control"] = (from, message, parent) => {
+  readonly control: PeerSwitch["Service"]["control"] = (from, message, parent) => {
     switch (message._tag) {
       case "ForwardWrite":
       case "ForwardAnswer":
-        return topics.publish("forward", { _tag: "Forward", from, message, parent })
+        return this.publish("forward", { _tag: "Forward", from, message, parent })
       case "TransactionQuestion":
       case "TransactionCodes":
       case "ShareCall":
       case "ShareReply":
-        return topics.publish("revision0", { _tag: "Revision0", from, message, parent })
+        return this.publish("revision0", { _tag: "Revision0", from, message, parent })
       default:
-        return topics.publish("controller", { _tag: "Control", from, message, parent })
+        return this.publish("controller", { _tag: "Control", from, message, parent })
     }
   }
+}
+
+const make = (peers: Peers["Service"], { msAt }: ClusterTiming): PeerSwitch["Service"] => {
+  const topics = new Subscriptions()
+  const identities = new Map<number, PeerIdentity>()
+  const senders = new Map<number, PeerIdentity>()
+  const heardMs = new Map<number, number>()
+  const earlyPreVotes = new Map<number, PeerLanes["raft"]>()
+  let members: MembershipView | undefined
+  let isStale = (_peer: PeerIdentity): boolean => false
+  const { control } = topics
   const lanes: { [Lane in PeerLane]: (from: number, message: PeerLanes[Lane], parent?: Tracer.AnySpan) => void } = {
     replica: (from, message) => {
       const sender = senders.get(from)
@@ -145,7 +155,10 @@ const make = (peers: Peers["Service"]): PeerSwitch["Service"] => {
     }
   }
   peers.handle({
-    receive: (from, lane, message, parent) => lanes[lane](from, message, parent),
+    receive: (from, lane, message, parent) => {
+      if (message._tag !== "PreVote") heardMs.set(from, msAt(monotonicMicros()))
+      lanes[lane](from, message, parent)
+    },
     connected: (peer) => {
       identities.set(peer.node, peer)
       topics.publish("connected", { _tag: "Connected", node: peer.node })
@@ -172,6 +185,7 @@ const make = (peers: Peers["Service"]): PeerSwitch["Service"] => {
     },
     identities,
     senders,
+    heardMs,
     control
   })
 }

@@ -35,7 +35,7 @@ it("a peer that is reported as up during a failing attempt is retried immediatel
     credentials: credentialsOf(1),
     turn: new EventLoopTick(),
     unsentBytesMax: 0,
-    sessionMs: 2_000,
+    sessionMs: () => 2_000,
     opened: () => {},
     broken: () => {},
     connectionRefused: () => {
@@ -77,7 +77,7 @@ it.each([
     credentials: credentialsOf(1),
     turn: new EventLoopTick(),
     unsentBytesMax: 0,
-    sessionMs: 60_000,
+    sessionMs: () => 60_000,
     opened: () => {
       pings = 0
       if (reconnectsAt === 0) link.retryNow()

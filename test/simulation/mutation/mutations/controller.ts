@@ -144,7 +144,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 16",
     what: "A controller that was paused considers every node dead when it resumes.",
     file: `${CONTROLLER}/Liveness.ts`,
-    find: "if (nowMs - this.nextDeadline() > this.#work.options.heartbeatMs) {",
+    find: "if (pausedMs > 2 * heartbeatMs) {",
     replace: "if (nowMs < 0) {",
     seedsMax: 20,
     sets: [
@@ -164,8 +164,8 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 16",
     what: "A new controller immediately fences every node that has not yet sent a heartbeat.",
     file: `${CONTROLLER}/Liveness.ts`,
-    find: "nowMs + Math.max(options.sessionMs, hasJustRegistered ? options.firstHeartbeatMs : 0)",
-    replace: "nowMs",
+    find: "const timer = this.#timerFrom(nowMs)",
+    replace: "const timer = this.#timerFrom(nowMs - options.sessionMs)",
     seedsMax: 20,
     sets: [
       ...QUICK,

@@ -49,20 +49,20 @@ export const SLOW_HOST_MUTATIONS: ReadonlyArray<Mutation> = [
   pausedLeader(
     "a silent peer is down after a fixed time",
     "server/src/peer/PeerLink.ts",
-    "Math.max(SILENCE_MS_MIN, this.#parts.sessionMs)",
+    "Math.max(SILENCE_MS_MIN, this.#parts.sessionMs())",
     "SILENCE_MS_MIN"
   ),
   pausedLeader(
     "a silent peer's connection is closed after a fixed time",
     "server/src/peer/PeerLinks.ts",
-    "Math.max(SILENCE_MS, this.#sessionMs)",
+    "Math.max(SILENCE_MS, this.#sessionMs())",
     "SILENCE_MS"
   ),
   pausedController(
-    "a replaced controller loses its session",
+    "the election timeout ignores the session timeout",
     "server/src/cluster/ControllerSettings.ts",
-    "sessionMs > DEFAULT_SESSION_MS",
-    "false"
+    "sessionMs / 2",
+    "1_000"
   ),
   failing(
     "a defect in the controller stops its node",
@@ -90,6 +90,14 @@ export const SLOW_DISK_MUTATIONS: ReadonlyArray<Mutation> = [
     "  if (!p.persistence.hardStateDurable) {\n",
     "  if (false) {\n",
     { scenario: "raft/slow-voter", seedsMax: 1 }
+  ),
+  defineMutation(
+    "a leader has no time to regain its quorum",
+    "rule 15",
+    "core/src/controller/Elections.ts",
+    "mayBePaused || ",
+    "",
+    { scenario: "controller/quorum", seedsMax: 1 }
   ),
   defineMutation(
     "an election never waits for a slow target",

@@ -36,7 +36,7 @@ const survives =
       if (method === "activate") {
         const { process } = cluster.node(scene.controller)
         process!.pause()
-        scene.pass(1_500)
+        scene.pass(1_700)
         process!.resume()
       }
       for (let round = 0; round < 4; round++) {

@@ -46,10 +46,10 @@ const slowDown = (scene: Scene, nodes: ReadonlyArray<number>, fsyncMs = FSYNC_MS
 
 const storeOf = (scene: Scene, node: number) => Context.get(scene.cluster.node(node).services!, MetadataStore)
 
-const termOf = (scene: Scene, node: number): number =>
+export const termOf = (scene: Scene, node: number): number =>
   Context.get(scene.cluster.node(node).services!, MetadataLog).quorum().term
 
-const epochsOf = (scene: Scene, node: number): string => {
+export const epochsOf = (scene: Scene, node: number): string => {
   const image = storeOf(scene, node).image()
   const topic = [...image.topics()].find(({ name }) => name === TOPIC)!
   return topic.partitions.map(({ leader, leaderEpoch }) => `${leader}@${leaderEpoch}`).join()
@@ -135,10 +135,12 @@ const paused =
     makeTopic(scene)
     const { node, process } = scene.cluster.node(pick(scene))
     const before = epochsOf(scene, node)
+    const term = termOf(scene, node)
     process!.pause()
     scene.pass(25_000)
     process!.resume()
     scene.pass(1_000)
+    scene.must("the controller has not changed", termOf(scene, node) === term)
     scene.must(`no partition has changed its leader: ${epochsOf(scene, node)}`, epochsOf(scene, node) === before)
     mustWrite(scene, 500)
     scene.cluster.node(node).crash("killed")

@@ -17,6 +17,8 @@ const STEP_MS_MAX = 15
 
 export class ClusterTime implements ClusterTiming {
   readonly raft = { electionTimeoutMs: 200, heartbeatMs: 40 }
+  /** A fault that a test has injected must not slow down the next failover. */
+  readonly extensionSessionsMax = 0
   /** No other cluster can reach the node. */
   readonly listenMs = 0
   #realMicros = monotonicMicros()
