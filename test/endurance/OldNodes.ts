@@ -6,7 +6,8 @@ import { join, resolve } from "node:path"
 import { promisify } from "node:util"
 import { FORMATS } from "@chronik-effect/core/metadata/Formats.ts"
 import { NODES, Nodes, type NodesOptions } from "../durability/cluster/Nodes.ts"
-import type { Age, OldRecords } from "./OldHistory.ts"
+import type { Age } from "./OldHistory.ts"
+import type { OldLog } from "./OldLogs.ts"
 
 const CACHE = resolve(import.meta.dirname, "../../.cache/old")
 const BUILDER = join(import.meta.dirname, "buildOld.ts")
@@ -15,9 +16,11 @@ const CACHED_MS_MAX = 12 * 3_600_000
 
 /** Returns the directory that holds one data directory per node, and builds it if necessary. */
 const cached = async (age: Age, count: number): Promise<string> => {
-  const sources = [BUILDER, join(import.meta.dirname, "OldHistory.ts")].map((path) => readFileSync(path, "utf8"))
+  const sources = ["buildOld.ts", "OldHistory.ts", "OldLogs.ts"].map((name) =>
+    readFileSync(join(import.meta.dirname, name), "utf8")
+  )
   const directory = join(CACHE, `${hash("sha1", JSON.stringify([age, FORMATS, sources])).slice(0, 12)}-${count}`)
-  const builtMs = statSync(join(directory, "records.json"), { throwIfNoEntry: false })?.mtimeMs ?? 0
+  const builtMs = statSync(join(directory, "logs.json"), { throwIfNoEntry: false })?.mtimeMs ?? 0
   if (Date.now() - builtMs < CACHED_MS_MAX) return directory
   rmSync(directory, { recursive: true, force: true })
   mkdirSync(CACHE, { recursive: true })
@@ -36,7 +39,7 @@ const cached = async (age: Age, count: number): Promise<string> => {
 export interface OldNodes {
   /** The caller starts them, and disposes of them. */
   readonly nodes: Nodes
-  readonly records: OldRecords
+  readonly logs: ReadonlyArray<OldLog>
 }
 
 export const makeOldNodes = async (age: Age, options: Partial<NodesOptions> = {}): Promise<OldNodes> => {
@@ -45,5 +48,5 @@ export const makeOldNodes = async (age: Age, options: Partial<NodesOptions> = {}
   for (const [i, { dataDir }] of nodes.processes.entries()) {
     cpSync(join(directory, String(i + 1)), dataDir, { recursive: true })
   }
-  return { nodes, records: JSON.parse(readFileSync(join(directory, "records.json"), "utf8")) }
+  return { nodes, logs: JSON.parse(readFileSync(join(directory, "logs.json"), "utf8")) }
 }

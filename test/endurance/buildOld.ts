@@ -41,13 +41,13 @@ const valuesOf = (nodeId: number): NodeConfigValues => ({
 const settle = Effect.gen(function* () {
   const flusher = yield* Flusher
   for (const store of (yield* PartitionStores).all()) yield* flusher.flushNow(store)
-  yield* (yield* LogCleaner).round
+  yield* Effect.repeat((yield* LogCleaner).round, { until: (passes) => passes === 0 })
   yield* flusher.erase
 })
 
 const buildStandalone = Effect.gen(function* () {
-  const records = yield* writeHistory(yield* connect, JSON.parse(age))
-  writeFileSync(join(directory, "records.json"), JSON.stringify(records))
+  const logs = yield* writeHistory(yield* connect, JSON.parse(age))
+  writeFileSync(join(directory, "logs.json"), JSON.stringify(logs))
   yield* settle
 }).pipe(Effect.provide(Standalone.layer(valuesOf(1))))
 
@@ -71,5 +71,8 @@ const buildCluster = Effect.gen(function* () {
 })
 
 await Effect.runPromise(
-  Effect.provide(Effect.scoped(count === "1" ? buildStandalone : buildCluster), layerLogging(valuesOf(1)))
+  Effect.provide(
+    Effect.scoped<void, unknown, Effect.Services<typeof buildCluster>>(count === "1" ? buildStandalone : buildCluster),
+    layerLogging(valuesOf(1))
+  )
 )
