@@ -12,6 +12,7 @@ import type { OwnEntry } from "../replication/Proposing.ts"
 import type { Replica, SendPlan } from "../replication/Replica.ts"
 import type { LogRead } from "../replication/SendPlan.ts"
 import { hasQuorumWithout, type ReplicaFailure } from "./ReplicaFailure.ts"
+import type { SenderInbox } from "./SenderInbox.ts"
 
 export type { LogRead }
 
@@ -30,8 +31,8 @@ export type ReplicaInput<D> =
   | { readonly _tag: "Promise"; readonly epoch: number; readonly reply: PromiseReply }
   | { readonly _tag: "Transfer"; readonly target: number }
   | { readonly _tag: "Disconnected" | "Exited" | "Recovered"; readonly node: number }
-  /** Send whatever the follower may get now. */
-  | { readonly _tag: "Send"; readonly node: number }
+  /** Leave the follower's next append request in its replicator's inbox. */
+  | { readonly _tag: "Send"; readonly node: number; readonly maxBytes: number }
   | { readonly _tag: "Tick" }
   /** Handle an event that the state machine emitted in `epoch`. */
   | { readonly _tag: "Event"; readonly event: ReplicaEvent; readonly epoch: number }
@@ -44,6 +45,8 @@ export interface ReplicaRouter<D, S extends ReplicaShell<D>> {
   readonly deliverToLeaders: (input: ReplicaInput<D>) => void
   readonly send: (message: ReplicationMessage<D>, sent: (() => void) | undefined) => void
   readonly nowMs: () => number
+  /** Returns the number of calls to `pump`. */
+  readonly round: () => number
   readonly cover: (state: string) => void
 }
 
@@ -71,6 +74,8 @@ export interface ReplicaShell<D> {
    * `HostedReplicas.sendable` for the peer once they are.
    */
   readonly read: (plan: SendPlan) => LogRead<D> | undefined
+  /** Returns whether `read` has started a read from disk for the peer that has not ended yet. */
+  readonly isReading?: (peer: number) => boolean
   /** Returns the state derived from the records before the log start offset (rules 7 and 22). */
   readonly startState: () => Uint8Array | undefined
   /**
@@ -120,6 +125,20 @@ export class HostedReplica<D, S extends ReplicaShell<D> = ReplicaShell<D>> {
   constructor(replica: Replica<D>, shell: S) {
     this.replica = replica
     this.shell = shell
+  }
+
+  /** Reads the next records for a follower, and leaves their append request in the inbox. */
+  buildRequest(nowMs: number, node: number, maxBytes: number, inbox: Pick<SenderInbox<D, never>, "requests">): void {
+    const { replica, shell } = this
+    const plan = replica.planSend(nowMs, node, shell.tailOffset())
+    if (plan === undefined) return
+    const read = shell.read(plan.maxBytes > maxBytes ? { ...plan, maxBytes } : plan)
+    if (read === undefined) return
+    const end = read.batches.at(-1)?.endOffset ?? plan.from
+    const startState = plan.atStart ? shell.startState() : undefined
+    const request = replica.confirmSend(nowMs, plan, end, read.bytes, read.batches, startState)
+    if (request === undefined) read.release?.()
+    else inbox.requests.push({ request, read })
   }
 
   /** Whether to suppress acknowledgements. A damaged replica acknowledges only while the partition cannot commit without it. */

@@ -45,12 +45,12 @@ export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> extends Place
   readonly reaches?: (peer: number) => boolean
   /** Returns whether the peer understands proposals. Earlier releases do not. */
   readonly acceptsProposals?: (peer: number) => boolean
-  /** The limit on one peer's unacknowledged proposals. Default: the limit for one follower. */
+  /** The limit on one peer's unacknowledged new records. Default: four times the limit for one follower. */
   readonly proposedBytesMax?: number
   /** Default: every entry of a proposal is admitted. */
   readonly admission?: Admission<D>
   /** Asks the peer's replicator to call `ReplicaSender.send`. Without a replicator, that is called directly. */
-  readonly replicate?: (peer: number) => void
+  readonly replicate?: (peer: number, nowMs: number) => void
   /** Returns the effective `min.insync.replicas` of the topic. */
   readonly minInSync: (topic: TopicImage) => number
 }
@@ -76,6 +76,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Whether a replica has failed or been repaired since the last `pump`. */
   #healthChanged = false
   #reportsChanged = false
+  #round = 0
   #image: MetadataImage
   fenced: ReadonlySet<number>
 
@@ -101,6 +102,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
         ports.send(message, sent)
       },
       nowMs: () => host.nowMs(),
+      round: () => this.#round,
       cover: (state) => host.cover(state)
     }
     const admitAll: Admission<D> = { admits: () => true, receive: (request) => this.receive(request) }
@@ -120,7 +122,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #addSender(peer: number): ReplicaSender<D, S> {
     const sender = new ReplicaSender(peer, this.#router, {
       incarnation: this.#host.incarnation,
-      bytesMax: this.#ports.proposedBytesMax ?? this.#options.inflightBytesMax,
+      bytesMax: this.#ports.proposedBytesMax ?? 4 * this.#options.inflightBytesMax,
+      retryMs: this.#options.retryMs,
       loadBatchesMin: this.#options.loadBatchesMin,
       isReachable: () => this.#ports.reaches?.(peer) ?? true,
       acceptsProposals: () => this.#ports.acceptsProposals?.(peer) ?? false
@@ -187,7 +190,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   forget(hosted: HostedReplica<D, S>): void {
     this.#reportQueue.forget(hosted)
     this.touched(hosted)
-    for (const sender of this.#senders) sender.remove(hosted)
+    for (const sender of this.#senders) sender.inbox.changed.delete(hosted)
     this.#host.cover("replica dropped")
   }
 
@@ -264,15 +267,14 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     let didWork = this.#events.length > 0 || this.#healthChanged
     this.#reportsChanged ||= this.#healthChanged
     this.#healthChanged = false
-    for (const sender of this.#senders) sender.beginRound()
+    this.#round++
     this.handleEvents()
-    this.#incoming.acknowledge()
     const nowMs = this.#host.nowMs()
+    this.#incoming.acknowledge(nowMs)
     while (this.#sendAll(nowMs)) {
       didWork = true
       this.handleEvents()
     }
-    for (const sender of this.#senders) sender.endRound(nowMs)
     return didWork
   }
 
@@ -357,17 +359,17 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** Marks the replica as having data for `peer`, to be sent by the next `pump`. */
   sendable(hosted: HostedReplica<D, S>, peer: number): void {
-    this.senderTo(peer).add(hosted)
+    this.senderTo(peer).inbox.changed.add(hosted)
   }
 
   #sendAll(nowMs: number): boolean {
     let hasSent = false
     for (const sender of this.#senders) {
-      if (!sender.maySend(nowMs)) continue
-      const { sends } = sender
-      if (this.#ports.replicate === undefined) sender.send()
-      else this.#ports.replicate(sender.peer)
-      hasSent ||= sender.sends > sends
+      if (!sender.isDue(nowMs)) continue
+      const { turns } = sender
+      if (this.#ports.replicate === undefined) sender.send(nowMs)
+      else this.#ports.replicate(sender.peer, nowMs)
+      hasSent ||= sender.turns > turns
     }
     return hasSent
   }
@@ -393,7 +395,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
         replica.acknowledgeEntry(nowMs, input.from, input.entry)
         return this.#commitNow(hosted)
       case "Send":
-        return this.senderTo(input.node).sendRequests(nowMs, hosted)
+        return hosted.buildRequest(nowMs, input.node, input.maxBytes, this.senderTo(input.node).inbox)
       case "Tick":
         return replica.tick(nowMs)
       case "Assign":
@@ -418,6 +420,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     if (message._tag === "ProposalAcknowledgement") return sender.acknowledge(message)
     sender.heard()
     if (message._tag === "Proposal") return this.#incoming.receive(message)
+    if (message._tag !== "Frame") sender.inbox.hasResponses = true
     const hosted = this.get(message.topicId, message.partition)
     if (hosted !== undefined) return this.#deliver(hosted, message)
     this.#host.cover("message for a replica that is not here")

@@ -10,12 +10,17 @@ import { type Proposal, type ProposalAcknowledgement, type ProposalEntry, reques
 import { sameReplica } from "../replication/ReplicaContext.ts"
 import type { HostedReplica, ReplicaRouter, ReplicaShell } from "./HostedReplica.ts"
 
+/** How long an entry that is still being written may hold back the acknowledgement of durable ones. */
+export const BLOCKED_MS_MAX = 2_000
+
 /** The checks that a node applies to everything that a leader sends. */
 export interface Admission<D> {
   /** Returns whether the entry is intact, and can be written now. */
   readonly admits: (entry: ProposalEntry<D>) => boolean
   /** Receives the request for any entry that was not appended. */
   readonly receive: (request: AppendRequest<D>) => void
+  /** Reports a replica whose write has been overtaken for `BLOCKED_MS_MAX`. */
+  readonly stuck?: (topicId: string, partition: number) => void
 }
 
 /** The sending process. */
@@ -38,7 +43,9 @@ export class IncomingProposals<D, S extends ReplicaShell<D>> {
   readonly #router: ReplicaRouter<D, S>
   readonly #admission: Admission<D>
   /** The unacknowledged entries of all peers, in the order of their writes. */
-  readonly #appended: Array<Appended<HostedReplica<D, S>>> = []
+  #appended: Array<Appended<HostedReplica<D, S>>> = []
+  /** Since when the first entry is known to hold back the others. */
+  #blockedMs: number | undefined
 
   constructor(router: ReplicaRouter<D, S>, admission: Admission<D>) {
     this.#router = router
@@ -74,7 +81,8 @@ export class IncomingProposals<D, S extends ReplicaShell<D>> {
   }
 
   /** Sends one acknowledgement for each unbroken range of entries that have become durable (rule 41). */
-  acknowledge(): void {
+  acknowledge(nowMs: number): void {
+    if (nowMs - (this.#blockedMs ?? nowMs) >= BLOCKED_MS_MAX && !this.isReady) this.#skipStuck(nowMs)
     const router = this.#router
     let range: Range | undefined
     let count = 0
@@ -93,6 +101,17 @@ export class IncomingProposals<D, S extends ReplicaShell<D>> {
     }
     if (count > 0) this.#appended.splice(0, count)
     if (range !== undefined) router.send(range, undefined)
+    if (this.#appended.length === 0) this.#blockedMs = undefined
+    else if (count > 0 || this.#blockedMs === undefined) this.#blockedMs = nowMs
+  }
+
+  /** Withdraws the first replica's entries if later writes are durable. Its leader's probe gets a response of its own. */
+  #skipStuck(nowMs: number): void {
+    this.#blockedMs = nowMs
+    if (!this.#appended.some((entry) => this.#stateOf(entry) === "durable")) return
+    const { hosted } = this.#appended[0]!
+    this.#appended = this.#appended.filter((entry) => entry.hosted !== hosted)
+    this.#admission.stuck?.(hosted.replica.topicId, hosted.replica.partition)
   }
 }
 

@@ -1,14 +1,14 @@
 /**
- * The entries that this node's leaders propose to one peer, from the append until the acknowledgement.
+ * The entries that this node's leaders propose to one peer, from sending until the acknowledgement.
  *
  * Nothing is resent from here. If an entry is lost, its leader notices as it does for an append request, and probes.
  */
 import { assert } from "../base/Assert.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { Proposal, ProposalAcknowledgement } from "../replication/Proposal.ts"
-import type { OwnEntry, ProposalQueue } from "../replication/Proposing.ts"
+import type { OwnEntry } from "../replication/Proposing.ts"
 import { sameReplica } from "../replication/ReplicaContext.ts"
-import type { LogRead } from "../replication/SendPlan.ts"
+import type { Offer } from "./SenderInbox.ts"
 
 /** A proposal is split after this size, so that the peer can begin before everything has arrived. */
 const PROPOSAL_BYTES_MAX = 128 * 1024
@@ -18,67 +18,37 @@ const ENTRY_BYTES = 96
 export interface ProposalPorts<D> {
   readonly self: ReplicaId
   readonly incarnation: number
-  /** The limit on unacknowledged records. Beyond it, the peer has to catch up from the logs. */
-  readonly bytesMax: number
-  /** Returns whether the peer is reachable and understands proposals. */
-  readonly isAccepted: () => boolean
   /** Returns whether the entry's leader still waits for its acknowledgement. */
   readonly isInFlight: (entry: OwnEntry<D>) => boolean
   readonly send: (proposal: Proposal<D>, sent: (() => void) | undefined) => void
 }
 
-export class OutgoingProposals<D> implements ProposalQueue<D> {
-  waitingBytes = 0
+export class OutgoingProposals<D> {
   readonly #ports: ProposalPorts<D>
-  #waiting: Array<OwnEntry<D>> = []
-  #reads: Array<LogRead<D>> = []
   /** The entries that were sent and not yet acknowledged, with consecutive numbers from `#first`. */
   readonly #sent: Array<OwnEntry<D>> = []
   #first = 0
-  /** The size of the records in `#waiting` and `#sent`. */
-  #bytes = 0
 
   constructor(ports: ProposalPorts<D>) {
     this.#ports = ports
   }
 
-  get isOpen(): boolean {
-    return this.#bytes < this.#ports.bytesMax && (this.#waiting.length > 0 || this.#ports.isAccepted())
-  }
-
-  get waiting(): ReadonlyArray<OwnEntry<D>> {
-    return this.#waiting
-  }
-
-  add(entry: OwnEntry<D>): void {
-    this.#waiting.push(entry)
-  }
-
-  hold(read: LogRead<D>): void {
-    this.#bytes += read.bytes
-    this.waitingBytes += read.bytes
-    if (read.release !== undefined) this.#reads.push(read)
-  }
-
-  /** Sends the waiting entries. They are lost if the connection has changed since they were added. */
-  send(): void {
+  /** Numbers and sends the entries. */
+  send(offer: Offer<D>): void {
     // Some entries get an answer of their own, or none.
     let settled = 0
     while (settled < this.#sent.length && !this.#ports.isInFlight(this.#sent[settled]!)) settled++
-    this.#remove(settled)
-    if (this.#waiting.length === 0) return
-    if (!this.#ports.isAccepted()) return this.discard()
+    if (settled > 0) this.#remove(settled)
     const { self: from, incarnation } = this.#ports
-    let first = this.#first + this.#sent.length
-    const parts = split(this.#waiting)
-    const release = this.#takeWaiting()
+    const parts = split(offer.entries)
     let unsent = parts.length
     const sent = (): void => {
-      if (--unsent === 0) release()
+      if (--unsent === 0) offer.release()
     }
     for (const entries of parts) {
+      const first = this.#first + this.#sent.length
+      for (const entry of entries) this.#sent.push(entry)
       this.#ports.send({ _tag: "Proposal", from, to: entries[0]!.to, incarnation, first, entries }, sent)
-      first += entries.length
     }
   }
 
@@ -86,36 +56,22 @@ export class OutgoingProposals<D> implements ProposalQueue<D> {
   acknowledge(message: ProposalAcknowledgement): ReadonlyArray<OwnEntry<D>> {
     const { self, incarnation } = this.#ports
     if (message.incarnation !== incarnation || !sameReplica(message.to, self)) return []
+    assert(
+      message.first < message.end && message.end <= this.#first + this.#sent.length,
+      "a peer must acknowledge only entries that were sent to it"
+    )
     if (message.first > this.#first) this.#remove(message.first - this.#first)
     return this.#remove(message.end - this.#first)
   }
 
   /** Forgets all entries, because the connection has broken. */
   discard(): void {
-    this.#takeWaiting()()
     this.#remove(this.#sent.length)
-    assert(this.#bytes === 0, "every counted byte must belong to an entry")
-  }
-
-  /** Numbers the waiting entries. Returns the function that releases their memory. */
-  #takeWaiting(): () => void {
-    const reads = this.#reads
-    for (const entry of this.#waiting) {
-      entry.isSent = true
-      this.#sent.push(entry)
-    }
-    this.#waiting = []
-    this.#reads = []
-    this.waitingBytes = 0
-    return () => {
-      for (const { release } of reads) release!()
-    }
   }
 
   #remove(count: number): ReadonlyArray<OwnEntry<D>> {
     const entries = this.#sent.splice(0, count)
     this.#first += entries.length
-    for (const { bytes } of entries) this.#bytes -= bytes
     return entries
   }
 }

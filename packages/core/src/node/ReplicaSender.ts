@@ -1,15 +1,22 @@
 /**
- * The state machine of a replicator: everything that this node's leaders have for one peer, and what the peer has not
- * acknowledged yet. It sends one proposal for the partitions that are in the steady state, and append requests for the
- * others, as its window allows.
+ * The state machine of a replicator: it decides what this node's leaders send to one peer, and when. It alone changes
+ * its queues, its `SendWindow` and its `Pacing`, in `send`, `acknowledge` and `disconnected`. Partitions write to its
+ * inbox.
+ *
+ * A turn sends one proposal for the partitions that are in the steady state. It then asks the other partitions for
+ * append requests, one each and in rotation: first probes, then new records, and catch-up last (rule 44).
  */
 
+import type { ReplicaOptions } from "../replication/Assignment.ts"
+import type { Backlog } from "../replication/FollowerProgress.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 import type { ProposalAcknowledgement } from "../replication/Proposal.ts"
 import type { OwnEntry, PeerChannel } from "../replication/Proposing.ts"
 import type { HostedReplica, ReplicaRouter, ReplicaShell } from "./HostedReplica.ts"
-import { InflightWindow } from "./InflightWindow.ts"
 import { OutgoingProposals } from "./OutgoingProposals.ts"
+import { Pacing, WAIT_MS_MAX } from "./Pacing.ts"
+import { SenderInbox } from "./SenderInbox.ts"
+import { NEW_WINDOWS, type Outcome, SendWindow } from "./SendWindow.ts"
 
 /**
  * The maximum number of empty append requests (probes) in one round. The limit spreads the work when a node fails or
@@ -25,122 +32,137 @@ interface SentAppend {
   readonly end: OffsetAndEpoch
 }
 
-export interface SenderOptions {
+export interface SenderOptions extends Pick<ReplicaOptions, "loadBatchesMin" | "retryMs"> {
   readonly incarnation: number
-  /** The limit on the proposed records that the peer has not acknowledged. */
+  /** The limit on the new records that the peer has not acknowledged. */
   readonly bytesMax: number
-  readonly loadBatchesMin: number
   readonly isReachable: () => boolean
   readonly acceptsProposals: () => boolean
 }
 
 export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<D> {
   readonly peer: number
-  readonly proposals: OutgoingProposals<D>
-  readonly window: InflightWindow<SentAppend>
+  readonly inbox = new SenderInbox<D, HostedReplica<D, S>>()
   /** The number of calls to `send`. */
-  sends = 0
-  /** Whether the waiting data was last held back because the peer is spare. Traces must not blame the peer for that. */
-  isHeldAsSpare = false
+  turns = 0
   readonly #router: ReplicaRouter<D, S>
-  readonly #isReachable: () => boolean
-  /** The replicas that have an append request for the peer. */
-  #sendable = new Set<HostedReplica<D, S>>()
-  /** The number of probes sent in the current round. */
+  readonly #options: SenderOptions
+  readonly #proposals: OutgoingProposals<D>
+  readonly #pacing: Pacing<SentAppend>
+  readonly #window: SendWindow<SentAppend>
+  /** The replicas that have an append request for the peer, longest wait first. Each is in at most one queue. */
+  readonly #queues: Record<Backlog, Set<HostedReplica<D, S>>> = { none: new Set(), new: new Set(), old: new Set() }
+  /** The replicas that are reading their request from disk. Each keeps its place in the window. */
+  readonly #reading = new Set<HostedReplica<D, S>>()
+  #turnMs = 0
+  /** The round of the last turn, and the number of probes in it. */
+  #round = -1
   #probes = 0
   /** Whether there was no traffic in either direction since `disconnected`. Each of a peer's connections reports its close. */
   #isDisconnected = false
   #hasExited = false
 
   constructor(peer: number, router: ReplicaRouter<D, S>, options: SenderOptions) {
-    const { incarnation, bytesMax, isReachable, acceptsProposals } = options
     const { self, send } = router
-    const isAwaited = ({ topicId, partition, end }: SentAppend): boolean =>
-      router.get(topicId, partition)?.replica.isAwaited(peer, end) === true
+    const outcomeOf = ({ topicId, partition, end }: SentAppend): Outcome => {
+      const replica = router.get(topicId, partition)?.replica
+      if (replica === undefined) return "abandoned"
+      if (replica.matchOffsetOf(peer) >= end.offset) return "acknowledged"
+      return replica.isAwaited(peer, end) ? "awaited" : "abandoned"
+    }
     const isInFlight = (entry: OwnEntry<D>): boolean =>
       router.get(entry.topicId, entry.partition)?.replica.isInFlight(entry) === true
-    const isAccepted = (): boolean => isReachable() && acceptsProposals()
     this.peer = peer
     this.#router = router
-    this.#isReachable = isReachable
-    this.window = new InflightWindow(isAwaited, options.loadBatchesMin)
-    this.proposals = new OutgoingProposals({ self, incarnation, bytesMax, isAccepted, isInFlight, send })
+    this.#options = options
+    this.#pacing = new Pacing((append) => outcomeOf(append) === "awaited", options.loadBatchesMin)
+    this.#window = new SendWindow(outcomeOf, options.bytesMax, options.retryMs)
+    this.#proposals = new OutgoingProposals({ self, incarnation: options.incarnation, isInFlight, send })
   }
 
-  /** Marks the replica as having an append request for the peer. */
-  add(hosted: HostedReplica<D, S>): void {
-    this.#sendable.add(hosted)
+  // --- queries, which change nothing
+
+  get takesEntries(): boolean {
+    const { bytes, entries } = this.inbox.offer
+    return this.#window.takesNew(bytes) && (entries.length > 0 || this.#acceptsProposals)
   }
 
-  remove(hosted: HostedReplica<D, S>): void {
-    this.#sendable.delete(hosted)
+  isSpare(nowMs: number): boolean {
+    return !this.inbox.isNeeded && this.#pacing.isSpare(nowMs)
   }
 
-  beginRound(): void {
-    this.#probes = 0
+  isWorkingToward(nowMs: number, sinceMs: number): boolean {
+    // An entry may have waited in the inbox.
+    return this.#window.isWorkingToward(nowMs, sinceMs + WAIT_MS_MAX)
   }
 
-  endRound(nowMs: number): void {
-    this.window.endRequest(nowMs)
+  /** Whether the waiting entries were held back because the peer is spare. Traces must not blame the peer for that. */
+  get isHeldAsSpare(): boolean {
+    const { entries } = this.inbox.offer
+    return entries.length > 0 && this.isSpare(entries[0]!.createdMs)
   }
 
-  maySend(nowMs: number): boolean {
-    if (!this.#hasWork || this.#probes >= PROBES_MAX) return false
-    const isOpen = this.window.maySend(
-      nowMs,
-      this.#sendable.size === 0 && this.proposals.waitingBytes < GROWTH_BYTES_MAX
-    )
-    if (!isOpen) this.isHeldAsSpare = this.window.isSpare(nowMs)
-    return isOpen
+  /** Returns whether `send` has something to do in this round. */
+  isDue(nowMs: number): boolean {
+    return (this.#round !== this.#router.round() || this.#probes < PROBES_MAX) && this.nextDeadline(nowMs) <= nowMs
   }
 
-  /** Returns the time at which the data that is being held back may be sent. */
   nextDeadline(nowMs: number): number {
-    if (!this.#hasWork) return Number.POSITIVE_INFINITY
-    return this.#probes >= PROBES_MAX ? nowMs : this.window.unblocksAtMs(nowMs)
+    const { inbox } = this
+    const queues = this.#queues
+    const hasMail = inbox.changed.size > 0 || inbox.requests.length > 0 || inbox.hasResponses
+    const isQueued = queues.none.size + queues.new.size + queues.old.size + this.#reading.size > 0
+    const hasWork = hasMail || isQueued || inbox.offer.entries.length > 0
+    if (!hasWork || !this.#options.isReachable()) return Number.POSITIVE_INFINITY
+    if (hasMail || this.#mayCatchUp) return nowMs
+    // Nothing reports a failed read or an abandoned request.
+    const checkMs = isQueued ? this.#turnMs + WAIT_MS_MAX : Number.POSITIVE_INFINITY
+    return Math.min(checkMs, this.#pacedMs(nowMs))
   }
 
-  get #hasWork(): boolean {
-    return (this.proposals.waiting.length > 0 || this.#sendable.size > 0) && this.#isReachable()
+  /** Returns when the entries, probes and new records may be sent. */
+  #pacedMs(nowMs: number): number {
+    const { entries, bytes } = this.inbox.offer
+    const hasRequests = this.#queues.none.size > 0 || this.#maySendNew
+    if (!hasRequests && entries.length === 0) return Number.POSITIVE_INFINITY
+    return this.#pacing.opensMs(nowMs, !hasRequests && bytes < GROWTH_BYTES_MAX, this.inbox.isNeeded)
   }
 
-  /** Sends what is waiting. Replicas beyond the probe limit stay marked. */
-  send(): void {
-    this.sends++
-    this.isHeldAsSpare = false
+  get #maySendNew(): boolean {
+    return this.#queues.new.size > 0 && this.#window.takesNew(this.#reading.size * this.#window.chunkBytes)
+  }
+
+  get #mayCatchUp(): boolean {
+    return this.#queues.old.size > 0 && this.#window.takesCatchUp(this.#reading.size * this.#window.chunkBytes)
+  }
+
+  get #acceptsProposals(): boolean {
+    return this.#options.isReachable() && this.#options.acceptsProposals()
+  }
+
+  // --- the replicator's inputs
+
+  /** Takes one turn. Returns whether it has sent a proposal. */
+  send(nowMs: number): boolean {
+    this.turns++
+    this.#turnMs = nowMs
     this.#isDisconnected = false
+    if (this.#round !== this.#router.round()) this.#probes = 0
+    this.#round = this.#router.round()
+    this.#settle(nowMs)
+    this.#sendRequests(nowMs, true)
+    const read = this.#sortInbox(nowMs)
+    if (read.length === 0 && !this.#mayCatchUp && this.#pacedMs(nowMs) > nowMs) return false
+    // A partition that has waited gets a request, even if the proposal fills the window again.
+    let isOwed = this.#maySendNew
     // The proposal goes first, because a partition's append request continues after its entries.
-    for (const entry of this.proposals.waiting) if (entry.bytes > 0) this.window.sent(entry, entry.batches.length)
-    this.proposals.send()
-    if (this.#sendable.size === 0) return
-    const replicas = this.#sendable
-    const input = { _tag: "Send", node: this.peer } as const
-    this.#sendable = new Set()
-    for (const hosted of replicas) {
-      if (this.#probes >= PROBES_MAX) this.add(hosted)
-      else this.#router.deliver(hosted, input)
-    }
-  }
-
-  /** Reads the replica's data for the peer, and sends it in append requests. Runs as an input of the replica. */
-  sendRequests(nowMs: number, { replica, shell }: HostedReplica<D, S>): void {
-    for (;;) {
-      const plan = replica.planSend(nowMs, this.peer, shell.tailOffset())
-      if (plan === undefined) return
-      const read = shell.read(plan)
-      if (read === undefined) return
-      const end = read.batches.at(-1)?.endOffset ?? plan.from
-      const startState = plan.atStart ? shell.startState() : undefined
-      const request = replica.confirmSend(nowMs, plan, end, read.bytes, read.batches, startState)
-      if (request === undefined) return read.release?.()
-      if (read.batches.length === 0) this.#probes++
-      else
-        this.window.sent(
-          { topicId: request.topicId, partition: request.partition, end: request.end },
-          read.batches.length
-        )
-      this.#router.send(request, read.release)
-    }
+    const hasProposed = this.#propose(nowMs)
+    while (this.#queues.none.size > 0 && this.#probes < PROBES_MAX) this.#askNext(nowMs, "none")
+    for (; isOwed || this.#maySendNew; isOwed = false) this.#askNext(nowMs, "new")
+    for (const hosted of read) this.#ask(nowMs, hosted, hosted.replica.backlogOf(nowMs, this.peer) === "old")
+    while (this.#mayCatchUp) this.#askNext(nowMs, "old")
+    this.#pacing.endRequest(nowMs)
+    return hasProposed
   }
 
   /** Passes each acknowledged entry to its leader. */
@@ -149,7 +171,7 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     this.heard()
     let batches = 0
     let wasNeeded = false
-    for (const entry of this.proposals.acknowledge(message)) {
+    for (const entry of this.#proposals.acknowledge(message)) {
       const hosted = this.#router.get(entry.topicId, entry.partition)
       if (hosted === undefined) continue
       batches += entry.batches.length
@@ -157,27 +179,125 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
       this.#router.deliver(hosted, { _tag: "EntryAcknowledged", from, entry })
     }
     const nowMs = this.#router.nowMs()
-    this.window.acknowledged(nowMs, batches, wasNeeded)
-    if (!this.window.isSpare(nowMs)) return
+    this.#settle(nowMs)
+    this.#pacing.acknowledged(nowMs, batches, wasNeeded)
+    if (!this.isSpare(nowMs)) return
     this.#router.cover("peer spare")
     // The waiting entries may be from before the peer became spare, when their leaders counted on it.
-    for (const { topicId, partition } of this.proposals.waiting) {
-      if (this.#router.get(topicId, partition)?.replica.needs(nowMs, this.peer) === true) return this.window.needed()
+    for (const { topicId, partition } of this.inbox.offer.entries) {
+      if (this.#router.get(topicId, partition)?.replica.needs(nowMs, this.peer) === true) return this.#pacing.needed()
     }
   }
+
+  /** Handles a broken connection. Messages may have been lost, so every leader probes the peer again. */
+  disconnected(): void {
+    this.inbox.takeOffer().release()
+    for (const { read } of this.inbox.requests.splice(0)) read.release?.()
+    this.#proposals.discard()
+    this.#window.reset()
+    if (this.#isDisconnected) return
+    this.#isDisconnected = true
+    // Each leader queues up again, with its probe.
+    for (const queue of [...Object.values(this.#queues), this.#reading]) queue.clear()
+    this.#router.deliverToLeaders({ _tag: "Disconnected", node: this.peer })
+  }
+
+  #settle(nowMs: number): void {
+    const { inbox } = this
+    if (inbox.isNeeded) this.#pacing.needed()
+    inbox.isNeeded = inbox.hasResponses = false
+    this.#pacing.settle(nowMs)
+    this.#window.settle(nowMs)
+  }
+
+  /** Queues the replicas that have something to send. Returns those whose read from disk has ended. */
+  #sortInbox(nowMs: number): ReadonlyArray<HostedReplica<D, S>> {
+    const read: Array<HostedReplica<D, S>> = []
+    const { changed } = this.inbox
+    if (changed.size + this.#reading.size === 0) return read
+    for (const hosted of changed) {
+      if (this.#reading.delete(hosted)) read.push(hosted)
+      else this.#enqueue(nowMs, hosted)
+    }
+    changed.clear()
+    for (const hosted of this.#reading) if (!hosted.shell.isReading!(this.peer)) this.#reading.delete(hosted)
+    return read
+  }
+
+  #enqueue(nowMs: number, hosted: HostedReplica<D, S>): void {
+    const queues = this.#queues
+    const queue = queues[hosted.replica.backlogOf(nowMs, this.peer)]
+    if (queue.has(hosted)) return
+    for (const other of Object.values(queues)) other.delete(hosted)
+    queue.add(hosted)
+  }
+
+  /** Sends the waiting entries. They are lost if the connection has changed since they were added. */
+  #propose(nowMs: number): boolean {
+    if (this.inbox.offer.entries.length === 0) return false
+    const offer = this.inbox.takeOffer()
+    if (!this.#acceptsProposals) {
+      offer.release()
+      return false
+    }
+    let last: OwnEntry<D> | undefined
+    let bytes = 0
+    for (const entry of offer.entries) {
+      if (entry.bytes === 0) continue
+      last = entry
+      bytes += entry.bytes
+      this.#pacing.sent(entry, entry.batches.length)
+      if (bytes < this.#window.chunkBytes) continue
+      this.#window.sent(nowMs, entry, bytes, false)
+      bytes = 0
+    }
+    if (bytes > 0) this.#window.sent(nowMs, last!, bytes, false)
+    this.#proposals.send(offer)
+    return true
+  }
+
+  #askNext(nowMs: number, backlog: Backlog): void {
+    const queue = this.#queues[backlog]
+    const hosted = queue.values().next().value!
+    queue.delete(hosted)
+    // The response to an earlier probe may have arrived meanwhile.
+    if (backlog === "none" && hosted.replica.backlogOf(nowMs, this.peer) !== "none") this.#enqueue(nowMs, hosted)
+    else this.#ask(nowMs, hosted, backlog === "old")
+  }
+
+  /** Asks the replica for one request, and sends it. */
+  #ask(nowMs: number, hosted: HostedReplica<D, S>, isCatchUp: boolean): void {
+    if (hosted.dropped) return
+    const maxBytes = this.#window.chunkBytes * (isCatchUp ? 1 : NEW_WINDOWS)
+    this.#router.deliver(hosted, { _tag: "Send", node: this.peer, maxBytes })
+    if (this.#sendRequests(nowMs, isCatchUp)) {
+      if (hosted.replica.backlogOf(nowMs, this.peer) !== "none") this.#enqueue(nowMs, hosted)
+    } else if (hosted.shell.isReading?.(this.peer) === true) this.#reading.add(hosted)
+  }
+
+  /** Sends the requests in the inbox. Returns whether any had records. */
+  #sendRequests(nowMs: number, isCatchUp: boolean): boolean {
+    let hasRecords = false
+    while (this.inbox.requests.length > 0) {
+      const { request, read } = this.inbox.requests.shift()!
+      if (read.batches.length === 0) this.#probes++
+      else {
+        hasRecords = true
+        const append = { topicId: request.topicId, partition: request.partition, end: request.end }
+        this.#window.sent(nowMs, append, read.bytes, isCatchUp)
+        if (!isCatchUp) this.#pacing.sent(append, read.batches.length)
+      }
+      this.#router.send(request, read.release)
+    }
+    return hasRecords
+  }
+
+  // --- news about the peer's process, for the leaders
 
   /** Notes a message from the peer. */
   heard(): void {
     this.#isDisconnected = false
     this.#hasExited = false
-  }
-
-  /** Handles a broken connection. Messages may have been lost, so every leader probes the peer again. */
-  disconnected(): void {
-    this.proposals.discard()
-    if (this.#isDisconnected) return
-    this.#isDisconnected = true
-    this.#router.deliverToLeaders({ _tag: "Disconnected", node: this.peer })
   }
 
   /** Handles the exit of the peer's process. Repeated calls are ignored until the peer is heard from again. */
@@ -192,7 +312,6 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
    * next scheduled probe, which may be late because of backoff.
    */
   recovered(): void {
-    this.disconnected()
     this.#hasExited = false
     this.#router.deliverToLeaders({ _tag: "Recovered", node: this.peer })
   }

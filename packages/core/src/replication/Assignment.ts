@@ -76,7 +76,7 @@ export interface ReplicaOptions {
   /** The maximum unacknowledged bytes per follower. */
   readonly inflightBytesMax: number
   readonly inflightRequestsMax: number
-  /** A proposal with this many batches shows that the node is under load; see `InflightWindow`. */
+  /** A proposal with this many batches shows that the node is under load; see `Pacing`. */
   readonly loadBatchesMin: number
   /** The maximum lag, in offsets, at which a learner may be promoted to a counted replica. */
   readonly caughtUpOffsets: number

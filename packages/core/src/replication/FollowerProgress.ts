@@ -23,6 +23,9 @@ type Watermarks = { readonly highWatermark: number; readonly logStartOffset: num
  */
 const DOUBLINGS_MAX = 3
 
+/** What a follower's next request holds: no records, new records, or old ones with which it catches up. */
+export type Backlog = "none" | "new" | "old"
+
 export interface InflightAppend {
   readonly end: OffsetAndEpoch
   readonly bytes: number
@@ -66,6 +69,8 @@ export class FollowerProgress {
   /** Whether the follower has asked the leader to wait. No probe is sent before `retryAtMs`. */
   paused = false
   retryAtMs = Number.POSITIVE_INFINITY
+  /** When the oldest request in flight was made, or the follower last advanced. */
+  awaitedSinceMs = 0
   /** Until when the first probe waits while the log is empty. Undefined if it does not wait, or was sent. */
   firstProbeMs: number | undefined
   inSync: boolean
@@ -121,6 +126,12 @@ export class FollowerProgress {
     return nowMs >= this.watermarksDueMs(log, options)
   }
 
+  /** Records are new if a commit may wait for them, or if the follower has only just fallen behind. */
+  backlog(nowMs: number, logEndOffset: number, { highWatermark }: Watermarks, options: ReplicaOptions): Backlog {
+    if (this.mode === "probe" || this.next.offset >= logEndOffset) return "none"
+    return this.next.offset >= highWatermark || nowMs - this.lastCaughtUpMs <= 2 * options.caughtUpMs ? "new" : "old"
+  }
+
   /**
    * Returns when an idle follower should get a request just to update its log start and high watermark, or Infinity if
    * it has both. The high watermark is delayed so that the next append can carry it. An extra request per append would
@@ -165,7 +176,7 @@ export class FollowerProgress {
     )
     this.firstProbeMs = undefined
     this.#sentAtMs = nowMs
-    if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * (1 << this.#timeouts)
+    if (this.inflight.length === 0) this.#await(nowMs, options.retryMs * (1 << this.#timeouts))
     this.inflight.push(request)
     this.inflightBytes += bytes
     if (this.mode === "replicate") this.next = end
@@ -189,7 +200,12 @@ export class FollowerProgress {
     }
     this.#sentAtMs = nowMs
     if (this.inflight.length === 0) this.retryAtMs = Number.POSITIVE_INFINITY
-    else if (advanced) this.retryAtMs = nowMs + options.retryMs
+    else if (advanced) this.#await(nowMs, options.retryMs)
+  }
+
+  #await(nowMs: number, timeoutMs: number): void {
+    this.awaitedSinceMs = nowMs
+    this.retryAtMs = nowMs + timeoutMs
   }
 
   #isAcknowledged(request: InflightAppend, match: OffsetAndEpoch): boolean {
@@ -202,11 +218,20 @@ export class FollowerProgress {
     this.#clearInflight()
     this.mode = "probe"
     this.next = next
+    // The probe must not wait behind other partitions' records, so it is announced anew.
+    this.sendable = false
+  }
+
+  /** Asks whether everything that was sent has arrived. Only a mismatch makes the leader send it again (rule 43). */
+  probeSent(): void {
+    this.highWatermarkHeld = -1
+    this.logStartHeld = -1
+    this.probeFrom(this.next)
   }
 
   /** Probes again after a timeout, with backoff. */
   retry(): void {
-    this.probeAgain()
+    this.probeSent()
     this.#timeouts = Math.min(this.#timeouts + 1, DOUBLINGS_MAX)
   }
 
@@ -237,9 +262,8 @@ export class FollowerProgress {
 
   /** Restarts from the last verified position, because requests or responses were lost. */
   probeAgain(): void {
-    this.highWatermarkHeld = -1
-    this.logStartHeld = -1
-    this.probeFrom(this.match ?? this.next)
+    this.next = this.match ?? this.next
+    this.probeSent()
   }
 
   /** Pauses sending until `untilMs`, as after a `NotYet`. */

@@ -202,7 +202,7 @@ export class Leader<D> {
     for (const follower of this.#followers)
       if (!propose(nowMs, context, follower, baseOffset, heldByAll, read)) this.#wake(nowMs, follower)
     if (this.#hasPromptQuorum(nowMs)) return
-    for (const { replica } of this.#followers) context.senderTo(replica.node)?.window.needed()
+    for (const { replica } of this.#followers) context.senderTo(replica.node)?.inbox.needed()
   }
 
   /** Returns whether a transfer or a commit would wait for `node`, which is spare. */
@@ -231,12 +231,7 @@ export class Leader<D> {
   acknowledge(nowMs: number, message: Acknowledgement): void {
     const follower = this.#respondingFollower(nowMs, message.from, message)
     if (follower === undefined) return
-    const { log } = this.#context
     const { verified } = message
-    assert(
-      verified.offset <= log.watermarks.logStartOffset || log.contains(verified),
-      "a position verified against this leader must be in its log"
-    )
     follower.logStartHeld = message.logStartOffset
     this.#reportedStart = Math.max(this.#reportedStart, message.logStartOffset)
     this.#count(nowMs, follower, verified, message.highWatermark)
@@ -250,6 +245,10 @@ export class Leader<D> {
 
   #count(nowMs: number, follower: FollowerProgress, verified: OffsetAndEpoch, highWatermark: number): void {
     const { log, options } = this.#context
+    assert(
+      verified.offset <= log.watermarks.logStartOffset || log.contains(verified),
+      "a position verified against this leader must be in its log"
+    )
     follower.acknowledged(nowMs, verified, highWatermark, options)
     follower.updateCaughtUp(nowMs, this.#offsetOf(follower) !== NOT_HELD, log.end.offset)
     this.#advance(nowMs)
@@ -267,11 +266,13 @@ export class Leader<D> {
       follower.forgetMatch()
     }
     if (follower.mode === "replicate") follower.onMismatch(nowMs, this.#context.options)
-    else if (comparePositions(message.previous, follower.next) === 0) {
+    else if (comparePositions(message.previous, follower.next) !== 0) return
+    else if (follower.match !== undefined) follower.probeAgain()
+    else {
       const { log } = this.#context
       const next = nextProbePosition(log.markers, log.start, log.end.offset, message.hint)
       follower.probeFrom(comparePositions(next, follower.next) < 0 ? next : log.start)
-    } else return
+    }
     this.#wake(nowMs, follower)
   }
 
@@ -300,6 +301,8 @@ export class Leader<D> {
     const follower = this.progress(node)
     if (follower === undefined) return
     follower.hasExited = false
+    follower.probeSent()
+    this.#wake(nowMs, follower)
     this.#inSync.onNodeRecovered(nowMs, this.#assignment, this.#followers, follower)
   }
 
@@ -338,7 +341,7 @@ export class Leader<D> {
   }
 
   transfer(nowMs: number, target: number): void {
-    this.#context.senderTo(target)?.window.needed()
+    this.#context.senderTo(target)?.inbox.needed()
     const follower = this.progress(target)
     if (follower?.firstProbeMs !== undefined) {
       follower.firstProbeMs = undefined
@@ -351,12 +354,19 @@ export class Leader<D> {
   tick(nowMs: number): void {
     for (const follower of this.#followers) {
       if (nowMs >= (follower.firstProbeMs ?? nowMs)) follower.firstProbeMs = undefined
-      if (nowMs >= follower.retryAtMs) follower.retry()
+      if (nowMs >= follower.retryAtMs) this.#onTimeout(nowMs, follower)
       this.#wake(nowMs, follower)
     }
     this.#inSync.tick(nowMs, this.#assignment, this.#followers, this.#context.log.end.offset)
     this.#watch.tick(nowMs, this.#assignment, this.#followers)
     this.#transfer.tick(nowMs)
+  }
+
+  /** A request that waits behind others for a peer that makes progress is not overdue (rule 43). */
+  #onTimeout(nowMs: number, follower: FollowerProgress): void {
+    const sender = this.#context.senderTo(follower.replica.node)
+    if (follower.paused || sender?.isWorkingToward(nowMs, follower.awaitedSinceMs) !== true) follower.retry()
+    else follower.retryAtMs = nowMs + this.#context.options.retryMs
   }
 
   nextDeadline(): number {

@@ -12,20 +12,24 @@ import type { LogRead } from "./SendPlan.ts"
 /** An entry takes no more batches beyond this size, so that the follower can begin before everything has arrived. */
 const ENTRY_BYTES_MAX = 256 * 1024
 
-/** The entries that wait for the next proposal to one peer. */
-export interface ProposalQueue<D> {
-  /** Whether the peer understands proposals, and keeps up with them. */
-  readonly isOpen: boolean
+/** Where leaders leave their entries for a replicator. */
+export interface PeerInbox<D> {
   add(entry: OwnEntry<D>): void
   /** Takes over a read whose batches were added to a waiting entry. */
   hold(read: LogRead<D>): void
+  /** Says that a commit or a leadership transfer waits for the peer. */
+  needed(): void
 }
 
-/** What a leader sees of the replicator for one peer. */
+/** What a leader sees of the replicator for one peer. It can change nothing but the inbox. */
 export interface PeerChannel<D> {
-  readonly proposals: ProposalQueue<D>
+  readonly inbox: PeerInbox<D>
+  /** Whether the peer understands proposals, and keeps up with them. */
+  readonly takesEntries: boolean
   /** The entries for a spare peer wait for a larger proposal, until a leader needs the peer. */
-  readonly window: { isSpare(nowMs: number): boolean; needed(): void }
+  isSpare(nowMs: number): boolean
+  /** Returns whether the peer makes progress, and has not passed the requests of that time yet. */
+  isWorkingToward(nowMs: number, sinceMs: number): boolean
 }
 
 /** Reads the batch that is being appended. Returns undefined if it is not in memory. */
@@ -34,6 +38,7 @@ export type ReadAppended<D> = (baseOffset: number, endOffset: number) => LogRead
 /** An entry on its leader. It is in flight from its creation, and grows until it is sent. */
 export interface OwnEntry<D> extends ProposalEntry<D>, InflightAppend {
   readonly to: ReplicaId
+  readonly createdMs: number
   readonly batches: Array<Batch<D>>
   end: OffsetAndEpoch
   endOffset: number
@@ -61,11 +66,11 @@ export function propose<D>(
   const last = inflight.length === 0 ? undefined : inflight[inflight.length - 1]
   const open = last?.isSent === false && last.bytes < ENTRY_BYTES_MAX ? (last as OwnEntry<D>) : undefined
   if (open === undefined && inflight.length >= options.inflightRequestsMax) return false
-  const queue = context.senderTo(follower.replica.node)?.proposals
-  if (queue?.isOpen !== true || follower.inflightBytes >= options.inflightBytesMax) return false
+  const sender = context.senderTo(follower.replica.node)
+  if (sender?.takesEntries !== true || follower.inflightBytes >= options.inflightBytesMax) return false
   const appended = read?.(baseOffset, end.offset)
   if (appended === undefined && baseOffset < end.offset) return false
-  if (appended !== undefined) queue.hold(appended)
+  if (appended !== undefined) sender.inbox.hold(appended)
   if (open !== undefined && appended !== undefined) {
     open.batches.push(appended.batches[0]!)
     open.end = end
@@ -87,13 +92,14 @@ export function propose<D>(
     highWatermark: watermarks.highWatermark,
     heldByAll,
     to: follower.replica,
+    createdMs: nowMs,
     end,
     bytes: appended?.bytes ?? 0,
     logStart: -1,
     isSent: false
   }
   follower.track(nowMs, entry, options)
-  queue.add(entry)
+  sender.inbox.add(entry)
   return true
 }
 
@@ -107,7 +113,7 @@ export function promptCount<D>(
   let count = 0
   for (const follower of followers) {
     if (!follower.isSteadyAt(end.epoch, end.offset, watermarks.logStartOffset)) continue
-    if (context.senderTo(follower.replica.node)?.window.isSpare(nowMs) === false) count++
+    if (context.senderTo(follower.replica.node)?.isSpare(nowMs) === false) count++
   }
   return count
 }

@@ -43,12 +43,14 @@
  * | 30 reports carry (epoch, configVersion) | `Leader`, `InSync` |
  * | 39 to 41 proposals | `Proposing`, `Follower` (`continuesWith`, `stateOf`), `node/*Proposals` |
  * | 42 a leader continues its tier | `TierEnd`, `Leader` (constructor) |
+ * | 43, 44 flow control | `FollowerProgress` (`probeSent`), `node/ReplicaSender`, `node/SendWindow` |
  */
 
 import { assert, unreachable } from "../base/Assert.ts"
 import type { AppendRequest, Batch, EpochStartRecord, Rejection, ReplicaId, ReplicaMessage } from "./AppendRequest.ts"
 import { type Assignment, type RecoveredReplica, type ReplicaOptions, sameAssignment } from "./Assignment.ts"
 import { type EntryState, Follower } from "./Follower.ts"
+import type { Backlog } from "./FollowerProgress.ts"
 import { Leader } from "./Leader.ts"
 import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { Outbox, ReplicaEvent } from "./Output.ts"
@@ -266,12 +268,14 @@ export class Replica<D> {
   matchOffsetOf(node: number): number {
     return this.#leader?.progress(node)?.match?.offset ?? -1
   }
-  /**
-   * Returns whether this leader has a request in flight to `node`, which has not yet acknowledged the log up to `end`.
-   */
+  backlogOf(nowMs: number, node: number): Backlog {
+    const follower = this.#leader?.progress(node)
+    return follower?.backlog(nowMs, this.logEndOffset, this.watermarks, this.#context.options) ?? "none"
+  }
+  /** Returns whether this leader has sent the log up to `end` to `node`, and expects an acknowledgement. */
   isAwaited(node: number, end: OffsetAndEpoch): boolean {
     const follower = this.#leader?.progress(node)
-    if (follower === undefined || follower.inflight.length === 0) return false
+    if (follower === undefined || comparePositions(follower.next, end) < 0) return false
     return follower.match === undefined || comparePositions(follower.match, end) < 0
   }
   /** Returns whether this leader has neither seen the entry acknowledged nor given it up. */

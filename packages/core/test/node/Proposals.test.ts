@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { SPARE_MS } from "../../src/node/InflightWindow.ts"
+import { SPARE_MS } from "../../src/node/Pacing.ts"
 import { GROWTH_BYTES_MAX } from "../../src/node/ReplicaSender.ts"
 import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 import type { Proposal, ProposalAcknowledgement } from "../../src/replication/Proposal.ts"

@@ -179,6 +179,10 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
   get isStopped(): boolean {
     return this.#isStopped
   }
+  /** Whether an input is running, so that a signal would have to wait. */
+  get isHandling(): boolean {
+    return this.#isHandling
+  }
   get isIdle(): boolean {
     return (this.#isParked || this.#mailbox === undefined) && this.#depth === 0 && this.waitsFor() === undefined
   }

@@ -13,6 +13,7 @@ import {
   type LinkKind,
   type TunnelKind
 } from "@chronik-effect/core/peer/Handshake.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { NetSocket } from "../io/Net.ts"
 import { type Credentials, HandshakeAcceptor, type Step } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
@@ -31,6 +32,8 @@ export interface InboundEvents {
 }
 
 const PONG = frame(FrameType.Pong, [])
+/** A ping can wait long behind records, so any bytes get a pong after this time (rule 45). */
+const PONG_MICROS = 500_000
 
 export class InboundPeer {
   peer: PeerIdentity | undefined
@@ -40,6 +43,7 @@ export class InboundPeer {
   /** The service at this end of a tunnel. */
   #service: ClientSocket | undefined
   #isRejected = false
+  #pongMicros = monotonicMicros()
   readonly #socket: NetSocket
   readonly #acceptor: HandshakeAcceptor
   readonly #events: InboundEvents
@@ -89,14 +93,21 @@ export class InboundPeer {
       this.#socket.destroy()
       return false
     }
-    if (this.peer !== undefined) this.#events.drained()
+    if (this.peer === undefined) return true
+    if (!this.isTunnel && monotonicMicros() - this.#pongMicros >= PONG_MICROS) this.#pong()
+    this.#events.drained()
     return true
+  }
+
+  #pong(): void {
+    this.#pongMicros = monotonicMicros()
+    this.#socket.writeAll(PONG)
   }
 
   #frame(type: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.#isRejected) return
     if (this.peer === undefined) return this.#handshake(bytes.slice(start, end))
-    if (type === FrameType.Ping) return this.#socket.writeAll(PONG)
+    if (type === FrameType.Ping) return this.#pong()
     if (type !== FrameType.Payload) return
     const { kind } = this
     if (kind === "calls" || kind === "replicas") this.#events.message(this.peer.node, kind, bytes, start, end)

@@ -47,6 +47,8 @@ export interface ReadingReplica extends CatchUpReader {
 interface DiskRead {
   readonly from: number
   readonly read: Read | undefined
+  /** False once the read has succeeded or failed. */
+  isRunning: boolean
 }
 
 /** The delay before a failed read is retried. */
@@ -93,9 +95,9 @@ export class FollowerReads implements CatchUpReader {
     const isRepeated = from <= (this.#readFrom.get(node) ?? -1)
     this.#readFrom.set(node, from)
     const read = this.#readNow(from, limit, Math.min(plan.maxBytes, CHUNK_BYTES), isCatchUp || isRepeated)
-    if (isCatchUp) history.recordRead(this, node, read.bytes)
+    if (isCatchUp) history.recordRead(read.bytes)
     if (read.cold !== undefined) {
-      const pendingRead = { from, read: undefined }
+      const pendingRead = { from, read: undefined, isRunning: true }
       this.#diskReads.set(node, pendingRead)
       this.#readFromDisk(plan, read.cold, () => this.#diskReads.get(node) === pendingRead)
       return undefined
@@ -160,8 +162,8 @@ export class FollowerReads implements CatchUpReader {
     return this.#replica.isLearner(peer)
   }
 
-  unconfirmedBytes(peer: number): number {
-    return this.#replica.unconfirmedBytes(peer) + (this.#diskReads.has(peer) ? CHUNK_BYTES : 0)
+  isReading(peer: number): boolean {
+    return this.#diskReads.get(peer)?.isRunning === true
   }
 
   /**
@@ -183,6 +185,7 @@ export class FollowerReads implements CatchUpReader {
         const line = `Cannot read ${topic}-${partition} at offset ${from} for node ${node}; retrying. ${reason}`
         if (this.#readErrors.get(node) !== line) this.#store.context.report(line)
         this.#readErrors.set(node, line)
+        this.#diskReads.get(node)!.isRunning = false
         return Effect.andThen(Effect.sleep(READ_RETRY_MS), tryAgain)
       })
     this.#parts.fork(
@@ -190,7 +193,7 @@ export class FollowerReads implements CatchUpReader {
         Effect.tap((read) =>
           Effect.sync(() => {
             if (!isAwaited()) return release(read)
-            this.#diskReads.set(node, { from, read })
+            this.#diskReads.set(node, { from, read, isRunning: false })
             this.#parts.throttle?.recordRead(this, node, read.bytes)
             this.readable(node)
           })

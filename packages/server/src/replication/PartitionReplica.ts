@@ -258,6 +258,8 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   // --- ReplicaShell: the log
 
   deliver(input: ReplicaInput<Uint8Array>): void {
+    // A busy actor would handle the entry later, when its bytes are gone and its check is out of date.
+    assert(input._tag !== "ProposalEntry" || !this.#actor.isHandling, "an entry must reach an idle partition")
     this.#actor.signal(input)
   }
 
@@ -292,8 +294,8 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     this.#parts.node.wake()
   }
 
-  unconfirmedBytes(peer: number): number {
-    return this.#hosted.dropped ? 0 : (this.#hosted.replica.progress(peer)?.inflightBytes ?? 0)
+  isReading(peer: number): boolean {
+    return !this.#hosted.dropped && this.#reads.isReading(peer)
   }
 
   isLearner(peer: number): boolean {

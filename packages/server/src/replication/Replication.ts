@@ -5,8 +5,8 @@
  * response goes to the batch proposer. The state machines' outputs are processed at the end of the batch proposer's
  * round, and each peer's `Replicator` then sends one proposal, and any append requests, for all partitions.
  *
- * Memory per peer is bounded: if a peer stops reading, proposals stop at `proposedBytesMax`, and `CatchUpThrottle` stops
- * reading the logs for it. Incoming append requests that cannot be accepted yet wait in `AppendQueue`.
+ * Memory per peer is bounded: if a peer stops reading, its replicator's window stops both proposals and reads of
+ * the logs. Incoming append requests that cannot be accepted yet wait in `AppendQueue`.
  */
 
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
@@ -26,7 +26,6 @@ import type { Recorder } from "../observe/Recorder.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
 import type { BatchProposer, ProposerMessage, QuorumMessage } from "./BatchProposer.ts"
-import type { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { PartitionReplica } from "./PartitionReplica.ts"
 import { type Pause, wakeAll } from "./Pause.ts"
 import { Replicator, type ReplicatorMessage } from "./Replicator.ts"
@@ -70,10 +69,10 @@ export interface ReplicationParts {
   readonly proposer: BatchProposer["Service"]
   readonly spawn: Spawn
   readonly frames: AppendQueue
-  readonly history: CatchUpThrottle
   readonly recorder: Recorder
   readonly options: ReplicaOptions
   readonly image: MetadataImage
+  readonly warn: (message: string) => void
   readonly report: (message: string) => void
   readonly ports: Omit<HostedReplicasPorts<Uint8Array, PartitionReplica>, "send" | "reaches" | "replicate">
 }
@@ -82,7 +81,6 @@ export interface ReplicationParts {
 const PROPOSALS_REVISION = 1
 
 const WAKE = { _tag: "Wake" } as const
-const SEND = { _tag: "Send" } as const
 
 export class Replication {
   readonly hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica>
@@ -109,9 +107,14 @@ export class Replication {
       acceptsProposals: (peer) => peers.revisionOf(peer) >= PROPOSALS_REVISION,
       admission: {
         admits: (entry) => parts.frames.isOpen && appendProblem(entry) === undefined,
-        receive: (request) => parts.frames.receive(request)
+        receive: (request) => parts.frames.receive(request),
+        stuck: (topicId, partition) =>
+          parts.warn(
+            `A write to partition ${partition} of topic ${topicId} is not on disk yet, although later writes are. ` +
+              "The other partitions no longer wait for it. If this repeats, check the disk."
+          )
       },
-      replicate: (peer) => this.#replicatorOf(peer).actor.tell(SEND)
+      replicate: (peer, nowMs) => this.#replicatorOf(peer).actor.tell({ _tag: "Send", nowMs })
     }
     this.hostedReplicas = new HostedReplicas(host, parts.options, ports, parts.image)
     this.#tellProposer = proposer.join({
@@ -211,7 +214,6 @@ export class Replication {
 
   #afterRound(): void {
     this.#isRoundDue = false
-    this.#parts.history.wakeWaiting()
     this.hostedReplicas.pump()
     if (this.hostedReplicas.takeReportsChanged()) this.#controller.reportsChanged()
     this.#alarm.set(this.hostedReplicas.nextDeadline(COALESCE_MS))

@@ -18,8 +18,8 @@ import type { Partition } from "./Partition.ts"
 import type { PartitionReplica } from "./PartitionReplica.ts"
 
 export type ReplicatorMessage =
-  /** Flow control allows another request, and some partition has data for the peer. */
-  | { readonly _tag: "Send" }
+  /** The inbox has news, or waiting data may be sent. */
+  | { readonly _tag: "Send"; readonly nowMs: number }
   | ProposalAcknowledgement
   /** The connection broke, so earlier requests may have been lost. */
   | { readonly _tag: "Disconnected" }
@@ -63,15 +63,16 @@ export class Replicator implements Behavior<ReplicatorMessage> {
   })
 
   receive(message: ReplicatorMessage, nowMicros: number): undefined {
-    if (message._tag === "Send") this.#send(nowMicros)
+    if (message._tag === "Send") this.#send(message.nowMs, nowMicros)
     else if (message._tag === "ProposalAcknowledgement") this.#sender.acknowledge(message)
     else this.#sender.disconnected()
   }
 
-  #send(nowMicros: number): void {
-    if (this.#sender.isHeldAsSpare) this.#recorder.heldBack(this.#peer, this.#sentMicros, nowMicros)
+  #send(nowMs: number, nowMicros: number): void {
+    const { isHeldAsSpare } = this.#sender
+    if (!this.#sender.send(nowMs)) return
+    if (isHeldAsSpare) this.#recorder.heldBack(this.#peer, this.#sentMicros, nowMicros)
     this.#sentMicros = nowMicros
-    this.#sender.send()
   }
 
   /** No sender waits. Unsent data stays marked, and the restart makes up for a lost `Disconnected`. */

@@ -1,10 +1,5 @@
 import { afterNextPoll, EventLoopTick } from "@chronik-effect/server/io/EventLoopTick.ts"
-import {
-  type CatchUpReader,
-  CatchUpThrottle,
-  CHUNK_BYTES,
-  PEER_BYTES_MAX
-} from "@chronik-effect/server/replication/CatchUpThrottle.ts"
+import { type CatchUpReader, CatchUpThrottle, CHUNK_BYTES } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
 import { describe, expect, it } from "vitest"
 
 const rounds = async (count: number): Promise<void> => {
@@ -28,25 +23,19 @@ class Node {
   onTickEnd(): void {
     this.#scheduled = false
     if (this.turns++ > 100_000) throw new Error("a turn that never ends")
-    this.reads.wakeWaiting()
     const readable = [...this.readable]
     this.readable.clear()
-    for (const [log, peer] of readable) log.send(peer)
+    for (const [log, peer] of readable) if (log.send(peer)) readable.push([log, peer])
   }
 }
 
 /** A log with more to send than the budget allows. It reads whenever it may. */
 class Log implements CatchUpReader {
   readonly #node: Node
-  unconfirmed = 0
   pieces = 0
 
   constructor(node: Node) {
     this.#node = node
-  }
-
-  unconfirmedBytes(): number {
-    return this.unconfirmed
   }
 
   readable(peer: number): void {
@@ -54,12 +43,11 @@ class Log implements CatchUpReader {
     this.#node.wake()
   }
 
-  send(peer: number): void {
-    while (this.#node.reads.mayRead(this, peer)) {
-      this.#node.reads.recordRead(this, peer, CHUNK_BYTES)
-      this.unconfirmed += CHUNK_BYTES
-      this.pieces++
-    }
+  send(peer: number): boolean {
+    if (this.pieces === 1_000 || !this.#node.reads.mayRead(this, peer)) return false
+    this.#node.reads.recordRead(CHUNK_BYTES)
+    this.pieces++
+    return true
   }
 }
 
@@ -68,29 +56,21 @@ describe("catch-up data for replicas", () => {
     const node = new Node()
     let served = 0
     for (let log = new Log(node); served < 5_000 && node.reads.mayRead(log, 3); log = new Log(node), served++) {
-      node.reads.recordRead(log, 3, 170)
+      node.reads.recordRead(170)
     }
     expect(served).toBeGreaterThan(200)
     expect(served).toBeLessThan(1_000)
   })
 
-  it.each([1, 2, 40])("is bounded per peer and per tick, and all %i logs make progress", async (count) => {
+  it.each([1, 2, 40, 64])("is bounded per tick, and all %i logs make progress", async (count) => {
     const node = new Node()
     const logs = Array.from({ length: count }, () => new Log(node))
-    const sum = () => logs.reduce((bytes, log) => bytes + log.unconfirmed, 0)
+    const sum = () => logs.reduce((total, { pieces }) => total + pieces, 0)
     for (const log of logs) log.readable(3)
-    await rounds(100)
-    expect(sum()).toBe(PEER_BYTES_MAX)
-    // Each peer has its own limit.
-    const other = new Log(node)
-    other.readable(2)
-    await rounds(2)
-    expect(other.unconfirmed).toBeGreaterThan(0)
-    for (let i = 0; i < 200; i++) {
-      for (const log of logs) log.unconfirmed = 0
-      node.wake()
+    for (let i = 0; i < 400; i++) {
+      const before = sum()
       await rounds(1)
-      expect(sum()).toBeLessThanOrEqual(4 * CHUNK_BYTES)
+      expect(sum() - before).toBeLessThanOrEqual(4)
     }
     expect(Math.min(...logs.map(({ pieces }) => pieces))).toBeGreaterThan(5)
   })

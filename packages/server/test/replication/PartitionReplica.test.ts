@@ -62,7 +62,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
       (commit) => new Partition({ internal: false, state, commit, spawn, fork: parts.fork })
     )
     // These two would ask the state machine, whose part the test plays.
-    Object.assign(replica, { readable, unconfirmedBytes: () => 0 })
+    Object.assign(replica, { readable })
     let sequence = 0
     const write = (one: ReplicaWrite<Uint8Array>) => replica.write(++sequence, one)
     return { store, replica, write, writes }

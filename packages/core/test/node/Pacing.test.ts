@@ -1,16 +1,17 @@
 import { expect, it } from "vitest"
-import { FAST_MS, INFLIGHT_MAX, InflightWindow, WAIT_MS_MAX } from "../../src/node/InflightWindow.ts"
+import { FAST_MS, INFLIGHT_MAX, Pacing, WAIT_MS_MAX } from "../../src/node/Pacing.ts"
 
 const LOAD_BATCHES_MIN = 8
 
 /** In-flight requests to node 2, for one log that node 2 has confirmed up to `confirmed`. */
 class Sender {
   confirmed = 0
-  readonly flights = new InflightWindow<number>((offset) => this.confirmed < offset, LOAD_BATCHES_MIN)
+  readonly flights = new Pacing<number>((offset) => this.confirmed < offset, LOAD_BATCHES_MIN)
 
   /** Sends one request with records up to `offset`, if the window allows it. */
   send(nowMs: number, offset: number, batches = 1): boolean {
-    if (!this.flights.maySend(nowMs, true)) return false
+    this.flights.settle(nowMs)
+    if (this.flights.opensMs(nowMs, true, false) > nowMs) return false
     this.flights.sent(offset, batches)
     this.flights.endRequest(nowMs)
     return true
@@ -29,17 +30,17 @@ it("sends immediately to an idle peer, and batches while requests are in flight"
 it("counts everything sent before it ends as one in-flight request", () => {
   const { flights } = new Sender()
   for (let offset = 1; offset < 100; offset++) {
-    expect(flights.maySend(0, true)).toBe(true)
+    expect(flights.opensMs(0, true, false)).toBe(0)
     flights.sent(offset, 1)
   }
   flights.endRequest(0)
-  expect(flights.maySend(0, true)).toBe(true)
+  expect(flights.opensMs(0, true, false)).toBe(0)
 })
 
 it("waits for a response no longer than its timeout", () => {
   const sender = new Sender()
   for (let i = 0; i < INFLIGHT_MAX; i++) sender.send(i, i + 1)
-  expect(sender.flights.unblocksAtMs(0)).toBe(WAIT_MS_MAX)
+  expect(sender.flights.opensMs(0, true, false)).toBe(WAIT_MS_MAX)
   expect(sender.send(WAIT_MS_MAX - 1, 10)).toBe(false)
   expect(sender.send(WAIT_MS_MAX, 10)).toBe(true)
 })
@@ -47,7 +48,7 @@ it("waits for a response no longer than its timeout", () => {
 it("counts only requests with records", () => {
   const { flights } = new Sender()
   for (let i = 0; i < 100; i++) {
-    expect(flights.maySend(0, true)).toBe(true)
+    expect(flights.opensMs(0, true, false)).toBe(0)
     flights.endRequest(0)
   }
 })
@@ -64,6 +65,6 @@ it.each([
     sender.send(0, 1)
     sender.confirmed = 1
     sender.send(roundTripMs, 2, batches)
-    expect(sender.flights.maySend(roundTripMs, mayGrow)).toBe(isOpen)
+    expect(sender.flights.opensMs(roundTripMs, mayGrow, false) <= roundTripMs).toBe(isOpen)
   }
 )

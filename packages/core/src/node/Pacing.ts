@@ -1,6 +1,6 @@
 /**
- * Flow control for replication to one peer. Everything that the replicas have for the peer in one round is sent together,
- * as one in-flight request. While the window is closed, new data accumulates for the next request. Requests therefore
+ * When new records go to one peer. Everything that the replicas have for the peer in one turn is sent together, as one
+ * in-flight request. While it may not be sent, new data accumulates for the next request. Requests therefore
  * grow with the load, which makes the overhead per record small.
  *
  * - At most `INFLIGHT_MAX` requests with records are unacknowledged. A request holds its slot for at most `WAIT_MS_MAX`,
@@ -22,7 +22,7 @@ interface Request<Append> {
   readonly batches: number
 }
 
-export class InflightWindow<Append> {
+export class Pacing<Append> {
   readonly #unacknowledged: Array<Request<Append>> = []
   readonly #isAwaited: (append: Append) => boolean
   readonly #loadBatchesMin: number
@@ -39,15 +39,16 @@ export class InflightWindow<Append> {
   }
 
   /**
-   * Returns whether data may be sent now. If so, everything sent until the next `endRequest` forms one request.
-   * `mayGrow`: whether the waiting data would gain from a larger request.
+   * Returns when data may be sent, even if the peer never responds. Everything sent until the next `endRequest` forms
+   * one request. `mayGrow`: whether the waiting data would gain from a larger request.
    */
-  maySend(nowMs: number, mayGrow: boolean): boolean {
-    this.#settle(nowMs)
+  opensMs(nowMs: number, mayGrow: boolean, isNeeded: boolean): number {
+    if (mayGrow && !isNeeded && this.isSpare(nowMs)) return this.#spareUntilMs
     const { length } = this.#unacknowledged
-    if (!mayGrow) return length < INFLIGHT_MAX
-    if (this.isSpare(nowMs) || length >= INFLIGHT_MAX) return false
-    return length === 0 || !this.#isFast || this.#unacknowledged[0]!.batches < this.#loadBatchesMin
+    if (length === 0) return nowMs
+    const oldest = this.#unacknowledged[0]!
+    const isFull = length >= INFLIGHT_MAX || (mayGrow && this.#isFast && oldest.batches >= this.#loadBatchesMin)
+    return isFull ? oldest.sentMs + WAIT_MS_MAX : nowMs
   }
 
   /** Adds an append with records to the current request. */
@@ -64,7 +65,6 @@ export class InflightWindow<Append> {
 
   /** Records an acknowledgement. `wasNeeded`: whether any of its batches was not committed yet. */
   acknowledged(nowMs: number, batches: number, wasNeeded: boolean): void {
-    this.#settle(nowMs)
     if (wasNeeded) this.needed()
     else if (batches >= this.#loadBatchesMin && !this.isSpare(nowMs)) this.#spareUntilMs = nowMs + SPARE_MS
   }
@@ -78,13 +78,8 @@ export class InflightWindow<Append> {
     this.#spareUntilMs = Number.NEGATIVE_INFINITY
   }
 
-  /** Returns the time at which a blocked sender should try again, even if the peer never responds. */
-  unblocksAtMs(nowMs: number): number {
-    if (this.isSpare(nowMs)) return this.#spareUntilMs
-    return this.#unacknowledged.length === 0 ? nowMs : this.#unacknowledged[0]!.sentMs + WAIT_MS_MAX
-  }
-
-  #settle(nowMs: number): void {
+  /** Frees the slots of the requests that have ended. */
+  settle(nowMs: number): void {
     while (this.#unacknowledged.length > 0) {
       const { last, sentMs } = this.#unacknowledged[0]!
       if (nowMs < sentMs + WAIT_MS_MAX && this.#isAwaited(last)) return
