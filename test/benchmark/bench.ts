@@ -12,6 +12,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["cost", "cost/cost.ts"],
   ["memory", "memory.ts"],
   ["mirror", "mirror/mirror.ts"],
+  ["links", "links.ts"],
   ["moves", "moves.ts"],
   ["peers", "peers.ts"],
   ["queue", "queue.ts"],

@@ -25,6 +25,7 @@ const LINK_BIASES: ReadonlyArray<Options["bias"]> = ["isolateLeader", "isolateRe
 
 /** Whether heartbeats always arrive within their interval, regardless of the node's disk. */
 const isQuick = (options: Options): boolean =>
+  options.linkBytesPerMs === 0 &&
   options.lossChance + options.tailChance + options.membershipEveryMs + options.wipesMax === 0 &&
   !options.wipesInMove &&
   !options.lagsInMove &&

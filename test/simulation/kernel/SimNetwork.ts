@@ -9,6 +9,7 @@
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import type { Endpoint, Lane, Network } from "../World.ts"
+import { Bottleneck } from "./Bottleneck.ts"
 import { exponential } from "./Draw.ts"
 import type { Kernel } from "./Kernel.ts"
 import type { Options } from "./Options.ts"
@@ -21,6 +22,7 @@ export type NetworkChances = Pick<
   | "tailChance"
   | "tailMs"
   | "lossChance"
+  | "linkBytesPerMs"
   | "duplicateChance"
   | "reorderChance"
   | "holdCut"
@@ -59,6 +61,7 @@ interface Station {
   paused: boolean
   /** The number of times the node has attached. */
   lives: number
+  readonly bottleneck: Bottleneck
   readonly waiting: Array<() => void>
 }
 
@@ -189,7 +192,7 @@ export class SimNetwork implements Network {
   calm(): void {
     const delayMs = Math.min(this.#chances.delayMs, CALM_MS)
     const jitterMs = Math.min(this.#chances.jitterMs, CALM_MS)
-    const never = { tailChance: 0, lossChance: 0, duplicateChance: 0, reorderChance: 0 }
+    const never = { tailChance: 0, lossChance: 0, duplicateChance: 0, reorderChance: 0, linkBytesPerMs: 0 }
     this.#chances = { ...this.#chances, ...never, delayMs, jitterMs }
     const soonMs = this.#world.nowMs() + delayMs + jitterMs * 8
     for (const link of [...this.#links.values()]) {
@@ -220,7 +223,9 @@ export class SimNetwork implements Network {
       return
     }
     const now = this.#world.nowMs()
-    let arrival = now + this.#delayMs() * link.slowness
+    const { linkBytesPerMs } = chances
+    const queuedMs = lane === "client" ? 0 : this.#station(link.to).bottleneck.delayMs(now, bytes, linkBytesPerMs)
+    let arrival = now + queuedMs + this.#delayMs() * link.slowness
     if (this.#random.chance(chances.reorderChance)) {
       if (arrival < link.arrivals[lane]) this.#world.cover("network.overtaken")
     } else {
@@ -289,7 +294,7 @@ export class SimNetwork implements Network {
   #station(node: number): Station {
     let station = this.#stations.get(node)
     if (station === undefined) {
-      station = { endpoint: undefined, paused: false, lives: 0, waiting: [] }
+      station = { endpoint: undefined, paused: false, lives: 0, bottleneck: new Bottleneck(), waiting: [] }
       this.#stations.set(node, station)
     }
     return station

@@ -29,6 +29,7 @@ const UNLESS_ASKED = [
   "operatorFaults=false",
   "shareWorkers=0",
   "slowFsyncMs=0",
+  "linkBytesPerMs=0",
   "fillsDisk=false",
   "stallsDisk=false",
   "damageEveryMs=0",

@@ -96,7 +96,8 @@ export class ServerCluster {
     const peers = numbers.map((node): PeerSetting => ({ node, host: addressOf(node), port: PEER_PORT }))
     this.bootstrap = numbers.map((node) => `${addressOf(node)}:${KAFKA_PORT}`).join(",")
     this.#disks = numbers.map((node) => new MachineDisk(kernel, kernel.stream(`disk ${node}`), kernel.options))
-    const { clockDrift } = kernel.options
+    const { clockDrift, linkBytesPerMs } = kernel.options
+    if (linkBytesPerMs > 0) for (const node of numbers) this.network.limit(numbers, node, linkBytesPerMs)
     this.nodes = numbers.map(
       (node) =>
         new ServerNode({

@@ -21,6 +21,7 @@ const FIRST_SEEDS = 8
 const ADDED_LATER = [
   "shareWorkers=0",
   "slowFsyncMs=0",
+  "linkBytesPerMs=0",
   "restoresSnapshot=false",
   "damageEveryMs=0",
   "lagsInMove=false",

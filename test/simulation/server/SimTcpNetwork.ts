@@ -11,6 +11,7 @@ import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/client/i
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { type Listen, ListenError, type NetSocket, Ports } from "@chronik-effect/server/io/Net.ts"
 import { Context, Effect, type Fiber } from "effect"
+import { Bottleneck } from "../kernel/Bottleneck.ts"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { FaultyNetwork } from "../kernel/Faults.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
@@ -29,6 +30,8 @@ type Chances = Pick<Options, "delayMs" | "jitterMs" | "tailChance" | "tailMs" | 
 class Link {
   cuts = 0
   slowness = 1
+  bytesPerMs = 0
+  bottleneck = new Bottleneck()
   /** Callbacks to run when the link heals. */
   held: Array<() => void> = []
   readonly from: number
@@ -220,6 +223,13 @@ export class SimTcpNetwork implements FaultyNetwork {
     this.#link(from, to).slowness = times
   }
 
+  /** Makes the senders share a thin link to a host. */
+  limit(senders: ReadonlyArray<number>, to: number, bytesPerMs: number): Bottleneck {
+    const bottleneck = new Bottleneck()
+    for (const from of senders) if (from !== to) Object.assign(this.#link(from, to), { bytesPerMs, bottleneck })
+    return bottleneck
+  }
+
   /** Resets all connections between two hosts, at both ends. */
   reset(a: number, b: number): void {
     for (const { from, to } of this.#connections) {
@@ -242,6 +252,7 @@ export class SimTcpNetwork implements FaultyNetwork {
     for (const link of this.#links) {
       link.cuts = 0
       link.slowness = 1
+      link.bytesPerMs = 0
       this.#release(link)
     }
   }
@@ -292,11 +303,12 @@ export class SimTcpNetwork implements FaultyNetwork {
       })
     }
     return {
+      isThin: () => link.bytesPerMs > 0,
       carry: (label, arrive, bytes) => {
         if (bytes !== undefined) this.#kernel.mix(crc32(bytes))
         const packet = { arrived: false, arrive, losses: this.#lossesOf(from) }
         packets.push(packet)
-        travel(packet, label, 0)
+        travel(packet, label, link.bottleneck.delayMs(this.#kernel.nowMs(), bytes?.length ?? 0, link.bytesPerMs))
       }
     }
   }

@@ -25,6 +25,8 @@ export interface EndOwner {
 
 /** Transports packets from one host to another. Calls each `arrive` at most once, in order. */
 export interface Path {
+  /** Returns whether the bandwidth is limited, so that a large write arrives piece by piece. */
+  readonly isThin: () => boolean
   readonly carry: (label: string, arrive: () => void, bytes?: Uint8Array) => void
 }
 
@@ -82,7 +84,11 @@ export class End {
       if (taken !== undefined) this.process.afterCallback(taken)
       return this.close(this.#reset)
     }
-    this.#written.push({ bytes, taken })
+    let rest = bytes
+    for (; rest.length > SPACE_BYTES && this.#out.isThin(); rest = rest.subarray(SPACE_BYTES)) {
+      this.#written.push({ bytes: rest.subarray(0, SPACE_BYTES), taken: undefined })
+    }
+    this.#written.push({ bytes: rest, taken })
     this.#unsent += bytes.length
     this.#take()
   }
@@ -112,7 +118,8 @@ export class End {
 
   #send(bytes: Uint8Array): void {
     this.#packet.push(bytes)
-    if (this.#packet.length === 1) this.process.afterCallback(() => this.#leave())
+    if (bytes.length >= SPACE_BYTES && this.#out.isThin()) this.#leave()
+    else if (this.#packet.length === 1) this.process.afterCallback(() => this.#leave())
   }
 
   /** Sends the pending bytes, sometimes as two packets, because a frame may be split anywhere. */

@@ -83,6 +83,7 @@ const PLAIN: ReadonlyArray<string> = [
   "wipesInMove=false",
   "lagsInMove=false",
   "slowFsyncMs=0",
+  "linkBytesPerMs=0",
   "restoresSnapshot=false",
   "removesNode=false",
   "namesCluster=false"

@@ -25,7 +25,7 @@ const mutation = (
   })
 
 export const PROPOSAL_MUTATIONS: ReadonlyArray<Mutation> = [
-  mutation("an entry grows after it was sent", 39, OUTGOING, "entry.isSent = true", ""),
+  mutation("an entry grows after it was sent", 39, "core/src/node/SenderInbox.ts", "entry.isSent = true", "{}"),
   mutation("an entry is appended after a gap", 40, FOLLOWER, " || verified.offset !== entry.baseOffset", "", LOSSY, [
     {
       file: `packages/${FOLLOWER}`,

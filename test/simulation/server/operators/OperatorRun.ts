@@ -25,6 +25,7 @@ export const operatorOptions = (options: Options): Options => ({
   jitterMs: Math.min(options.jitterMs, 1),
   tailChance: 0,
   lossChance: 0,
+  linkBytesPerMs: 0,
   fsyncMs: Math.min(options.fsyncMs, 3),
   fsyncJitterMs: Math.min(options.fsyncJitterMs, 2),
   fsyncTailChance: 0

@@ -25,6 +25,7 @@ const TIMEOUT_MS = 5_000
 /** No randomness beyond the smallest delays. */
 const CALM = [
   "slowFsyncMs=0",
+  "linkBytesPerMs=0",
   "loadBatchesMin=8",
   "tailChance=0",
   "lossChance=0",
