@@ -70,9 +70,9 @@ const plainCopy = async (bytes: number) => {
 const catchUp = Effect.gen(function* () {
   const third = [1, 2, 3].map(serve)[2]!
   const kafka = yield* makeKafkaClient({ bootstrap: `${ADDRESSES.near}:19001`, waitForBroker: true, timeoutMs: 60_000 })
-  const connection = yield* kafka.any
-  const metadata = connection.request(MetadataApi, { topics: null }, 10_000)
   const schedule = Schedule.spaced(100)
+  const connection = yield* Effect.retry(kafka.any, schedule)
+  const metadata = connection.request(MetadataApi, { topics: null }, 10_000)
   yield* Effect.repeat(metadata, { schedule, until: ({ brokers }) => brokers.length === 3 })
   const assignments = Array.from({ length: partitions }, (_, index) => (index % 2 === 0 ? [1, 2, 3] : [2, 1, 3]))
   yield* createTopic(kafka, { name: TOPIC, assignments })
@@ -90,12 +90,17 @@ const catchUp = Effect.gen(function* () {
   log = ""
   const loadMs = 100_000 / Number(values.load) / batchesPerSecond
   if (loadMs < Infinity) yield* Effect.forkScoped(Effect.repeat(Effect.forkScoped(write), Schedule.fixed(loadMs)))
+  let listed = ""
   yield* Effect.repeat(metadata, {
     schedule,
-    until: ({ topics }) => topics.every((topic) => topic.partitions.every(({ isrNodes }) => isrNodes.length === 3))
+    until: ({ brokers, topics }) => {
+      listed += brokers.length
+      return topics.every((topic) => topic.partitions.every(({ isrNodes }) => isrNodes.length === 3))
+    }
   })
   const bytes = written * BATCH_BYTES
-  const downs = log.match(/^.*(has not responded|is down|is fenced).*$/gm) ?? []
+  // A node is down if its connection ends for silence, or if the list of brokers shrinks from three.
+  const downs = [...log.matchAll(/has not responded/g), ...listed.matchAll(/3[^3]/g)]
   return { bytes, rate: bytes / (performance.now() - startMs), overhead: (link.sentBytes - before) / bytes, downs }
 })
 

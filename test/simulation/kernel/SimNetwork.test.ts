@@ -5,6 +5,7 @@ import { drawOptions, overrideOptions } from "./Options.ts"
 
 const QUIET = [
   "lossChance=0",
+  "linkBytesPerMs=0",
   "duplicateChance=0",
   "reorderChance=0",
   "tailChance=0",

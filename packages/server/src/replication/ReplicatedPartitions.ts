@@ -118,10 +118,10 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     proposer,
     spawn,
     frames,
-    history,
     recorder,
     options: { ...defaultReplicaOptions, firstProbeDelayMs, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
+    warn: (message) => fork(Effect.logWarning(message)),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)
   })

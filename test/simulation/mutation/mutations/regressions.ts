@@ -114,8 +114,8 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
       },
       {
         file: `${REPLICATION}/FollowerProgress.ts`,
-        find: "  probeAgain(): void {\n    this.highWatermarkHeld = -1\n",
-        replace: "  probeAgain(): void {\n"
+        find: "  probeSent(): void {\n    this.highWatermarkHeld = -1\n",
+        replace: "  probeSent(): void {\n"
       },
       {
         file: `${REPLICATION}/FollowerProgress.ts`,

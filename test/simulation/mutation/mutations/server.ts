@@ -18,6 +18,7 @@ import { SHARE_MUTATIONS } from "./shares.ts"
 import { SLOW_HOST_MUTATIONS } from "./slowHosts.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { STORAGE_MUTATIONS } from "./storage.ts"
+import { THIN_LINK_MUTATIONS } from "./thinLinks.ts"
 import { TIER_MUTATIONS } from "./tiers.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 import { UPGRADE_MUTATIONS } from "./upgrades.ts"
@@ -309,6 +310,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...OPERATOR_MUTATIONS,
   ...SHARE_MUTATIONS,
   ...SLOW_HOST_MUTATIONS,
+  ...THIN_LINK_MUTATIONS,
   ...STATUS_MUTATIONS,
   ...UPGRADE_MUTATIONS,
   ...DEFAULT_MUTATIONS,

@@ -37,6 +37,7 @@ import { SLOW_HOST_SCENES } from "./slowHosts.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { STALE_DIRECTORY_SCENES } from "./staleDirectories.ts"
 import { STATUS_SCENES } from "./status.ts"
+import { THIN_LINK_SCENES } from "./thinLinks.ts"
 import { TIER_REPAIR_SCENES } from "./tierRepairs.ts"
 import { TIER_SCENES } from "./tiers.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
@@ -76,6 +77,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...SHARE_SCENES,
   ...CHANGED_DIRECTORY_SCENES,
   ...CATCH_UP_SCENES,
+  ...THIN_LINK_SCENES,
   ...AGE_SCENES,
   ...SLOW_HOST_SCENES,
   ...CONTROLLER_DEFECT_SCENES,

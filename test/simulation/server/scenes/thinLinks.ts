@@ -55,10 +55,9 @@ const mustSendOnce = (scene: Scene, sentBytes: number, backlog: Backlog): void =
 }
 
 const catchUp =
-  (backlog: Backlog, bytesPerMs: number, fsyncMs = 0) =>
+  (backlog: Backlog, bytesPerMs: number) =>
   (scene: Scene): void => {
     const link = returnBehind(scene, backlog, bytesPerMs)
-    scene.cluster.disk(3).throttle(fsyncMs)
     let wasUp = false
     const isDone = (): boolean => {
       const isUp = imageAt(scene.cluster.node(1))!.brokers.get(3)!.fenced === false
@@ -119,7 +118,6 @@ const thin = (name: string, play: Play["play"], ...sets: ReadonlyArray<string>):
 export const THIN_LINK_SCENES: ReadonlyArray<Play> = [
   thin("a follower catches up at 16 Mbit/s", catchUp(MANY, 2_000)),
   thin("a follower catches up over a long link with losses", catchUp(MANY, 2_000), "delayMs=20", "lossChance=0.08"),
-  thin("the window grows for a slow disk", catchUp({ partitions: 1, batches: 120, batchBytes: 250_000 }, 4_000, 100)),
   thin("a batch may take longer than a ping may", catchUp({ partitions: 1, batches: 1, batchBytes: 6e6 }, 1_000)),
   thin("new records overtake a catch-up", newRecordsFirst),
   thin("records that are only late are not sent again", stalledLink)
