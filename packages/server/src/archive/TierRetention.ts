@@ -1,4 +1,5 @@
 /** Applies `retention.ms` and `retention.bytes` to the tiered logs that this node leads, over both of their parts. */
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import type { RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import { Array as Arrays, Effect } from "effect"
@@ -24,7 +25,7 @@ const archivedSegments = (
   { store, logStartOffset, localStartOffset }: Partition,
   extents: ReadonlyArray<Extent> = []
 ): ReadonlyArray<RetentionSegment> => {
-  const end = Math.min(store.rolls.segments()[0]?.baseOffset ?? localStartOffset, localStartOffset)
+  const end = Math.min(store.rolls.oldest(0, 1)[0]?.baseOffset ?? localStartOffset, localStartOffset)
   const segments: Array<RetentionSegment> = []
   const seen = firstSeen.get(store) ?? new Map<number, number>()
   firstSeen.set(store, seen)
@@ -69,6 +70,7 @@ export const tierRetention = (
       { concurrency: "unbounded" }
     ).pipe(Effect.timeoutOption(CATALOG_WAIT_MS))
     for (const some of Arrays.chunksOf(logs, TIER_CHANGES_MAX)) {
+      yield* pace
       const tiers = some.filter(isDue).flatMap((log) => {
         const start = plan(log.store, log.logStartOffset, archivedSegments(log, extents.get(log)))
         return start > log.logStartOffset ? [tierStartOf(log, start)] : []

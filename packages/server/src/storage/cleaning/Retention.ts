@@ -11,6 +11,7 @@
  * which the operator has a moment to undo.
  */
 
+import { pace } from "@chronik-effect/client/io/Slices.ts"
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { durationInWords, UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
@@ -48,8 +49,8 @@ export class Retention extends Context.Service<
   }
 >()("chronik/Retention") {}
 
-/** The number of partitions to check before yielding to the event loop. */
-const STORES_PER_TICK = 64
+/** The number of segments that one step examines, and so can delete. */
+export const SEGMENTS_PER_STEP = 500
 
 const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const stores = yield* PartitionStores
@@ -68,15 +69,22 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       // `applyRetention` scans the last tables. An expired producer counts against the node's limit until it is found.
       for (let left = store.producers.tables.length; left > TABLES_PER_EXPIRY; left -= TABLES_PER_EXPIRY) {
         store.listener.expireProducers(stores.context.nowMillis())
-        yield* Effect.yieldNow
+        yield* pace
       }
       if (hasLimits(store)) yield* store.rolls.updateFully()
       if (skipped.has(store.identity.topicId)) continue
       const nowMillis = stores.context.nowMillis()
       const jumps = observeJumps()
+      let before = store.logStartOffset
       if (applyRetention(store, nowMillis, jumps)) moved++
+      while (store.logStartOffset > before) {
+        before = store.logStartOffset
+        yield* pace
+        if (!skipped.has(store.identity.topicId)) applyRetention(store, stores.context.nowMillis(), observeJumps())
+      }
       if (jumps.jumpedMs !== warnedJumpMs) hasSpared ||= isSpared(store, nowMillis, jumps)
-      if (++seen % STORES_PER_TICK === 0) yield* Effect.yieldNow
+      seen++
+      yield* pace
     }
     yield* retainTiered((store, start, older) => {
       if (skipped.has(store.identity.topicId)) return start
@@ -134,7 +142,7 @@ export const hasLimits = (store: PartitionStore): boolean => {
   return deletes && (retentionMs >= 0 || retentionBytes >= 0)
 }
 
-/** Applies retention to one partition. Returns whether its log start offset moved. */
+/** Applies one step of retention to a partition. Returns whether its log start offset moved. */
 export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?: ClockJumps): boolean => {
   if (store.deleted) return false
   const { listener } = store
@@ -157,7 +165,9 @@ const plannedStart = (
   older: ReadonlyArray<RetentionSegment> = []
 ): number =>
   planRetention(
-    older.concat(retentionSegments(store)).map((one) => withoutJumps(one, jumps)),
+    older
+      .concat(retentionSegments(store, store.rolls.oldest(startOffset, SEGMENTS_PER_STEP)))
+      .map((one) => withoutJumps(one, jumps)),
     startOffset,
     Math.min(store.listener.highWatermark(), store.logEndOffset),
     store.identity.settings(),
@@ -171,7 +181,7 @@ export const offloadOffsetOf = (store: PartitionStore): number => {
   const limits = { retentionMs, retentionBytes }
   // An import's fillers have no timestamps, and must not keep the old records behind them on disk.
   // Neither must a timestamp in the future.
-  const segments = retentionSegments(store, ({ maxTimestamp, changedMillis }) => ({
+  const segments = retentionSegments(store, store.rolls.segments(), ({ maxTimestamp, changedMillis }) => ({
     maxTimestamp: Math.min(maxTimestamp, changedMillis),
     changedMillis: importSource === "" ? changedMillis : 0
   }))
@@ -188,10 +198,11 @@ export const backlogBytesOf = (store: PartitionStore, tierEnd: number = store.lo
 /** A file that compaction has reduced to a filler has no age of its own, and expires with the segment after it. */
 const retentionSegments = (
   store: PartitionStore,
+  all: ReadonlyArray<LogSegment>,
   timesOf?: (segment: LogSegment) => Partial<LogSegment>
 ): ReadonlyArray<RetentionSegment> => {
   const segments: Array<RetentionSegment> = []
-  for (const segment of store.rolls.segments().toReversed()) {
+  for (const segment of all.toReversed()) {
     const next = segments.at(-1)
     const own = toRetentionSegment(store, timesOf === undefined ? segment : { ...segment, ...timesOf(segment) })
     const isEmptied = segment.maxTimestamp < 0 && segment.bytes === HEADER_BYTES

@@ -336,9 +336,11 @@ export class PartitionStore implements LogView {
     if (this.logEndOffset > this.logStartOffset) Queue.offerUnsafe(context.pending.deletions, undefined)
     context.journal.record(this.logId, edit)
     this.producers.clear()
-    for (const file of segments.follow([], undefined)) context.handles.close(file.logPath)
+    const files = segments.follow([], undefined)
+    if (files.length > context.handles.size) context.handles.closeAll(segments.directory)
+    else for (const file of files) context.handles.close(file.logPath)
     const isKept = edit._tag === "Drop" && edit.kept !== undefined
-    if (!isKept) context.garbage.remove(segments.directory, this.identity.settings().fileDeleteDelayMs)
+    if (!isKept) context.garbage.remove(segments.directory, this.identity.settings().fileDeleteDelayMs, files)
   }
 
   // --- changes that the flusher and the cleaner make
@@ -535,10 +537,9 @@ export class PartitionStore implements LogView {
     if (snapshot?.stored !== undefined && state.snapshot !== snapshot)
       garbage.remove(snapshotPath(this, snapshot.stored.id))
     if (state.files === files) return
-    for (const file of this.segments.follow(state.files, added)) {
-      // A tiered log can write more than its disk holds during the delay.
-      const { isTiered, fileDeleteDelayMs } = this.identity.settings()
-      for (const path of file.paths) garbage.remove(path, isTiered ? 0 : fileDeleteDelayMs)
-    }
+    const removed = this.segments.follow(state.files, added)
+    // A tiered log can write more than its disk holds during the delay.
+    const { isTiered, fileDeleteDelayMs } = this.identity.settings()
+    garbage.removeSegments(this.segments.directory, isTiered ? 0 : fileDeleteDelayMs, removed)
   }
 }
