@@ -65,6 +65,12 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "stalls. chronik-effect counts only unfinished records."
   },
   {
+    what: "The last member leaves a group of the consumer protocol long after an offset was committed.",
+    reason:
+      "Kafka counts the offset's retention from its commit, so a short restart can lose it. chronik-effect counts " +
+      "from when the group became empty, as in a classic group."
+  },
+  {
     what: "A member of a share group is silent for two heartbeat intervals, and for at least 10 s.",
     reason:
       "Kafka keeps its assignment until the session expires. chronik-effect assigns its partitions to other " +

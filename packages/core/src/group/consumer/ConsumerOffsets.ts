@@ -58,7 +58,7 @@ export const validateConsumerFetch = (
 
 /**
  * Returns tombstones for the expired offsets. `isLeft` is true if the group still has offsets or members. Offsets of
- * subscribed topics never expire.
+ * subscribed topics never expire. An empty group's retention starts when its last member left (`Departure.ts`).
  */
 export const planConsumerExpiry = (
   group: ConsumerGroup,
@@ -70,9 +70,10 @@ export const planConsumerExpiry = (
   const { groupId } = group
   const subscribed = group.subscribedTopics()
   const records: Array<GroupRecord> = []
+  const emptySince = group.members.size === 0 ? group.targetTimestamp : 0
   let kept = 0
   for (const [topic, partition, value] of offsets.entries()) {
-    const expired = isExpired(value, value.commitTimestamp, now, retentionMs, skippedSinceMs)
+    const expired = isExpired(value, Math.max(value.commitTimestamp, emptySince), now, retentionMs, skippedSinceMs)
     if (subscribed.has(topic) || offsets.isUnstable(topic, partition) || !expired) kept++
     else records.push({ _tag: "Offset", groupId, topic, partition, value: null })
   }

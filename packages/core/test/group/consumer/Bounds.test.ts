@@ -111,3 +111,22 @@ test("no state is left after members come and go", () => {
   expect(group.staticMembers.size).toBe(1)
   expect(group.subscribedNames.size).toBe(1)
 })
+
+test("an old offset lasts for the retention time after the last member has left", () => {
+  const machine = makeMachine()
+  const weekMs = defaultGroupConfig.offsetsRetentionMs
+  ask(machine, {})
+  const value = {
+    offset: 5,
+    leaderEpoch: 0,
+    metadata: "",
+    commitTimestamp: 1_000,
+    expireTimestamp: -1,
+    topicId: ZERO_UUID
+  }
+  machine.replay({ _tag: "Offset", groupId: "g", topic: "t", partition: 0, value }, 1_000)
+  ask(machine, { memberEpoch: -1 }, 10 * weekMs)
+  const expiredAt = (now: number) => machine.decide(1, { _tag: "ExpireOffsets" }, now).records
+  expect(expiredAt(11 * weekMs - 60_000)).toEqual([])
+  expect(expiredAt(11 * weekMs)[0]).toMatchObject({ _tag: "Offset", value: null })
+})
