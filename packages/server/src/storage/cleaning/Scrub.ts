@@ -6,7 +6,7 @@
  * the replica. A damaged log that passes the scrub becomes healthy again, since retention may have deleted the damaged
  * file. Records that are only in the WAL are read only for a damaged log, because its damage may be there.
  */
-import { Context, Duration, Effect, Layer, Queue } from "effect"
+import { Context, Duration, Effect, Layer, Queue, Random } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -46,6 +46,8 @@ interface Scrubber {
   readonly changed: Effect.Effect<void>
   readonly stats: ScrubStats
 }
+
+const LONG_PASS_SECONDS = 3_600
 
 const pace = Effect.fnUntraced(function* ({ settings, changed, stats }: Scrubber, bytes: number) {
   stats.bytesRead += bytes
@@ -140,9 +142,12 @@ const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscri
   const stats: ScrubStats = { bytesRead: 0, passes: 0, passBytes: 0, passBytesDone: 0 }
   const scrubber: Scrubber = { settings, changed: Queue.take(changes), stats }
   const pass = Effect.gen(function* () {
+    const logs = [...stores.all()]
+    stats.passBytes = logs.reduce((bytes, store) => bytes + store.segments.bytes, 0)
+    // In a fixed order, a node that restarts before its pass ends would never reach the last logs.
+    const all = stats.passBytes > settings().bytesPerSecond * LONG_PASS_SECONDS ? yield* Random.shuffle(logs) : logs
     // Failed logs go first, because an operator who has restored a file is waiting for the result.
-    const all = [...stores.all()].sort((a, b) => Number(b.failure !== undefined) - Number(a.failure !== undefined))
-    stats.passBytes = all.reduce((bytes, store) => bytes + store.segments.bytes, 0)
+    all.sort((a, b) => Number(b.failure !== undefined) - Number(a.failure !== undefined))
     stats.passBytesDone = 0
     for (const store of all) if (!store.deleted) yield* scrub(scrubber, store)
     stats.passBytesDone = stats.passBytes

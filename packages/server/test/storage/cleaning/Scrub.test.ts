@@ -2,9 +2,9 @@ import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import * as ScrubModule from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { expect, it } from "@effect/vitest"
-import { Context, Effect, Layer } from "effect"
+import { Context, Effect, Layer, Random } from "effect"
 import { TestClock } from "effect/testing"
-import { start } from "../log/PartitionStoreWorld.ts"
+import { appendWaiting, makeBatch, openStream, start } from "../log/PartitionStoreWorld.ts"
 
 const HOUR_MS = 3_600_000
 
@@ -43,4 +43,33 @@ it.effect("the scrub reads its settings only when they change or a pass is due",
     expect(stats.passes).toBe(3)
     yield* world.close
   })
+)
+
+it.effect("the scrub reaches every log even if no pass ends before a restart", () =>
+  Effect.gen(function* () {
+    const world = yield* start(DiskMemory.make())
+    world.flusher.start()
+    for (const logId of [1, 2, 3]) {
+      const store = openStream(world, logId)
+      yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 1_000 * logId }))
+      yield* world.wal.awaitDurable
+      yield* world.flusher.flushNow(store, 1)
+    }
+    const firstRead = Effect.gen(function* () {
+      const layer = ScrubModule.layer(
+        () => ({ bytesPerSecond: 1, intervalMs: HOUR_MS }),
+        () => () => {}
+      )
+      const built = yield* Layer.build(Layer.provide(layer, Layer.succeed(PartitionStores, world.stores)))
+      const { stats } = Context.get(built, ScrubModule.Scrub)
+      yield* TestClock.adjust("61 seconds")
+      yield* Effect.repeat(
+        Effect.promise(() => new Promise(setImmediate)),
+        { until: () => stats.bytesRead > 0 }
+      )
+      return Math.floor(stats.bytesRead / 1_000)
+    })
+    expect(new Set(yield* Effect.replicateEffect(Effect.scoped(firstRead), 20))).toEqual(new Set([1, 2, 3]))
+    yield* world.close
+  }).pipe(Random.withSeed(1))
 )
