@@ -1,4 +1,5 @@
 import { writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
+import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import { EXPIRED, PRODUCERS_PER_TABLE, ProducerBudget, ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { sequenceAfter } from "@chronik-effect/core/log/ProducerTable.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -396,4 +397,12 @@ describe("estimated ages", () => {
     state.adoptAges(state.askAges(1), [EXPIRED], 5_000)
     expect([...state.active(5_000)]).toMatchObject([{ producerId: PRODUCER }])
   })
+})
+
+it("a limited list has the open transactions and the most recent producers", () => {
+  const state = new ProducerState()
+  const fields = { producerId: 0, producerEpoch: 0, baseSequence: 0, transactional: true }
+  state.appended(buildBatch([{ timestamp: 1 }], fields), 0, 0, 0)
+  for (let id = 1; id <= 5_000; id++) state.appended(batch(0, 0, 1, id), 0, id, id)
+  expect(atOnce(state.mostActive(5_000, 3)).map(({ producerId }) => producerId)).toEqual([0, 5_000, 4_999])
 })

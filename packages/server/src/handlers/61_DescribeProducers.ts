@@ -7,7 +7,8 @@
  * INVALID_TOPIC_EXCEPTION.
  * @see KIP-664
  */
-import type { ActiveProducer } from "@chronik-effect/core/log/ProducerState.ts"
+import { inSlices } from "@chronik-effect/client/io/Slices.ts"
+import { sorting, type Work } from "@chronik-effect/core/base/Work.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -24,7 +25,7 @@ type Response = DescribeProducersResponse["topics"][number]["partitions"][number
 
 /**
  * The maximum number of producers returned per partition. The API has no pagination, so a partition with more returns
- * an arbitrary subset.
+ * the most active ones.
  */
 const PRODUCERS_MAX = 50_000
 
@@ -32,7 +33,7 @@ export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
   const { context } = yield* PartitionStores
 
-  const describe = (topic: string, partitionIndex: number): Response => {
+  function* describe(topic: string, partitionIndex: number): Work<Response> {
     const rejected = (errorCode: ErrorCode, errorMessage: string | null): Response => ({
       partitionIndex,
       errorCode,
@@ -47,11 +48,8 @@ export const make = Effect.gen(function* () {
       return rejected(partition, message)
     }
     const { transactions } = partition.store.producers
-    const described: Array<ActiveProducer> = []
-    for (const producer of partition.store.producers.active(context.nowMillis())) {
-      if (described.push(producer) === PRODUCERS_MAX) break
-    }
-    described.sort((a, b) => a.producerId - b.producerId)
+    const active = yield* partition.store.producers.mostActive(context.nowMillis(), PRODUCERS_MAX)
+    const described = yield* sorting(active, (a, b) => a.producerId - b.producerId)
     const activeProducers = described.map((producer) => ({
       producerId: producer.producerId,
       producerEpoch: producer.epoch,
@@ -66,13 +64,11 @@ export const make = Effect.gen(function* () {
   const handler: Handler<DescribeProducersRequest, DescribeProducersResponse> = {
     api: DescribeProducersApi,
     handle: ({ topics }) =>
-      Effect.sync(() => ({
-        throttleTimeMs: 0,
-        topics: topics.map(({ name, partitionIndexes }) => ({
-          name,
-          partitions: partitionIndexes.map((index) => describe(name, index))
-        }))
-      }))
+      Effect.forEach(topics, ({ name, partitionIndexes }) =>
+        Effect.forEach(partitionIndexes, (index) => inSlices(describe(name, index))).pipe(
+          Effect.map((partitions) => ({ name, partitions }))
+        )
+      ).pipe(Effect.map((described) => ({ throttleTimeMs: 0, topics: described })))
   }
   return handler
 })

@@ -6,7 +6,7 @@
  *
  * **Bounds:** at most `slots` sessions, with `targetsMax` partitions in total. If a new session does not fit and no
  * session has been idle for `evictAfterMillis`, the response has no session, which every client accepts. A session that
- * later grows beyond the limit is closed, and its client sends a full fetch again.
+ * later grows beyond the limit also evicts idle ones. Without any, it is closed, and its client sends a full fetch again.
  *
  * **Edge cases:** a partition that a request both lists and forgets is removed. A session may be created without
  * partitions, but an incremental request that leaves it empty closes it.
@@ -136,7 +136,8 @@ export class FetchSessions {
       for (const partition of topic.partitions) session.targets.delete(keyOf(topic.topic, topic.topicId, partition))
     }
     this.#targets += session.targets.size - before
-    if (this.#targets > this.#targetsMax && session.targets.size > before) {
+    while (this.#targets > this.#targetsMax) {
+      if (this.#sessions.size > 1 && this.#evict(nowMillis)) continue
       this.#close(session.id)
       return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
     }

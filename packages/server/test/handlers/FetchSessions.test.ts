@@ -26,6 +26,14 @@ const context = (opened: FetchContext | ErrorCode): FetchContext => {
 const names = (c: FetchContext) => c.targets.map((t) => `${t.topic}-${t.partition}`)
 
 describe("FetchSessions", () => {
+  it("evicts an abandoned session instead of a live one that grows", () => {
+    const sessions = make(10, 3)
+    sessions.open(0, 0, [asked("a", 0, 1)], [], false, 0)
+    sessions.open(0, 0, [asked("b", 0)], [], false, 0)
+    expect(names(context(sessions.open(102, 1, [asked("b", 1)], [], false, 1000)))).toEqual(["b-0", "b-1"])
+    expect(sessions.open(101, 1, [], [], false, 1000)).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
+  })
+
   it("opens a session on epoch 0 and continues incrementally", () => {
     const sessions = make()
     const first = context(sessions.open(0, 0, [asked("a", 0, 1)], [], false, 0))

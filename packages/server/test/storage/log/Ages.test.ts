@@ -1,0 +1,73 @@
+/** The ages of producers and of records without timestamps, across restarts and copies. */
+import { mkdtempDisposableSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { PRODUCERS_PER_TABLE } from "@chronik-effect/core/log/ProducerState.ts"
+import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { disk } from "@chronik-effect/server/io/DiskNode.ts"
+import { answerOf } from "@chronik-effect/server/replication/ProducerAges.ts"
+import { rebuildProducers } from "@chronik-effect/server/storage/log/ProducerRecovery.ts"
+import { expect, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { TestClock } from "effect/testing"
+import { appendWaiting, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
+
+const HOUR_MS = 3_600_000
+const batchOf = (id: number, timestamp = 1) =>
+  makeBatch({ records: 1, bytes: 1, timestamp, producer: { id, epoch: 0, sequence: 0 } })
+
+it.effect.each([
+  { what: "a snapshot", hours: 23, kept: 1 },
+  { what: "a snapshot", hours: 25, kept: 0 },
+  { what: "a rebuilt state", hours: 23, kept: 1 },
+  { what: "a rebuilt state", hours: 25, kept: 0 }
+])(
+  "after $hours hours, a restart with $what keeps $kept of a day's producers and untimed records",
+  ({ what, hours, kept }) =>
+    Effect.gen(function* () {
+      using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-ages-"))
+      const settings = { ...SETTINGS, retentionMs: 24 * HOUR_MS }
+      yield* TestClock.setTime(Date.now())
+      const before = yield* start(disk, { dataDir: folder.path })
+      const written = openStream(before, 1, settings)
+      before.flusher.start()
+      yield* appendWaiting(before, written, batchOf(7, -1))
+      yield* before.wal.awaitDurable
+      yield* before.flusher.flushNow(written, 1)
+      yield* before.close
+      yield* TestClock.adjust(hours * HOUR_MS)
+      const after = yield* start(disk, { dataDir: folder.path })
+      const store = openStream(after, 1, settings)
+      if (what === "a rebuilt state") rebuildProducers(store)
+      expect(after.stores.context.producerBudget.used).toBe(kept)
+      yield* after.retention.round
+      expect(store.logEndOffset - store.logStartOffset).toBe(kept)
+      yield* after.close
+    })
+)
+
+it.effect("one retention round frees all expired producers of a large state", () =>
+  Effect.gen(function* () {
+    const world = yield* start(DiskMemory.make())
+    const { producers } = openStream(world, 1)
+    for (let id = 0; id <= PRODUCERS_PER_TABLE; id++) producers.appended(batchOf(id), 0, id, -24 * HOUR_MS)
+    yield* world.retention.round
+    expect(world.stores.context.producerBudget.used).toBe(0)
+    yield* world.close
+  })
+)
+
+it.effect("only a leader that has all of the follower's log tells the ages of producers", () =>
+  Effect.gen(function* () {
+    const world = yield* start(DiskMemory.make())
+    const store = openStream(world, 1)
+    yield* appendWaiting(world, store, batchOf(7))
+    const lastEpoch = store.epochs.epochAt(0)
+    const question = { topicId: "", partition: 1, endOffset: 1, lastEpoch, producerIds: [7, 8] }
+    expect(answerOf({ leads: true, store }, question)).toEqual([0, -1])
+    expect(answerOf({ leads: false, store }, question)).toBeNull()
+    expect(answerOf({ leads: true, store }, { ...question, endOffset: 2 })).toBeNull()
+    expect(answerOf({ leads: true, store }, { ...question, lastEpoch: lastEpoch + 1 })).toBeNull()
+    yield* world.close
+  })
+)
