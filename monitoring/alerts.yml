@@ -167,6 +167,13 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.subject }} on {{ $labels.instance }} expires within a day, or has expired"
           description: New TLS connections that depend on it fail once it has expired. Replace its file, or remove a CA that is no longer needed.
+      - alert: ChronikLimitNear
+        expr: max by (job, limit) (chronik_limit_usage_ratio) >= 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The limit {{ $labels.limit }} of {{ $labels.job }} is {{ $value | humanizePercentage }} full"
+          description: A full limit rejects clients. The node's log and docs/reference/limits.md say how to make room.
       # A node that is cut off from the controller overstates the lag, so the best node counts.
       - alert: ChronikArchiveBehind
         expr: >-

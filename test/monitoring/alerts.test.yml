@@ -119,3 +119,16 @@ tests:
           - { labels: '{alertname="ChronikArchiveIncomplete",job="never"}', value: 1 }
           - { labels: '{alertname="ChronikArchiveNotConfigured",job="forgotten"}', value: 1 }
       - { expr: 'ALERTS{job!=""}', eval_time: 44m, exp_samples: [] }
+  - name: a limit fills up, and its coordinator moves
+    interval: 1m
+    input_series:
+      - { series: 'chronik_limit_usage_ratio{job="old",instance="1",limit="groups"}', values: 0.7x4 0.8x2 0x12 }
+      - { series: 'chronik_limit_usage_ratio{job="old",instance="2",limit="groups"}', values: 0x7 0.9x7 0.1x4 }
+      - { series: 'chronik_limit_usage_ratio{job="old",instance="1",limit="acls"}', values: 0.79x20 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing",job!=""}', eval_time: 9m, exp_samples: [] }
+      - expr: count by (alertname, limit) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="ChronikLimitNear",limit="groups"}', value: 1 }
+      - { expr: 'ALERTS{job!=""}', eval_time: 18m, exp_samples: [] }

@@ -24,6 +24,7 @@ import { layerTransactionHandlers } from "./coordinator/TransactionHandlers.ts"
 import { TransactionMarkers } from "./coordinator/TransactionMarkers.ts"
 import { TransactionVerification } from "./coordinator/TransactionVerification.ts"
 import { layerHandlers } from "./handlers/Handlers.ts"
+import { layerLimitWarnings } from "./handlers/LimitUsage.ts"
 import { type DescriptorShares, shareDescriptors } from "./io/Descriptors.ts"
 import type { Disk } from "./io/Disk.ts"
 import * as DiskMemory from "./io/DiskMemory.ts"
@@ -452,7 +453,13 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
   )
   return Layer.effectDiscard(Effect.flatMap(Upgrade, ({ confirmStart }) => confirmStart)).pipe(
     Layer.provideMerge(
-      Layer.mergeAll(layerExposeToAdmin(nodeRef), layerExporters(config), ShareShutdown, layerLossWarnings)
+      Layer.mergeAll(
+        layerExposeToAdmin(nodeRef),
+        layerExporters(config),
+        ShareShutdown,
+        layerLossWarnings,
+        layerLimitWarnings
+      )
     ),
     Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),
     Layer.provideMerge(Listener),

@@ -186,3 +186,6 @@ export const aclWithNames = (acl: Acl) => ({
   patternType: cliNameOf(PatternType, acl.patternType),
   host: acl.host
 })
+
+/** The maximum number of ACLs. Every node scans all of them when ACLs change or are listed. */
+export const ACLS_MAX = 100_000

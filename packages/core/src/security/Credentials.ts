@@ -35,3 +35,9 @@ export interface DelegationToken {
 
 /** The folder in a data directory from which the broker imports new users (`PendingUser`). */
 export const PENDING_USERS = "new-users"
+
+/** The maximum number of unexpired delegation tokens. */
+export const TOKENS_MAX = 10_000
+
+export const hasExpired = (token: DelegationToken, nowMs: number): boolean =>
+  Math.min(token.maxMs, token.expiresMs) < nowMs

@@ -108,6 +108,11 @@ export class TransactionMachine
     this.#takeProducerId = takeProducerId
   }
 
+  /** The number of transactional ids. */
+  get size(): number {
+    return this.#entries.size
+  }
+
   /** Returns the committed state of a transactional id. */
   get(transactionalId: string): Transaction | undefined {
     return this.#entries.get(transactionalId)?.committed

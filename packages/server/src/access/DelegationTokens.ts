@@ -13,6 +13,7 @@ import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { DelegationToken } from "@chronik-effect/core/security/Credentials.ts"
+import { hasExpired, TOKENS_MAX } from "@chronik-effect/core/security/Credentials.ts"
 import {
   anonymous,
   NODE,
@@ -23,8 +24,6 @@ import {
 import { Effect, HashMap } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type ProposalResult, proposeSecurity } from "./SecurityChanges.ts"
-
-const TOKENS_MAX = 10_000
 
 /** A token together with its secret (the HMAC). */
 export interface TokenWithSecret extends DelegationToken {
@@ -38,8 +37,6 @@ export type Outcome<A> = A | ErrorCode
  */
 export const mayRequestTokens = (principal: Principal): boolean =>
   !principal.token && !samePrincipal(principal, anonymous)
-
-const hasExpired = (token: DelegationToken, nowMs: number): boolean => Math.min(token.maxMs, token.expiresMs) < nowMs
 
 /** A node may renew and expire any token, because it acts for the operator at the admin port. */
 const isRenewer = (token: DelegationToken, who: Principal): boolean =>

@@ -136,6 +136,11 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     return this.#calls.size
   }
 
+  /** For counters only. Unlike `read`, it can show changes that are not committed. */
+  get machine(): Machine | undefined {
+    return this.#writer?.machine
+  }
+
   /** Whether the shard cannot load until an operator repairs its log. */
   get needsRepair(): boolean {
     return this.#loadError !== undefined && this.#log.needsRepair?.() === true

@@ -4,12 +4,14 @@
  *
  * Versions: v1 pattern type (the oldest version that Kafka 4 supports); v2 flexible; v3 user resources.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   CreateAclsApi,
   type CreateAclsRequest,
   type CreateAclsResponse
 } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
+import { ACLS_MAX } from "@chronik-effect/core/security/Acl.ts"
 import { Effect, HashMap } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { unenforceable } from "../access/OpenPeerPort.ts"
@@ -18,9 +20,6 @@ import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { aclOfFields, aclProblem, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 import type { Handler } from "./Handler.ts"
-
-/** The maximum number of ACLs. Every node scans all of them when ACLs change or are listed. */
-const ACLS_MAX = 100_000
 
 export const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl

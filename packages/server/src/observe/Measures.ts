@@ -48,6 +48,10 @@ export class MeasureSet {
   pastRecords = 0
   /** The topics that have per-topic metrics. */
   readonly namedTopics: Set<string> = new Set()
+  /** Each topic's bytes in and out as of the last scrape, and when a scrape last saw them change. */
+  readonly topicActivity: Map<string, { readonly bytes: number; readonly changedMs: number }> = new Map()
+  /** Set by the schema registry, which most nodes do not load. */
+  registryLimits: () => ReadonlyArray<LimitUsage> = () => []
   readonly #requests: Array<Histogram | undefined> = []
   readonly #errors = new Map<number, Map<number, number>>()
 
@@ -120,3 +124,6 @@ export const Measures: Context.Reference<MeasureSet> = Context.Reference("chroni
 
 /** The client id with which a node reads records to measure lag. Those bytes do not count as sent to consumers. */
 export const METRICS_CLIENT_ID = "chronik-effect-metrics"
+
+/** How full a limit is, and a sentence that says how to make room. */
+export type LimitUsage = readonly [limit: string, used: number, max: number, advice: string]

@@ -33,6 +33,11 @@ export class ShareTable {
     this.#isOtherGroup = isOtherGroup
   }
 
+  /** The number of partitions with delivery state, summed over the groups. */
+  get partitions(): number {
+    return this.#partitions
+  }
+
   /** Applies a record, and returns the value that it replaces. */
   apply(record: ShareRecord): ShareRecord["value"] {
     const { groupId } = record

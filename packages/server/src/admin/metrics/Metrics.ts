@@ -4,6 +4,7 @@
  * Names follow Prometheus conventions. Values that must be recorded as they occur, such as latencies, come from
  * `observe/Measures`. Everything else is read here from the service that owns it.
  */
+
 import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
 import { Clock, Effect } from "effect"
 import { Archive } from "../../archive/Archive.ts"
@@ -11,6 +12,7 @@ import { makeHealthReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { makeArchiveReport } from "../../handlers/ArchiveReport.ts"
+import { limitUsages } from "../../handlers/LimitUsage.ts"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { KafkaListener } from "../../network/KafkaListener.ts"
@@ -74,6 +76,12 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   const sharePairs = yield* shareMetrics(page, yield* ShareGroups, groups)
   const pairs = yield* inSlices(groupMetrics(page, groups, sharePairs, yield* Clock.currentTimeMillis))
   yield* lagTimeMetrics(page, pairs, search)
+  page.labelled(
+    "chronik_limit_usage_ratio",
+    "gauge",
+    "Used share of each limit that fills up over time. At 1, the node rejects requests that need more.",
+    (yield* limitUsages).map(([limit, used, max]) => [{ limit }, used / max] as const)
+  )
   yield* certificateMetrics(page, liveStores)
   yield* pace
   fiberMetrics(page, yield* Fibers)

@@ -2,18 +2,22 @@
  * Metrics for partitions, their replicas, and per-topic traffic.
  *
  * **Bounds** Each topic adds a series to several metrics, so at most `TOPICS_MAX` topics are exported. Free slots go to
- * the busiest topics. A topic keeps its slot until it is deleted, so that its counters stay continuous.
+ * the busiest topics. A topic keeps its slot so that its counters stay continuous, unless it has been idle for
+ * `IDLE_MS` and another topic has traffic.
  * `chronik_topics_unnamed` counts the omitted topics.
  */
+
 import { pace } from "@chronik-effect/client/io/Slices.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"
+import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { Partition } from "../../replication/Partition.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
 
 export const TOPICS_MAX = 100
+export const IDLE_MS = 600_000
 const MICROS = 1e-6
 
 interface TopicSums {
@@ -34,13 +38,30 @@ const add = (sums: TopicSums, partition: Partition): void => {
   sums.partitions++
 }
 
-/** Updates the set of exported topics: drops deleted topics, and fills free slots with the busiest ones. */
-const updateExportedTopics = (exported: Set<string>, topics: ReadonlyMap<string, TopicSums>): void => {
-  for (const topic of exported) if (!topics.has(topic)) exported.delete(topic)
-  if (exported.size === TOPICS_MAX || exported.size === topics.size) return
-  const traffic = ({ inBytes, outBytes }: TopicSums) => inBytes + outBytes
-  const others = [...topics].filter(([topic]) => !exported.has(topic)).sort((a, b) => traffic(b[1]) - traffic(a[1]))
-  for (const [topic] of others.slice(0, TOPICS_MAX - exported.size)) exported.add(topic)
+/** Drops deleted topics, fills free slots with the busiest topics, and replaces idle topics with active ones. */
+export const updateExportedTopics = (
+  { namedTopics: exported, topicActivity: activity }: MeasureSet,
+  topics: ReadonlyMap<string, Pick<TopicSums, "inBytes" | "outBytes">>,
+  nowMs: number
+): void => {
+  for (const known of [exported, activity])
+    for (const topic of known.keys()) if (!topics.has(topic)) known.delete(topic)
+  const others: Array<readonly [topic: string, newBytes: number]> = []
+  for (const [topic, { inBytes, outBytes }] of topics) {
+    const bytes = inBytes + outBytes
+    const before = activity.get(topic)?.bytes
+    if (bytes !== before) activity.set(topic, { bytes, changedMs: nowMs })
+    if (!exported.has(topic)) others.push([topic, bytes - (before ?? 0)])
+  }
+  const idle = [...exported].filter((topic) => nowMs - activity.get(topic)!.changedMs >= IDLE_MS)
+  if (exported.size === TOPICS_MAX && idle.length === 0) return
+  for (const [topic, newBytes] of others.sort((a, b) => b[1] - a[1])) {
+    if (exported.size === TOPICS_MAX) {
+      if (newBytes <= 0 || idle.length === 0) return
+      exported.delete(idle.pop()!)
+    }
+    exported.add(topic)
+  }
 }
 
 export const topicMetrics = Effect.fnUntraced(function* (
@@ -66,7 +87,7 @@ export const topicMetrics = Effect.fnUntraced(function* (
     }
     yield* pace
   }
-  updateExportedTopics(measures.namedTopics, topics)
+  updateExportedTopics(measures, topics, monotonicMicros() / 1_000)
   partitionMetrics(page, counts, image, measures)
   page.counter(
     "chronik_in_bytes_total",

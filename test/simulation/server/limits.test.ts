@@ -1,0 +1,33 @@
+import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import { limitUsages } from "@chronik-effect/server/handlers/LimitUsage.ts"
+import { type Context, Effect } from "effect"
+import { expect, it } from "vitest"
+import { playScene, type Scene } from "./scenes/Scene.ts"
+import { TOPIC, Volumes } from "./scenes/Volumes.ts"
+import { Writer } from "./scenes/Writer.ts"
+
+it("a node counts what fills its limits, and warns from 80% on, but not every minute", () => {
+  const play = (scene: Scene): void => {
+    new Volumes(scene, [1]).write()
+    const writer = new Writer("id", 2)
+    scene.ask("the transactional id", writer.initialize)
+    scene.ask("the group", (kafka) => writer.commitOffset(kafka, "g", TOPIC, 0))
+    const change = { _tag: "Set", name: "share.auto.offset.reset", value: "earliest" } as const
+    scene.ask("the config", (kafka) => alterConfigs(kafka, { kind: "group", name: "s" }, [change]))
+    const { services, warnings } = scene.cluster.node(1)
+    const used = Effect.runSyncWith(services as Context.Context<unknown>)(limitUsages).filter(([, count]) => count > 0)
+    expect(Object.fromEntries(used)).toEqual({ producers: 2, transactional_ids: 1, groups: 1, group_configs: 1 })
+
+    const budget = scene.partition(1, TOPIC)!.store.context.producerBudget
+    const warningsAt = (ratio: number) => {
+      budget.used = Math.ceil(budget.max * ratio)
+      warnings.clear()
+      scene.pass(70_000)
+      return [...warnings]
+    }
+    expect(warningsAt(0.79)).toEqual([])
+    expect(warningsAt(0.8)).toEqual([expect.stringMatching(/"producers" is 80% full.*producer.id.expiration.ms/)])
+    expect(warningsAt(0.81)).toEqual([])
+  }
+  playScene({ name: "limits", nodes: 1, play })
+})
