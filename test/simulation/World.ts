@@ -66,6 +66,8 @@ export interface SimBatch {
   readonly producerEpoch: number
   readonly baseSequence: number
   readonly bytes: number
+  /** The number of compacted offsets that follow its records. */
+  readonly gap?: number
 }
 
 /** A record in a node's write-ahead log. */

@@ -13,7 +13,7 @@ interface KeptSeed extends Job {
 
 const FIRST_SEEDS = 25
 /** Faults that the regression seeds were recorded without. */
-const ADDED_LATER = ["lagsInMove=false", "slowFsyncMs=0", "linkBytesPerMs=0"]
+const ADDED_LATER = ["aged=false", "lagsInMove=false", "slowFsyncMs=0", "linkBytesPerMs=0"]
 
 const kept = JSON.parse(readFileSync(new URL("./seeds.json", import.meta.url), "utf8")) as ReadonlyArray<KeptSeed>
 const run = await loadWorld(DEFAULT_WORLD)

@@ -1,6 +1,7 @@
 /** Lists every checker of a run, in the order in which they receive observations: the shared models first. */
 import type { Options } from "../kernel/Options.ts"
 import { machineOptions } from "../node/Machines.ts"
+import { PAST } from "../node/Past.ts"
 import type { World } from "../World.ts"
 import { BoundedMemory } from "./BoundedMemory.ts"
 import type { Checker, ClusterView } from "./Checker.ts"
@@ -11,6 +12,7 @@ import { ControllerDecisions } from "./ControllerDecisions.ts"
 import { Deletions } from "./Deletions.ts"
 import { DiskModel } from "./DiskModel.ts"
 import { ElectionSafety } from "./ElectionSafety.ts"
+import { EpochEnds } from "./EpochEnds.ts"
 import { Linearizability } from "./Linearizability.ts"
 import { LogMatching } from "./LogMatching.ts"
 import { Majorities } from "./Majorities.ts"
@@ -28,7 +30,8 @@ export const allCheckers = (
   return [
     disks,
     new ElectionSafety(),
-    new LogMatching(),
+    new LogMatching(options.aged ? PAST : undefined),
+    new EpochEnds(view),
     new RaftCommits(disks),
     // Commits must be recorded before the clients' observations are checked.
     new PartitionCommits(disks, logs, world.cover),

@@ -80,11 +80,12 @@ export class Reads implements Checker {
       const text = `${at} and gets the high watermark ${o.highWatermark}, but the log is committed up to ${log.endOffset}`
       throw new Violation("read-beyond-committed", text)
     }
-    if (o.records.length === 0 && o.offset < o.highWatermark) {
+    if (o.records.length === 0 && log.afterGap(o.offset) < o.highWatermark) {
       throw new Violation("read-hidden", `${at} and gets nothing, though the high watermark is ${o.highWatermark}`)
     }
     let due = o.offset
     for (const { id, offset } of o.records) {
+      due = log.afterGap(due)
       if (offset !== due) throw new Violation("read-hole", `${at} and gets offset ${offset} instead of ${due}`)
       due++
       const committed = log.recordAt(offset)

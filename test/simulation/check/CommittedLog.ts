@@ -66,6 +66,12 @@ export class CommittedLog {
     return batch === undefined || batch.baseOffset > offset ? undefined : batch.batch.ids[offset - batch.baseOffset]
   }
 
+  /** Returns `offset`, or the end of the compacted range that it is in. */
+  afterGap(offset: number): number {
+    const batch = this.batches[this.indexOf(offset)]
+    return batch !== undefined && offset >= batch.baseOffset + batch.batch.ids.length ? batch.endOffset : offset
+  }
+
   offsetOf(id: string): number | undefined {
     return this.#offsets.get(id)
   }

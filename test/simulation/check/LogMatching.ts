@@ -4,6 +4,7 @@
  * epoch starts at the same offset and follows the same epoch everywhere, and it contains only what its leader appended.
  */
 import type { Entry } from "../../../packages/core/src/raft/Entry.ts"
+import type { Past } from "../node/Past.ts"
 import type { Observation } from "../Observation.ts"
 import { type Checker, partitionKey, Violation } from "./Checker.ts"
 
@@ -37,6 +38,12 @@ export class LogMatching implements Checker {
   /** By index: the entries of all terms that were ever there. */
   readonly #entries: Array<Array<KnownEntry>> = []
   readonly #epochs = new Map<string, KnownEpoch>()
+  readonly #past: Past | undefined
+
+  /** `past` is what leaders appended to every partition before the run. */
+  constructor(past?: Past) {
+    this.#past = past
+  }
 
   observe(o: Observation): void {
     switch (o._tag) {
@@ -100,6 +107,8 @@ export class LogMatching implements Checker {
   }
 
   #batch(o: Of<"Appended">): void {
+    const old = this.#past?.batches.find(({ epoch }) => epoch === o.epoch)
+    if (old?.baseOffset === o.baseOffset && old.endOffset === o.endOffset && old.data.hash === o.hash) return
     const partition = partitionKey(o.topicId, o.partition)
     // Epoch 0 has no start record, and starts with the log.
     if (o.epoch === 0 && !this.#epochs.has(`${partition} 0`)) {

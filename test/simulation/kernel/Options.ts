@@ -51,6 +51,8 @@ export interface Options {
   /** At most the replication factor. */
   readonly minInSync: number
   readonly uncleanElections: boolean
+  /** The cluster starts old. Server runs with `archives` or `operatorFaults` do not. */
+  readonly aged: boolean
   // the metadata log
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
@@ -316,6 +318,7 @@ const drawCluster = (from: Sources) => {
     minInSync,
     topics: from.between("topics", 1, 2),
     partitions: from.between("partitions", 1, 2),
+    aged: from.chance("aged", 0.1),
     uncleanElections: from.chance("uncleanElections", 0.05)
   }
 }

@@ -26,6 +26,7 @@ const STORAGE_WORLD = new URL("./StorageWorld.ts", import.meta.url).pathname
 const CHUNK = 25
 /** Options that are off unless a mutation enables them, because they displace other faults and make runs longer. */
 const UNLESS_ASKED = [
+  "aged=false",
   "operatorFaults=false",
   "shareWorkers=0",
   "slowFsyncMs=0",

@@ -20,6 +20,7 @@ export interface NodeSettings {
   readonly tailBatches: number
   /** The nodes up to this id neither send nor receive proposals, like earlier releases. */
   readonly olderNodes: number
+  readonly aged: boolean
 }
 
 export interface Host {

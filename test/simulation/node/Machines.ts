@@ -13,6 +13,7 @@ import type { NodeSettings } from "./Host.ts"
 const disconnectedMs = ({ nodeSessionMs }: Options): number => Math.round(nodeSessionMs / 3)
 
 export const nodeSettings = (options: Options): NodeSettings => ({
+  aged: options.aged,
   heartbeatMs: options.nodeHeartbeatMs,
   sessionMs: options.nodeSessionMs,
   disconnectedMs: disconnectedMs(options),

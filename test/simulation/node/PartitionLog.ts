@@ -43,7 +43,7 @@ export class PartitionLog {
 
   append(baseOffset: number, endOffset: number, epoch: number, batch: SimBatch): void {
     assert(baseOffset === this.endOffset, "a batch must be written where the log ends")
-    assert(endOffset === baseOffset + batch.ids.length, "a batch covers as many offsets as it has records")
+    assert(endOffset === baseOffset + batch.ids.length + (batch.gap ?? 0), "a batch covers its records and its gap")
     this.batches.push({ baseOffset, endOffset, epoch, batch })
     this.endOffset = endOffset
     this.#producers.appended(headerOf(batch), 0, baseOffset, 0)

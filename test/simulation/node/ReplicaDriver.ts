@@ -2,7 +2,7 @@
  * The replicas of one simulated node: `core/node/HostedReplicas` over logs on the simulated disk, and the responses to
  * producers and consumers. It makes no replication decisions.
  */
-import type { MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
+import type { MetadataImage, PartitionImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
 import { HostedReplicas } from "../../../packages/core/src/node/HostedReplicas.ts"
 import type { NodeHost } from "../../../packages/core/src/node/NodeHost.ts"
@@ -12,6 +12,7 @@ import type { ReplicationMessage } from "../../../packages/core/src/replication/
 import type { LoggedBatch, SimBatch } from "../World.ts"
 import { DurablePartition, type DurableState } from "./DurableState.ts"
 import type { Host } from "./Host.ts"
+import { drawPast } from "./Past.ts"
 import { type ProduceResponse, SimReplica } from "./SimReplica.ts"
 
 const MESSAGE_BYTES = 96
@@ -20,6 +21,18 @@ const bytesOf = (message: ReplicationMessage<SimBatch>): number =>
   (message._tag === "Proposal" ? message.entries : message._tag === "Frame" ? [message] : [])
     .flatMap(({ batches }) => batches)
     .reduce((sum, batch) => sum + batch.data.bytes, MESSAGE_BYTES)
+
+/** In an aged run, the replicas with which a partition is created have a past. One of three or more lags. */
+const createLog = (host: Host, topicId: string, placed: PartitionImage): DurablePartition => {
+  const { partition, replicas, directories, adding } = placed
+  const [log, rank] = [new DurablePartition(), replicas.indexOf(host.node)]
+  if (!host.settings.aged || adding.includes(host.node) || directories[rank] !== host.directoryId) return log
+  const write = drawPast(host.random, rank === 2 && placed.configVersion === 0)
+  log.apply(write)
+  host.write({ _tag: "Replica", topicId, partition, write }, undefined)
+  host.cover("aged log")
+  return log
+}
 
 const hostedReplicasOf = (
   host: Host,
@@ -32,9 +45,10 @@ const hostedReplicasOf = (
     node,
     options,
     {
-      open: ({ topicId }, { partition }, anew) => {
+      open: ({ topicId }, placed, anew) => {
+        const { partition } = placed
         const held = anew ? undefined : found.partitions.get(partitionKey(topicId, partition))
-        const durable = held ?? new DurablePartition()
+        const durable = held ?? (anew ? new DurablePartition() : createLog(host, topicId, placed))
         const recovered = durable.recovered()
         return { shell: new SimReplica(host, topicId, partition, durable.log(), recovered.highWatermark), recovered }
       },

@@ -80,9 +80,8 @@ export class RecordHistory {
   read(partition: string, from: number, next: number, records: ReadonlyArray<SeenRecord>): void {
     const history = this.#of(partition)
     const offsets = new Set(records.map(({ offset }) => offset))
-    for (let offset = from; offset < next; offset++) {
-      const id = history.known.get(offset)
-      if (id === undefined || offsets.has(offset)) continue
+    for (const [offset, id] of history.known) {
+      if (offset < from || offset >= next || offsets.has(offset)) continue
       throw new Violation(
         "record-lost",
         `a reader of ${partition} goes from ${from} to ${next} without ${id} at ${offset}`

@@ -29,6 +29,8 @@ import * as restoreCode from "@chronik-effect/server/restore/Startup.ts"
 import { layerStandaloneNode } from "@chronik-effect/server/Standalone.ts"
 import { Started } from "@chronik-effect/server/Started.ts"
 import type { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
+import type { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
+import type { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Cause, Context, Deferred, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
@@ -71,6 +73,8 @@ export type Services =
   | MetadataStore
   | Partitions
   | Wal
+  | Flusher
+  | LogCleaner
   | KafkaListener
   | ShareGroups
   | Upgrade

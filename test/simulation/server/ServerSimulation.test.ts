@@ -19,6 +19,7 @@ interface KeptSeed extends Job {
 const FIRST_SEEDS = 8
 /** Faults and clients that the regression seeds were recorded without. */
 const ADDED_LATER = [
+  "aged=false",
   "shareWorkers=0",
   "slowFsyncMs=0",
   "linkBytesPerMs=0",

@@ -29,6 +29,7 @@ import { auditShares } from "./clients/ShareAudit.ts"
 import { SHARE_BROKER } from "./clients/ShareWorld.ts"
 import { type RunningWorkload, startWorkload } from "./clients/Workload.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
+import { checkOldLogs, growOld } from "./OldCluster.ts"
 import { OperatorRun, operatorOptions } from "./operators/OperatorRun.ts"
 import { RecordHistory } from "./RecordHistory.ts"
 import { falseAlarm, RestoredSnapshots } from "./RestoredSnapshots.ts"
@@ -139,6 +140,7 @@ class Run {
     this.#wiping = new ServerWiping(cluster, this.#faults, this.#roles)
     this.#damage = new ServerDamage(cluster, this.#faults, this.#serverFaults.sickness)
     this.#clients = new ClientWorld(cluster, new RecordHistory(), new OffsetHistory(), new BankHistory())
+    this.#clients.isGrowingOld = kernel.options.aged && !kernel.options.archives
     const broken = (cause: unknown): void => {
       this.#broken = Cause.squash(cause as Cause.Cause<unknown>)
     }
@@ -165,11 +167,18 @@ class Run {
 
   #safety(): void {
     this.#cluster.start()
+    if (this.#clients.isGrowingOld) {
+      growOld(this.#clients, {
+        until: (missing) => this.#until(this.#kernel.nowMs() + READ_MS, missing),
+        finish: (what, effect, on) => this.#finish(what, effect, on)
+      })
+    }
+    const formedMs = this.#kernel.nowMs() + FORMATION_MS_MAX
     this.#faults.start()
     this.#serverFaults.start()
     this.#archive?.startFaults()
     // With severe faults the topics may never be created, which is a valid run too.
-    while (!this.#workload.topicsMade() && this.#kernel.nowMs() < FORMATION_MS_MAX) {
+    while (!this.#workload.topicsMade() && this.#kernel.nowMs() < formedMs) {
       this.#run(this.#kernel.nowMs() + REST_CHECK_MS)
     }
     const nodes = this.#cluster.nodes.map(({ node }) => node)
@@ -205,6 +214,7 @@ class Run {
     this.#until(deadline, () => whyNotConverged(this.#cluster.nodes) ?? this.#removal.lacking())
     if (this.#kernel.options.shareWorkers > 0) this.#finishShares()
     this.#finish("all records", readAll(this.#clients))
+    if (this.#clients.oldPlaces.length > 0) this.#finish("the old logs", checkOldLogs(this.#clients))
     if (this.#clients.offsets.acknowledged > 0) this.#finish("committed offsets", checkCommitted(this.#clients))
     if (this.#kernel.options.tellers > 0) this.#finish("the bank", audit(this.#clients))
     this.#kernel.coverage.count("client.transactions", this.#clients.bank.committed)

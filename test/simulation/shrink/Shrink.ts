@@ -77,6 +77,7 @@ const PLAIN: ReadonlyArray<string> = [
   "holdCut=false",
   "staleDelivery=false",
   "uncleanElections=false",
+  "aged=false",
   "damageEveryMs=0",
   "fillsDisk=false",
   "stallsDisk=false",

@@ -3,7 +3,7 @@ import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import type { History, LogHistory } from "./History.ts"
 import { differenceOf, type Finding, seenIn } from "./LogComparison.ts"
-import type { LogState } from "./LogModel.ts"
+import { type LogState, notableOffsets } from "./LogModel.ts"
 import type { StorageProcess } from "./StorageProcess.ts"
 import { type Contents, readLog } from "./StoredLog.ts"
 
@@ -28,7 +28,9 @@ export const matchingState = (
   // A promise outlasts the loss of the changes before it.
   if (!logs.some((log) => log.promised === promised))
     throw new Error(`the promise is ${promised}, not ${logs[0]!.promised}`)
-  const contents = history.untroubled(() => process.run("a read", readLog(store, model.mayFail)))
+  const offsets = notableOffsets(...alike)
+  const after = (offset: number): number => offsets.find((one) => one > offset)!
+  const contents = history.untroubled(() => process.run("a read", readLog(store, model.mayFail, after)))
   checkErrors(history, model, store, contents)
   // The replica has reported this, and gives the state up for good once the unreadable records are deleted.
   const mayLack = model.isUnverified || (store.failure !== undefined && model.damage.length > 0)

@@ -14,6 +14,7 @@ import {
   type Excuses,
   isMarker,
   type LogState,
+  notableOffsets,
   tombstoneName,
   transactionsOf
 } from "./LogModel.ts"
@@ -115,7 +116,7 @@ const inRecords = ({ seen, unreadable, hasProducers }: Finding, log: LogState, {
 const inEpochs = (store: PartitionStore, log: LogState): Difference => {
   // An empty log that has lost its last epoch start record has no record of the previous epoch.
   if (log.start === log.end && store.epochs.size === 0 && log.epochs.at(-1)?.start !== log.end) return undefined
-  for (let offset = log.start; offset <= log.end; offset++) {
+  for (const offset of notableOffsets(log).filter((one) => one >= log.start)) {
     const due = log.epochs.findLast(({ start }) => start <= offset)?.epoch ?? -1
     if (store.epochs.epochAt(offset) !== due)
       return differs(`the epoch at ${offset}`, store.epochs.epochAt(offset), due)

@@ -49,6 +49,17 @@ export const emptyLog = (hostedAt: number, promised = 0): LogState => {
   return { hostedAt, start: 0, end: 0, highWatermark: 0, promised, entries: [], epochs: [] }
 }
 
+/** Returns, in order, the offsets of all entries, and of the starts of the gaps and epochs. */
+export const notableOffsets = (...logs: ReadonlyArray<LogState>): ReadonlyArray<number> => {
+  const offsets = new Set<number>()
+  for (const { start, end, entries, epochs } of logs) {
+    offsets.add(start).add(end)
+    for (const entry of entries) for (let offset = entry.base; offset <= entry.end; offset++) offsets.add(offset)
+    for (const epoch of epochs) offsets.add(epoch.start)
+  }
+  return [...offsets].sort((a, b) => a - b)
+}
+
 export const tombstoneName = (key: string): string => `tombstone of ${key}`
 
 export const isMarker = ({ kind }: Entry): boolean => kind === "commit" || kind === "abort"

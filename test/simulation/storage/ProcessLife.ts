@@ -18,6 +18,8 @@ const REPLICA_STEPS = [
   "large",
   "flush",
   "epoch",
+  "elections",
+  "leap",
   "promise",
   "truncateTail",
   "truncateDeep",

@@ -1,5 +1,6 @@
 /** The operations of one replica on its store during one process run. Each is also applied to the model. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { FILLER_OFFSETS_MAX, fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { StorageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
@@ -13,6 +14,7 @@ import { openLog } from "./StoredLog.ts"
 
 /** How long a replica tries to write to a disk in trouble before it gives up. */
 const TRY_MS = 5
+const ELECTIONS = 1_100
 
 export class ReplicaRun {
   readonly model: LogHistory
@@ -138,6 +140,23 @@ export class ReplicaRun {
     const [log, epoch] = [this.log, this.#history.serial++]
     const next = { ...log, epochs: [...log.epochs, { epoch, start: log.end }] }
     this.#edit(`begin epoch ${epoch}`, next, () => this.#store.beginEpoch(epoch))
+  }
+
+  /** Begins more empty epochs than a log keeps. */
+  elections(): void {
+    for (let i = 0; i < ELECTIONS; i++) this.epoch()
+  }
+
+  /** Appends fillers for billions of compacted offsets, as a follower does. Some end right before a 32-bit limit. */
+  leap(random: Prng): void {
+    if (this.#store.epochs.size === 0) this.epoch()
+    for (let count = random.between(1, 3); count > 0; count--) {
+      const { log } = this
+      const [end, { epoch }] = [log.end + FILLER_OFFSETS_MAX - random.pick([0, 1, 5, 1e9]), log.epochs.at(-1)!]
+      const bytes = fillerBatch(log.end, end, epoch)
+      if (!this.#write(`leap to ${end}`, { ...log, end }, () => append(this.#store, bytes, epoch) !== undefined)) return
+      if (end > 2 ** 32) this.#history.reached("log: offsets beyond 2^32")
+    }
   }
 
   promise(): void {

@@ -28,19 +28,23 @@ const SOMETIMES: Weights = {
   trouble: 3,
   damage: 1
 }
-const NAMES = [...Object.keys({ ...ALWAYS, ...OFTEN, ...SOMETIMES }), "heal", "repair", "plant"]
+const NAMES = [...Object.keys({ ...ALWAYS, ...OFTEN, ...SOMETIMES }), "heal", "repair", "plant", "leap", "elections"]
+/** The first steps of an aged history. */
+const PAST: ReadonlyArray<StepName> = ["small", "leap", "epoch", "small", "leap", "elections", "small", "commit"]
 
-export const stepsOf = (seed: number): ReadonlyArray<Step> => {
+/** Every tenth seed is aged by default. */
+export const stepsOf = (seed: number, isAged = seed % 10 === 0): ReadonlyArray<Step> => {
   const random = new Prng(seed).fork()
   const drawn = (weights: Weights, share: number) => Object.entries(weights).filter(() => random.chance(share))
   const weights = new Map([...drawn(ALWAYS, 1), ...drawn(OFTEN, 0.7), ...drawn(SOMETIMES, 0.4)])
   if (weights.has("trouble")) weights.set("heal", random.pick([1, 4]))
   if (weights.has("damage")) weights.set("repair", 1)
+  if (isAged) weights.set("leap", 3)
   const names = [...weights].flatMap(([name, weight]) => Array<StepName>(weight).fill(name as StepName))
   const steps = Array.from({ length: STEPS }, (): Step => [random.pick(names), random.below(1000)])
   if (random.chance(0.3))
     for (let i = 0; i < 2; i++) steps.splice(random.below(STEPS), 0, ["plant", random.below(1000)])
-  return steps
+  return isAged ? [...PAST.map((name): Step => [name, random.below(1000)]), ...steps] : steps
 }
 
 export const showSteps = (steps: ReadonlyArray<Step>): string => steps.map((step) => step.join(":")).join(" ")

@@ -26,8 +26,12 @@ export interface Contents {
   readonly errors: ReadonlyMap<number, StorageError>
 }
 
-/** Reads all that can be read, like a consumer that seeks past an error. */
-export const readLog = Effect.fnUntraced(function* (store: PartitionStore, verifiesAll = false) {
+/** Reads all that can be read, like a consumer that seeks past an error, to the offset that `after` returns. */
+export const readLog = Effect.fnUntraced(function* (
+  store: PartitionStore,
+  verifiesAll = false,
+  after = (offset: number): number => offset + 1
+) {
   const parts: Array<Uint8Array> = []
   const errors = new Map<number, StorageError>()
   const end = store.logEndOffset
@@ -36,7 +40,10 @@ export const readLog = Effect.fnUntraced(function* (store: PartitionStore, verif
     const result = yield* Effect.result(readOnce(store, offset, end, bytesMax, verifiesAll))
     if (result._tag === "Failure") {
       // A longer read may have failed at a later batch.
-      if (bytesMax === 1) errors.set(offset++, result.failure)
+      if (bytesMax === 1) {
+        errors.set(offset, result.failure)
+        offset = after(offset)
+      }
       bytesMax = 1
       continue
     }

@@ -13,10 +13,14 @@ const { values } = parseArgs({
     seeds: { type: "string" },
     minutes: { type: "string" },
     steps: { type: "string" },
+    set: { type: "string" },
     shrink: { type: "boolean" },
     disk: { type: "boolean" }
   }
 })
+
+if (![undefined, "aged=true", "aged=false"].includes(values.set)) throw new Error("--set takes aged=true or aged=false")
+const isAged = values.set === undefined ? undefined : values.set === "aged=true"
 
 /** The number of failed seeds that are printed per kind of failure. */
 const EXAMPLES_MAX = 3
@@ -24,7 +28,7 @@ const EXAMPLES_MAX = 3
 const print = (line: string): void => void process.stdout.write(`${line}\n`)
 
 const one = (seed: number): boolean => {
-  let steps = values.steps === undefined ? stepsOf(seed) : parseSteps(values.steps)
+  let steps = values.steps === undefined ? stepsOf(seed, isAged) : parseSteps(values.steps)
   const first = values.shrink ? simulate(seed, steps) : undefined
   if (first !== undefined) steps = shrink(seed, steps, first)
   const failure = simulate(seed, steps, values.disk ? { step: print, disk: print } : { step: print })
@@ -45,7 +49,7 @@ const many = async (from: number, seedsMax: number): Promise<boolean> => {
   let [seeds, failed] = [0, 0]
   for (; seeds < seedsMax && performance.now() < endMs; seeds++) {
     const [seed, reached] = [from + seeds, new Set<string>()]
-    const failure = simulate(seed, stepsOf(seed), { reached: (what) => void reached.add(what) })
+    const failure = simulate(seed, stepsOf(seed, isAged), { reached: (what) => void reached.add(what) })
     for (const what of reached) count(seedsThatReach, what)
     // The targets of weak references are collected only between turns.
     await nextTurn()

@@ -37,7 +37,7 @@ export class Reader {
         .flatMap(({ baseOffset, batch }) => batch.ids.map((id, i) => ({ id, offset: baseOffset + i })))
         .filter((record) => record.offset >= offset)
       at.world.observe({ _tag: "Fetched", client, topicId, partition, node, offset, records, highWatermark })
-      this.#positions.set(key, (records.at(-1)?.offset ?? offset - 1) + 1)
+      this.#positions.set(key, response.batches.at(-1)?.endOffset ?? offset)
     })
   }
 }

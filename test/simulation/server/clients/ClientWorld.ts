@@ -40,6 +40,10 @@ export class ClientWorld {
   /** The partitions of the topics that exist throughout the run. */
   readonly places: ReadonlyArray<Place>
   tiers: TierWatch | undefined
+  /** The partitions that have a past, and no clients. */
+  oldPlaces: ReadonlyArray<Place> = []
+  /** The clients wait while the cluster is being made old. */
+  isGrowingOld = false
   #records = 0
   #transfers = 0
   #clients = 0

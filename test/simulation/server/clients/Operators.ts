@@ -35,7 +35,7 @@ export const again = (name: string, everyMs: number, act: Act) => (world: Client
   })
 
 const move: Act = (world, kafka, random) => {
-  const { topic, partition } = random.pick(world.places)
+  const { topic, partition } = random.pick([...world.places, ...world.oldPlaces])
   const nodes = random.shuffle(world.cluster.nodes.map(({ node }) => node))
   const most = Math.min(nodes.length, world.options.replicationFactor + 1)
   const replicas = nodes.slice(0, random.between(fewestReplicas(world.cluster), most))

@@ -24,6 +24,7 @@ const PAUSE_MS = 20
 const makeTopics = (world: ClientWorld) =>
   Effect.gen(function* () {
     const { topics, partitions, replicationFactor, minInSync, tellers, shareWorkers } = world.options
+    while (world.isGrowingOld) yield* Effect.sleep(PAUSE_MS)
     const kafka = yield* world.kafka()
     const configs = new Map([["min.insync.replicas", String(minInSync)]])
     const wanted = Array.from({ length: topics }, (_, i) => ({ name: `topic-${i}`, partitions, configs }))
