@@ -2,9 +2,13 @@
  * The event loop and the monotonic clock of one simulated process. The caller drives it synchronously, so a run is
  * deterministic, and it knows when nothing is left to do.
  */
+
+import { installRuntime, runtime } from "@chronik-effect/client/io/Runtime.ts"
 import { Duration, Effect, Scheduler } from "effect"
+import { countedSlices } from "../../support/CountedSlices.ts"
 
 const TURN_MICROS = 100
+const STEPS_PER_SLICE = 2
 
 interface Timer {
   readonly atMicros: number
@@ -19,6 +23,8 @@ export class EventLoop {
       isCanceled = true
     }
   })
+  readonly #slices = countedSlices(STEPS_PER_SLICE, (task) => this.after(0, task))
+  readonly #runtime = { ...runtime, slices: () => this.#slices }
   #nowMicros = 0
   /** The tasks of the next turns. The last element is never empty. */
   readonly #turns: Array<Array<() => void> | undefined> = []
@@ -27,6 +33,16 @@ export class EventLoop {
 
   get nowMicros(): number {
     return this.#nowMicros
+  }
+
+  /** Runs `action` with the slices of this process. */
+  inside<A>(action: () => A): A {
+    const before = installRuntime(this.#runtime)
+    try {
+      return action()
+    } finally {
+      installRuntime(before)
+    }
   }
 
   /** Runs `task` after `turns` other turns. */

@@ -139,11 +139,11 @@ export class StorageProcess {
     const watched = Effect.onError(effect, (cause) =>
       Cause.hasInterruptsOnly(cause) ? Effect.void : Effect.logError(cause)
     )
-    Effect.runForkWith(this.#services)(Effect.forkScoped(watched, { startImmediately: true }))
+    this.loop.inside(() => Effect.runForkWith(this.#services)(Effect.forkScoped(watched, { startImmediately: true })))
   }
 
   run<A>(what: string, effect: Effect.Effect<A, unknown, Scope.Scope | Disk>): A {
-    const fiber = Effect.runForkWith(this.#services)(effect)
+    const fiber = this.loop.inside(() => Effect.runForkWith(this.#services)(effect))
     this.until(what, () => fiber.pollUnsafe() !== undefined)
     const exit = fiber.pollUnsafe()!
     if (Exit.isFailure(exit)) throw new Error(`${what} failed: ${Cause.pretty(exit.cause)}`)
@@ -168,7 +168,7 @@ export class StorageProcess {
       if (this.#problem !== undefined) throw new Error(this.#problem)
       if (!this.#disk.alive) throw CRASHED
       if (isDone || this.loop.nowMicros >= endMicros) return isDone
-      this.loop.turn(endMicros)
+      this.loop.inside(() => this.loop.turn(endMicros))
     }
     throw new Error("the process is busy forever")
   }
