@@ -5,6 +5,7 @@
  */
 
 import type { Mutation } from "./Mutation.ts"
+import { AGE_MUTATIONS } from "./mutations/age.ts"
 import { CONTROLLER_MUTATIONS } from "./mutations/controller.ts"
 import { METADATA_MUTATIONS } from "./mutations/metadata.ts"
 import { PROPOSAL_MUTATIONS } from "./mutations/proposals.ts"
@@ -15,6 +16,7 @@ import { REPLICATION_MUTATIONS } from "./mutations/replication.ts"
 import { SLOW_DISK_MUTATIONS } from "./mutations/slowHosts.ts"
 
 export const MUTATIONS: ReadonlyArray<Mutation> = [
+  ...AGE_MUTATIONS,
   ...RAFT_MUTATIONS,
   ...REPLICATION_MUTATIONS,
   ...PROPOSAL_MUTATIONS,
