@@ -22,7 +22,7 @@ export const readTicks = (text: string): ReadonlyArray<SecondOfTicks> =>
       return { at: at!, longestMs: longestMs! }
     })
 
-const usedMs = (): number => {
+export const usedMs = (): number => {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1_000
 }

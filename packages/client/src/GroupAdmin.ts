@@ -4,6 +4,7 @@
  * Classic, consumer-protocol (KIP-848) and share groups are described by different APIs; this module returns one shape
  * for all. It deliberately does not implement group membership.
  */
+import { sorting } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi, type OffsetFetchRequest } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
@@ -25,6 +26,7 @@ import { decodeVersionedLenient } from "@chronik-effect/core/protocol/records/Co
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
+import { inSlices } from "./io/Slices.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 import { lookUpShareGroup } from "./ShareGroupAdmin.ts"
 
@@ -88,10 +90,12 @@ export const listReadableGroups = (
       )
     )
     .pipe(
-      Effect.map((responses) => ({
-        groups: responses.flatMap(({ groups }) => groups).sort((a, b) => (a.groupId < b.groupId ? -1 : 1)),
-        isComplete: responses.every(({ errorCode }) => errorCode === ErrorCode.NONE)
-      }))
+      Effect.flatMap((responses) => {
+        const all = responses.flatMap(({ groups }) => groups)
+        const isComplete = responses.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+        const sorted = inSlices(sorting(all, (a, b) => (a.groupId < b.groupId ? -1 : 1)))
+        return Effect.map(sorted, (groups) => ({ groups, isComplete }))
+      })
     )
 
 /** Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist. */

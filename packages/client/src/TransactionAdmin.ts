@@ -1,6 +1,7 @@
 /**
  * Client calls that list and describe transactions, and find and abort hanging ones.
  */
+import { sorting } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
 import {
@@ -17,6 +18,7 @@ import {
 } from "@chronik-effect/core/protocol/messages/66_ListTransactions.ts"
 import { Clock, Effect } from "effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
+import { inSlices } from "./io/Slices.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 export type ListedTransaction = ListTransactionsResponse["transactionStates"][number]
@@ -34,7 +36,7 @@ export const listTransactions = (
   client: KafkaClient,
   producerIds: ReadonlyArray<number> = []
 ): Effect.Effect<ReadonlyArray<ListedTransaction>, ClientError> =>
-  Effect.map(
+  Effect.flatMap(
     client.atEach((connection) =>
       Effect.flatMap(
         connection.request(ListTransactionsApi, { producerIdFilters: [...producerIds] }),
@@ -44,7 +46,7 @@ export const listTransactions = (
             : Effect.fail(brokerError(errorCode, "Listing transactions"))
       )
     ),
-    (parts) => parts.flat().sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
+    (parts) => inSlices(sorting(parts.flat(), (a, b) => (a.transactionalId < b.transactionalId ? -1 : 1)))
   )
 
 export const describeTransaction = (

@@ -323,7 +323,10 @@ const layerWal = (config: NodeConfigShape, platform: Platform) =>
 const layerAdminPort = ({ admin }: NodeConfigShape, nodeRef: NodeRef) =>
   AdminPort.layer(
     Effect.flatMap(
-      Effect.promise(() => import("./admin/AdminServer.ts")),
+      Effect.flatMap(
+        Effect.promise(() => import("./admin/LoadInSlices.ts")),
+        ({ loadAdminServer }) => loadAdminServer
+      ),
       ({ makeAdminServer }) => makeAdminServer(typeof admin === "object" ? admin : {}, nodeRef)
     )
   )

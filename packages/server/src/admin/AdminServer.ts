@@ -13,6 +13,7 @@
  * `moreCalls`: those calls do not belong to a run of the node, and the test kit restarts the node with them.
  */
 
+import { nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
@@ -114,6 +115,7 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: C
     ])
     const router = yield* HttpRouter.toHttpEffect(routes)
     const notFound = HttpServerRequest.use(guarded("private", serving(unknownPath)))
+    yield* nextSlice
     // Each route turns its faults into responses, so the only error left is the router's `RouteNotFound`.
     return yield* serveHttp(
       router.pipe(
@@ -170,7 +172,8 @@ const oncePerRun = <A>(
   return Effect.suspend(() => {
     const { node } = nodeRef
     if (node === undefined) return Effect.fail(STARTING)
-    if (current?.node !== node) current = { node, made: Effect.runForkWith(node)(make()) }
+    if (current?.node !== node)
+      current = { node, made: Effect.runForkWith(node)(Effect.tap(Effect.flatMap(nextSlice, make), nextSlice)) }
     return Fiber.join(current.made)
   })
 }

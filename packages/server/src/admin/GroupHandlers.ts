@@ -143,7 +143,7 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: All
         const all = yield* kafka.request((client) =>
           topic === undefined ? GroupAdmin.listGroups(client) : consumersOf(client, topic)
         )
-        const { page, leftOut } = pageOf(all, ({ groupId }) => groupId, request)
+        const { page, leftOut } = yield* pageOf(all, ({ groupId }) => groupId, request)
         const groups = yield* Effect.forEach(
           page,
           ({ groupId, groupType, groupState }) => {

@@ -5,8 +5,10 @@
 
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { forEachInSlices, inSlices } from "@chronik-effect/client/io/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { sorting } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect, type Scope } from "effect"
@@ -108,14 +110,15 @@ const LIMIT = 100
 /**
  * Returns the first `limit` items whose name contains `search` (case-insensitive), and the number of further matches.
  */
-export const pageOf = <A>(
+export const pageOf = Effect.fnUntraced(function* <A>(
   all: Iterable<A>,
   nameOf: (one: A) => string,
   { limit = LIMIT, search = "" }: { readonly limit?: number | undefined; readonly search?: string | undefined }
-): { readonly page: ReadonlyArray<A>; readonly leftOut: number } => {
+): Effect.fn.Return<{ readonly page: ReadonlyArray<A>; readonly leftOut: number }> {
   const wanted = search.toLowerCase()
-  const found = [...all].filter((one) => nameOf(one).toLowerCase().includes(wanted))
-  found.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))
-  const page = found.slice(0, Math.max(0, limit))
+  const found: Array<A> = []
+  yield* forEachInSlices(all, (one) => nameOf(one).toLowerCase().includes(wanted) && found.push(one))
+  const sorted = yield* inSlices(sorting(found, (a, b) => (nameOf(a) < nameOf(b) ? -1 : 1)))
+  const page = sorted.slice(0, Math.max(0, limit))
   return { page, leftOut: found.length - page.length }
-}
+})

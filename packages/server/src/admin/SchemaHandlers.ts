@@ -37,7 +37,7 @@ const bodyOf = ({ schema, type = inferType(schema), references = [] }: Input<"Re
 })
 
 const listSubjects = Effect.fnUntraced(function* (client: RegistryClient, request: Input<"Subjects">) {
-  const { page, leftOut } = pageOf(yield* client.subjects(), (name) => name, request)
+  const { page, leftOut } = yield* pageOf(yield* client.subjects(), (name) => name, request)
   if (request.latest !== true) return { subjects: page.map((subject) => ({ subject })), leftOut }
   if (page.length > LATEST_MAX) {
     return yield* rejected(`"latest" works for at most ${LATEST_MAX} subjects. Lower "limit", or set "search".`)

@@ -67,9 +67,9 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
       Effect.gen(function* () {
         const all = [...image().topics()].filter(({ name }) => allows(onTopic("DESCRIBE", name)))
         const { hideInternal = false, search } = request
-        const { page, leftOut } = pageOf(hideInternal ? all.filter(isUserTopic) : all, nameOf, request)
+        const { page, leftOut } = yield* pageOf(hideInternal ? all.filter(isUserTopic) : all, nameOf, request)
         const internal = all.filter((topic) => !isUserTopic(topic))
-        const hidden = hideInternal ? { hidden: pageOf(internal, nameOf, { search, limit: 0 }).leftOut } : {}
+        const hidden = hideInternal ? { hidden: (yield* pageOf(internal, nameOf, { search, limit: 0 })).leftOut } : {}
         if (request.records !== true) return { topics: page.map(summaryOf), leftOut, ...hidden }
         const counts = yield* recordCounts(kafka, page)
         const topics = page.map((topic) => ({ ...summaryOf(topic), records: counts.get(topic.name) ?? null }))

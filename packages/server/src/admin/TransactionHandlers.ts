@@ -19,8 +19,9 @@ const summaryOf = ({ transactionalId, transactionState, producerId }: Transactio
 /** `unrestricted` decides what is hanging. To a user, a live transaction with a hidden id would seem to be. */
 export const transactionHandlers = (kafka: InternalClient, unrestricted: InternalClient, allows: Allows) => ({
   Transactions: (request: Input<"Transactions">) =>
-    Effect.map(kafka.request(TransactionAdmin.listTransactions), (all) => {
-      const { page, leftOut } = pageOf(all, (one) => one.transactionalId, request)
+    Effect.gen(function* () {
+      const all = yield* kafka.request(TransactionAdmin.listTransactions)
+      const { page, leftOut } = yield* pageOf(all, (one) => one.transactionalId, request)
       return { transactions: page.map(summaryOf), leftOut }
     }),
   Transaction: Effect.fnUntraced(function* ({ transactionalId }: Input<"Transaction">) {

@@ -1,0 +1,24 @@
+/** Loads the admin server in parts. Loading all of its modules at once takes a tenth of a second or more. */
+import { nextSlice } from "@chronik-effect/client/io/Slices.ts"
+import { Effect } from "effect"
+
+/** Each part builds on those before it. */
+const PARTS: ReadonlyArray<() => Promise<unknown>> = [
+  () => import("@chronik-effect/core/admin/AdminErrors.ts"),
+  () => import("@chronik-effect/core/admin/TraceRpcs.ts"),
+  () => import("@chronik-effect/core/admin/AdminRpcs.ts"),
+  () => import("../io/HttpServer.ts"),
+  () => import("../security/InProcessClient.ts"),
+  () => import("./metrics/Metrics.ts"),
+  () => import("./traces/TraceHandlers.ts"),
+  () => import("./JobHandlers.ts"),
+  () => import("./GroupHandlers.ts"),
+  () => import("./AdminCalls.ts")
+]
+
+const load = <A>(part: () => Promise<A>): Effect.Effect<A> => Effect.tap(Effect.promise(part), nextSlice)
+
+export const loadAdminServer = Effect.andThen(
+  Effect.forEach(PARTS, load),
+  load(() => import("./AdminServer.ts"))
+)
