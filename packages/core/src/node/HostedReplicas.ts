@@ -183,7 +183,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   #drop(topicId: string, partition: number): void {
-    this.#placement.drop(topicId, partition, this.#image.offset)
+    this.#placement.delete(topicId, partition, this.#image.offset)
   }
 
   /** Called by the placement when it drops a replica. */

@@ -145,6 +145,18 @@ export class ReplicaPlacement<D, S extends ReplicaShell<D>> {
     this.#ports.dropped(topicId, partition, at)
   }
 
+  /** Drops a replica of a deleted topic, and forgets it. A topic id is never used again. */
+  delete(topicId: string, partition: number, offset: number): void {
+    this.drop(topicId, partition, offset)
+    const key = partitionKey(topicId, partition)
+    if (!this.hosted.has(key)) for (const known of [this.#promised, this.#since, this.#dropped]) known.delete(key)
+  }
+
+  /** The number of entries about present and former replicas. */
+  get memory(): number {
+    return this.#promised.size + this.#since.size + this.#dropped.size
+  }
+
   #open(topic: TopicImage, partition: PartitionImage): HostedReplica<D, S> | undefined {
     const { topicId } = topic
     const key = partitionKey(topicId, partition.partition)
