@@ -22,6 +22,8 @@ type Watermarks = { readonly highWatermark: number; readonly logStartOffset: num
  * wiped.
  */
 const DOUBLINGS_MAX = 3
+/** How long records count as new after the follower was last sent all of them. It covers the queue of a thin link. */
+const NEW_MS = 5_000
 
 /** What a follower's next request holds: no records, new records, or old ones with which it catches up. */
 export type Backlog = "none" | "new" | "old"
@@ -87,6 +89,8 @@ export class FollowerProgress {
    */
   lastCaughtUpMs: number
   lastResponseMs: number
+  /** When the follower had last been sent the whole log, on the current connection. */
+  lastSentAllMs = Number.NEGATIVE_INFINITY
   #sampledMs: number
   #sentAtMs = Number.NEGATIVE_INFINITY
   #timeouts = 0
@@ -129,7 +133,8 @@ export class FollowerProgress {
   /** Records are new if a commit may wait for them, or if the follower has only just fallen behind. */
   backlog(nowMs: number, logEndOffset: number, { highWatermark }: Watermarks, options: ReplicaOptions): Backlog {
     if (this.mode === "probe" || this.next.offset >= logEndOffset) return "none"
-    return this.next.offset >= highWatermark || nowMs - this.lastCaughtUpMs <= 2 * options.caughtUpMs ? "new" : "old"
+    const isRecent = nowMs - this.lastSentAllMs <= NEW_MS || nowMs - this.lastCaughtUpMs <= 2 * options.caughtUpMs
+    return isRecent || this.next.offset >= highWatermark ? "new" : "old"
   }
 
   /**

@@ -188,7 +188,10 @@ export class Leader<D> {
     assert(log.promised === this.epoch, "an append must be made in an epoch at or above the promise (rule 9)")
     assert(!this.paused, "an append must not be made while appends are paused")
     const before = log.end.offset
-    for (const follower of this.#followers) if (this.#offsetOf(follower) >= before) follower.lastCaughtUpMs = nowMs
+    for (const follower of this.#followers) {
+      if (this.#offsetOf(follower) >= before) follower.lastCaughtUpMs = nowMs
+      if (follower.mode === "replicate" && follower.next.offset >= before) follower.lastSentAllMs = nowMs
+    }
     const sequence = log.appendOwn(count)
     this.#watch.uncommitted(nowMs)
     this.#replicate(nowMs, before, read)
@@ -285,6 +288,7 @@ export class Leader<D> {
   disconnected(nowMs: number, node: number): void {
     const follower = this.progress(node)
     if (follower === undefined) return
+    follower.lastSentAllMs = Number.NEGATIVE_INFINITY
     follower.probeAgain()
     this.#wake(nowMs, follower)
   }

@@ -9,6 +9,7 @@ import type { Batch } from "../../src/replication/AppendRequest.ts"
 import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 import type { ReplicaWrite } from "../../src/replication/Output.ts"
 import type { ReplicationMessage } from "../../src/replication/Proposal.ts"
+import type { SendPlan } from "../../src/replication/SendPlan.ts"
 
 export type Message = ReplicationMessage<string>
 
@@ -16,16 +17,24 @@ class Shell implements ReplicaShell<string> {
   readonly batches: Array<Batch<string>> = []
   highWatermark = 0
   written = 0
+  batchBytes = 1
+  disk: "cached" | "cold" | "reading" | "failed" = "cached"
 
   write(sequence: number, write: ReplicaWrite<string>): void {
     if (write._tag === "Batches") this.batches.push(...write.batches)
     this.written = sequence
   }
   tailOffset = () => 0
-  read = (plan: { readonly from: number; readonly limit: number }) => ({
-    batches: this.batches.filter(({ endOffset }) => endOffset > plan.from && endOffset <= plan.limit),
-    bytes: 1
-  })
+  read({ from, limit, maxBytes }: SendPlan) {
+    if (limit > from && this.disk !== "cached") {
+      if (this.disk === "cold") this.disk = "reading"
+      return undefined
+    }
+    // Each batch has one offset.
+    const batches = this.batches.slice(from, Math.min(limit, from + Math.max(1, maxBytes / this.batchBytes)))
+    return { batches, bytes: batches.length * this.batchBytes }
+  }
+  isReading = () => this.disk === "reading"
   startState = () => undefined
   committed(offset: number): void {
     this.highWatermark = offset

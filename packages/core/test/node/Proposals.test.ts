@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest"
+import { BLOCKED_MS_MAX } from "../../src/node/IncomingProposals.ts"
 import { SPARE_MS } from "../../src/node/Pacing.ts"
 import { GROWTH_BYTES_MAX } from "../../src/node/ReplicaSender.ts"
 import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
@@ -205,6 +206,26 @@ describe("rule 41: an acknowledgement", () => {
     two.hostedReplicas.promise("T", 0, 1, () => {})
     two.hostedReplicas.fail(two.hosted(2), { kind: "damaged", reason: "a wrong checksum" })
     expect(summary(two.sync())).toEqual(["1..2"])
+  })
+
+  it("of entries that were never sent fails an assertion, and commits nothing", () => {
+    const { leader, two, propose } = steady()
+    const response = two.sync(propose(0)[0])[0] as ProposalAcknowledgement
+    expect(() => leader.receive({ ...response, end: response.end + 1 })).toThrow("only entries that were sent")
+    expect(committed(leader)).toEqual([0, 0, 0])
+  })
+
+  it.each([
+    ["skips a write that others have overtaken", true, ["1..2"]],
+    ["waits for a disk that is slow for all", false, []]
+  ])("%s", (_, isOvertaken, early) => {
+    const { two, propose } = steady()
+    two.receive(propose(0, 1)[0])
+    if (isOvertaken) two.hostedReplicas.durable(two.hosted(1), two.hosted(1).shell.written)
+    expect(two.receive()).toEqual([])
+    two.nowMs += BLOCKED_MS_MAX
+    expect(summary(two.receive())).toEqual(early)
+    expect(summary(two.sync())).toEqual(isOvertaken ? [] : ["0..2"])
   })
 
   it("does not join the ranges of two processes", () => {

@@ -72,7 +72,7 @@ const catchUp =
 
 const MANY: Backlog = { partitions: 40, batches: 8, batchBytes: 50_000 }
 
-/** Each write needs node 3. It runs twice: in a proposal, and in an append request because a probe came first. */
+/** Each write needs node 3. The first travels in an append request, after a probe, and the second in a proposal. */
 const newRecordsFirst = (scene: Scene): void => {
   returnBehind(scene, MANY, 1_000)
   scene.until("node 3 serves", () => scene.cluster.serves)
@@ -86,17 +86,13 @@ const newRecordsFirst = (scene: Scene): void => {
   scene.must("the catch-up is still running", !isCopied(scene, MANY))
 }
 
-/** The link stands still for several timeouts, and then delivers everything. */
-const stalledLink = (scene: Scene): void => {
-  const backlog = { partitions: 2, batches: 16, batchBytes: 50_000 }
+/** Each batch takes longer than its leader waits for a response. */
+const lateRecords = (scene: Scene): void => {
+  const backlog = { partitions: 1, batches: 3, batchBytes: 350_000 }
   create(scene, backlog)
   scene.pass(1_000)
-  const { network } = scene.cluster
-  const link = network.limit([1, 2], 3, 2_000)
+  const link = scene.cluster.network.limit([1, 2], 3, 500)
   write(scene, "old", backlog)
-  for (const from of [1, 2]) network.cut(from, 3)
-  scene.pass(1_200)
-  for (const from of [1, 2]) network.mend(from, 3)
   scene.until("node 3 has the records", () => isCopied(scene, backlog))
   scene.pass(1_000)
   mustSendOnce(scene, link.bytes, backlog)
@@ -120,5 +116,5 @@ export const THIN_LINK_SCENES: ReadonlyArray<Play> = [
   thin("a follower catches up over a long link with losses", catchUp(MANY, 2_000), "delayMs=20", "lossChance=0.08"),
   thin("a batch may take longer than a ping may", catchUp({ partitions: 1, batches: 1, batchBytes: 6e6 }, 1_000)),
   thin("new records overtake a catch-up", newRecordsFirst),
-  thin("records that are only late are not sent again", stalledLink)
+  thin("records that are only late are not sent again", lateRecords)
 ]
