@@ -55,8 +55,13 @@ function labelProperties(samples: Node, file: ReadonlyArray<Node>): ReadonlyArra
   return labelProperties(source, file)
 }
 
-function metricsIn(path: string): ReadonlyArray<DeclaredMetric> {
-  const file = nodesOf(parseAst(read(path), { lang: "ts" }) as unknown as Node)
+/** Returns a file's exported variables, positioned before everything else. */
+const exportsOf = (file: ReadonlyArray<Node>): ReadonlyArray<Node> =>
+  file
+    .flatMap(({ declaration }) => ((declaration as Node | undefined)?.declarations ?? []) as Array<Node>)
+    .map((one) => ({ ...one, end: -1 }))
+
+function metricsIn(file: ReadonlyArray<Node>): ReadonlyArray<DeclaredMetric> {
   return file.flatMap((call) => {
     const callee = call.type === "CallExpression" ? (call.callee as Node) : undefined
     const method = nameOf(callee?.property)
@@ -73,10 +78,13 @@ function metricsIn(path: string): ReadonlyArray<DeclaredMetric> {
   })
 }
 
-export const declaredMetrics = (): ReadonlyArray<DeclaredMetric> =>
-  listFiles("packages/server/src/admin/metrics")
-    .flatMap(metricsIn)
-    .sort((a, b) => (a.name < b.name ? -1 : 1))
+export const declaredMetrics = (): ReadonlyArray<DeclaredMetric> => {
+  const files = listFiles("packages/server/src/admin/metrics").map((path) =>
+    nodesOf(parseAst(read(path), { lang: "ts" }) as unknown as Node)
+  )
+  const shared = files.flatMap(exportsOf)
+  return files.flatMap((file) => metricsIn([...shared, ...file])).sort((a, b) => (a.name < b.name ? -1 : 1))
+}
 
 const labelText = ([name, values]: readonly [string, ReadonlyArray<string>]): string =>
   code(name) + (values.length === 0 ? "" : ` (${codes(values)})`)
