@@ -355,6 +355,15 @@ export class ProducerState {
     return table === undefined || row === NO_ROW ? EXPIRED : Math.max(0, nowMillis - table.lastAppendMillis(row))
   }
 
+  /** Treats every time as an estimate, because a snapshot does not say which ones were. */
+  *doubtAges(): Work<void> {
+    for (let i = 0; i < this.tables.length; i++) {
+      const table = this.tables[i]!
+      for (const row of table.rows()) this.#setEstimated(table, row, true)
+      yield
+    }
+  }
+
   /** Returns up to `max` producers whose time is estimated. Only a replica that has all of this log may answer. */
   askAges(max: number): ReadonlyArray<number> {
     const ids: Array<number> = []

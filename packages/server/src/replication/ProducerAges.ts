@@ -5,6 +5,7 @@
  * The follower names its producers, because an offset cannot tell which of them have written again further on. The
  * leader responds with durations, so the clocks need not agree. Without a response, the estimated times stay.
  */
+import { inSlices } from "@chronik-effect/client/io/Slices.ts"
 import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import { Effect, Queue } from "effect"
@@ -76,13 +77,20 @@ const askLeader = Effect.fnUntraced(function* (call: Call, copies: Map<Partition
 export const startProducerAges = Effect.fnUntraced(function* (find: FindPartition) {
   const { call, serve } = yield* PeerRpc
   const copies = new Map<Partition, Copy>()
+  /** The logs whose recovered producers have been questioned. */
+  const doubted = new WeakSet<Partition>()
   const wakeUps = yield* Queue.dropping<void>(1)
   const round = Effect.gen(function* () {
+    for (const log of copies.keys()) {
+      if (doubted.has(log) || log.leads) continue
+      doubted.add(log)
+      yield* inSlices(log.store.producers.doubtAges())
+    }
     const leaders = new Set(Array.from(copies.values(), ({ leader }) => leader))
     const more = yield* Effect.forEach(leaders, (one) => askLeader(call, copies, one), { concurrency: "unbounded" })
     for (const { log, endOffset } of copies.values()) {
       const { store } = log
-      const isDone = store.producers.estimates === 0 && store.logEndOffset >= endOffset
+      const isDone = doubted.has(log) && store.producers.estimates === 0 && store.logEndOffset >= endOffset
       if (isDone && store.hasUnsavedAges) store.saveProducers()
       if (isDone || log.leads || store.deleted || store.failure !== undefined) copies.delete(log)
     }
@@ -104,7 +112,9 @@ export const startProducerAges = Effect.fnUntraced(function* (find: FindPartitio
   return ({ topicId, partition, from, previous, highWatermark }: AppendRequest<Uint8Array>): void => {
     const log = find(topicId, partition)
     if (log === undefined) return
-    if (previous.offset >= highWatermark && log.store.producers.estimates === 0 && !copies.has(log)) return
+    const { size, estimates } = log.store.producers
+    if (size === 0) doubted.add(log)
+    if (previous.offset >= highWatermark && estimates === 0 && doubted.has(log) && !copies.has(log)) return
     copies.set(log, { log, leader: from.node, endOffset: highWatermark })
     Queue.offerUnsafe(wakeUps, undefined)
   }

@@ -295,6 +295,7 @@ describe("Partition", () => {
     Configure: ({ actor }) => actor.signal({ _tag: "Configure", config: {} }),
     Retain: ({ actor }) => actor.signal({ _tag: "Retain", offset: 0 }),
     ExpireProducers: ({ actor }) => actor.signal({ _tag: "ExpireProducers", nowMillis: 0 }),
+    ProducerAges: ({ actor }) => actor.signal({ _tag: "ProducerAges", producerIds: [], agesMs: [] }),
     BatchRejected: (partition) => partition.noteRejected(batchOf(1))
   }
   it.each(Object.entries(inputs))(

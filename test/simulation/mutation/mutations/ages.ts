@@ -21,6 +21,12 @@ export const AGE_MUTATIONS: ReadonlyArray<Mutation> = [
     "producers.ageOf(producerId, nowMillis)",
     "-1"
   ),
+  inScene("producers keep their ages if a copy is interrupted")(
+    "a follower trusts the ages in its snapshot",
+    "server/src/replication/ProducerAges.ts",
+    "yield* inSlices(log.store.producers.doubtAges())",
+    ""
+  ),
   inScene("producers keep their ages across a crash")(
     "a crash resets a producer's age",
     "server/src/storage/cleaning/Retention.ts",

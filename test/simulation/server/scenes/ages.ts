@@ -76,6 +76,23 @@ const copy = (volume: "kept" | "empty") => (scene: Scene) => {
   scene.must("a retry is a duplicate", write(scene, [LIVE]) === MANY.length)
 }
 
+const interruptedCopy = (scene: Scene): void => {
+  const volumes = begin(scene, [1, 2, 3])
+  age(scene)
+  volumes.swap(2, "empty")
+  scene.until("the log is copied", () => scene.partition(2, TOPIC)?.store.logEndOffset === MANY.length + 1)
+  const { store } = scene.partition(2, TOPIC)!
+  scene.cluster.node(2).process!.call(() => store.saveProducers())
+  scene.part(2, [1, 3])
+  scene.pass(500)
+  scene.must("a snapshot has the estimates", store.manifest.state.snapshot?.stored !== undefined)
+  scene.part(2, [1, 3], false)
+  volumes.swap(2, volumes.stop(2))
+  volumes.mustCatchUp(2)
+  scene.pass(1_000)
+  mustKnowOnlyLive(scene, 2)
+}
+
 const restart = (scene: Scene): void => {
   const volumes = begin(scene, [1])
   age(scene)
@@ -115,6 +132,7 @@ const broker = {
 export const AGE_SCENES: ReadonlyArray<Play> = [
   { name: "producers keep their ages on a replaced disk", nodes: 3, play: copy("empty") },
   { name: "producers keep their ages on a follower that was down", nodes: 3, play: copy("kept") },
+  { name: "producers keep their ages if a copy is interrupted", nodes: 3, play: interruptedCopy },
   { name: "producers keep their ages across a crash", nodes: 1, play: restart },
   { name: "producers keep their ages across a truncation", nodes: 3, play: truncation }
 ].map((play) => ({ ...play, broker, startsNodes: true }))
