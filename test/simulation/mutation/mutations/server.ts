@@ -12,6 +12,7 @@ import { DEFAULT_MUTATIONS } from "./defaults.ts"
 import { defineMutation } from "./define.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
 import { OPERATOR_MUTATIONS } from "./operators.ts"
+import { PAUSE_MUTATIONS } from "./pauses.ts"
 import { SERVER_REASSIGNMENT_MUTATIONS } from "./reassignments.ts"
 import { RESTORE_MUTATIONS } from "./restores.ts"
 import { SHARE_MUTATIONS } from "./shares.ts"
@@ -310,6 +311,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...OPERATOR_MUTATIONS,
   ...SHARE_MUTATIONS,
   ...SLOW_HOST_MUTATIONS,
+  ...PAUSE_MUTATIONS,
   ...THIN_LINK_MUTATIONS,
   ...STATUS_MUTATIONS,
   ...UPGRADE_MUTATIONS,

@@ -24,6 +24,7 @@ import { LATE_PARTITION_SCENES } from "./latePartitions.ts"
 import { MAJORITY_SCENES } from "./majorities.ts"
 import { METADATA_SCENES } from "./metadata.ts"
 import { NODE_SCENES } from "./nodes.ts"
+import { PAUSE_SCENES } from "./pauses.ts"
 import { PLACEMENT_SCENES } from "./placement.ts"
 import { REASSIGNMENT_SCENES } from "./reassignments.ts"
 import { RECOVERY_SCENES } from "./recovery.ts"
@@ -80,6 +81,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...THIN_LINK_SCENES,
   ...AGE_SCENES,
   ...SLOW_HOST_SCENES,
+  ...PAUSE_SCENES,
   ...CONTROLLER_DEFECT_SCENES,
   ...ARCHIVE_SCENES,
   ...TIER_SCENES
