@@ -17,7 +17,7 @@ import { kafkaJars, missingForKafka } from "../kafka/Jars.ts"
 import { buildsOf } from "./Candidates.ts"
 import { type Comparison, inOrderOf } from "./Comparison.ts"
 import { acknowledgments, longestGapMs } from "./Gaps.ts"
-import { succeeds } from "./Host.ts"
+import { missingForLibrdkafka, succeeds } from "./Host.ts"
 import type { Rounds } from "./Report.ts"
 
 export interface FailoverRow {
@@ -48,10 +48,7 @@ export const FAILOVER_ROWS: ReadonlyArray<FailoverRow> = [
   {
     kind: "failover",
     title: "leader killed, librdkafka",
-    missing: () =>
-      succeeds("python3", "-c", "import confluent_kafka")
-        ? undefined
-        : "python3 cannot import confluent_kafka. Install Python 3, and run `pip install confluent-kafka`.",
+    missing: missingForLibrdkafka,
     command: async () => ["python3", program("librdkafka.py")]
   },
   {

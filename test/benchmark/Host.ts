@@ -37,6 +37,11 @@ export function buildBundle(): void {
   execFileSync(process.execPath, ["packages/cli/build.ts", "--if-changed"], { cwd: REPOSITORY, stdio: "inherit" })
 }
 
+export const missingForLibrdkafka = (): string | undefined =>
+  succeeds("python3", "-c", "import confluent_kafka")
+    ? undefined
+    : "python3 cannot import confluent_kafka. Install Python 3, and run `pip install confluent-kafka`."
+
 export function describeHost(): Readonly<Record<string, string | number>> {
   const [cpu] = os.cpus()
   return {

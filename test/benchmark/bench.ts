@@ -8,6 +8,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["assignor", "assignor.ts"],
   ["backup", "backup.ts"],
   ["budgets", "budgets.ts"],
+  ["busy", "busy.ts"],
   ["cleaning", "cleaning.ts"],
   ["cost", "cost/cost.ts"],
   ["memory", "memory.ts"],
