@@ -1,5 +1,5 @@
 /**
- * Compares the config keys of chronik-effect with those of Apache Kafka 4.3.1, as recorded by `recordConfigs.ts`. A
+ * Compares the config keys of chronik-effect with those of Apache Kafka 4.4.0, as recorded by `recordConfigs.ts`. A
  * shared key must have the same type and default, and be dynamic in both or in neither. Every difference is listed here
  * with its reason, and every entry must be a real difference.
  */
@@ -41,6 +41,8 @@ const DIFFERENT: Readonly<Record<string, string>> = {
   "ssl.truststore.type": "the format is detected",
   "socket.listen.backlog.size": "clients that all reconnect at once are not rejected",
   "process.roles": "every node is a broker; the voters are the controllers",
+  "sasl.oauthbearer.allow.unverified.audience": "unset, so that a configuration without an audience keeps working",
+  "sasl.oauthbearer.allow.unverified.issuer": "unset, so that a configuration without an issuer keeps working",
   "sasl.enabled.mechanisms": "no Kerberos"
 }
 
@@ -50,6 +52,7 @@ const ABSENT: Readonly<Record<string, string>> = {
   "sasl.": "Kerberos, Java classes, and settings that only an OAUTHBEARER client needs",
   "controller.": "the KRaft quorum; chronik-effect configures its quorum differently",
   "metadata.": "the KRaft metadata log",
+  "log.remote.copy.lag.": "the archive never delays an upload",
   "remote.": "tiered storage uses the archive",
   "follower.fetch.last.tiered.offset.enable": "a new replica copies the local log",
   "share.coordinator.": "the group coordinator stores the delivery state",
@@ -86,11 +89,6 @@ const ADDED: Readonly<Record<string, string>> = {
   "super.users": "belongs to Kafka's authorizer, which is a plugin in Kafka",
   "num.tls.threads": "Kafka runs TLS in its network threads",
   "metadata.acks": "when a cluster acknowledges a config change",
-  "errors.deadletterqueue.auto.create.topics.enable": "added in Kafka 4.4",
-  "errors.deadletterqueue.copy.record.enable": "added in Kafka 4.4",
-  "errors.deadletterqueue.group.enable": "added in Kafka 4.4",
-  "errors.deadletterqueue.topic.name": "added in Kafka 4.4",
-  "errors.deadletterqueue.topic.name.prefix": "added in Kafka 4.4",
   "import.source": "Kafka cannot write records at chosen offsets",
   ...Object.fromEntries(REGISTRY_CONFIGS.map(({ name }) => [name, "Kafka has no schema registry"])),
   ...Object.fromEntries(VALIDATION_CONFIGS.map((name) => [name, "Kafka has no schema registry"]))

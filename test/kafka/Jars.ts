@@ -12,8 +12,10 @@ import { promisify } from "node:util"
 
 export type KafkaVersion = "2.8.2" | "3.9.2" | "4.3.1" | "4.4.0"
 
-/** The version that the benchmarks and the differential test run. */
+/** The version that the benchmarks run. */
 export const KAFKA_VERSION: KafkaVersion = "4.3.1"
+/** The version that the differential test runs. */
+export const ORACLE_VERSION: KafkaVersion = "4.4.0"
 
 export interface JarSet {
   readonly version: string
@@ -27,7 +29,7 @@ export interface JarSet {
 export const distribution = (version: KafkaVersion = KAFKA_VERSION): JarSet => ({
   version,
   artifacts: [
-    // Only the queue's tests use 4.4, and they need only its broker.
+    // The tests that use 4.4 need only its broker.
     ...[
       "kafka_2.13",
       "kafka-tools",

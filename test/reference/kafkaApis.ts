@@ -7,7 +7,9 @@ export const UNSUPPORTED_APIS: ReadonlyArray<readonly [key: number, name: string
   [71, "GetTelemetrySubscriptions", "Client telemetry (KIP-714)"],
   [72, "PushTelemetry", "Client telemetry (KIP-714)"],
   [88, "StreamsGroupHeartbeat", "Streams rebalance protocol (KIP-1071)"],
-  [89, "StreamsGroupDescribe", "Streams rebalance protocol (KIP-1071)"]
+  [89, "StreamsGroupDescribe", "Streams rebalance protocol (KIP-1071)"],
+  [93, "StreamsGroupTopologyDescriptionUpdate", "Topology descriptions of streams groups"],
+  [94, "UnregisterController", "Dedicated controllers. Use `cluster remove-node`"]
 ]
 
 export const kafkaApisPage = (): string =>

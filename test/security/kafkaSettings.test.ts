@@ -1,5 +1,5 @@
 /**
- * Every broker config of Apache Kafka 4.3.1 is obeyed, harmless or rejected, from every source and at run time.
+ * Every broker config of Apache Kafka 4.4.0 is obeyed, harmless or rejected, from every source and at run time.
  *
  * `kafkaBrokerKeys.txt` holds the names in `kafka.server.KafkaConfig.configDef()`, internal ones included.
  */
@@ -30,7 +30,9 @@ const NODE_WIDE =
   security.inter.broker.protocol`)
 const PER_LISTENER = words(`connection.failed.authentication.delay.ms connections.max.reauth.ms
   max.connection.creation.rate max.connections
-  sasl.enabled.mechanisms sasl.jaas.config sasl.oauthbearer.clock.skew.seconds sasl.oauthbearer.expected.audience
+  sasl.enabled.mechanisms sasl.jaas.config
+  sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.allow.unverified.issuer
+  sasl.oauthbearer.clock.skew.seconds sasl.oauthbearer.expected.audience
   sasl.oauthbearer.expected.issuer sasl.oauthbearer.jwks.endpoint.refresh.ms sasl.oauthbearer.jwks.endpoint.url
   sasl.oauthbearer.sub.claim.name ssl.allow.dn.changes ssl.allow.san.changes ssl.cipher.suites ssl.client.auth
   ssl.enabled.protocols ssl.endpoint.identification.algorithm ssl.key.password ssl.keystore.certificate.chain ssl.keystore.key
@@ -50,7 +52,7 @@ const messageOf = (run: () => unknown): string => String(Result.getOrThrow(Resul
 
 describe("every Kafka broker config", () => {
   it("is classified", () => {
-    expect(KEYS).toHaveLength(360)
+    expect(KEYS).toHaveLength(379)
     expect([...ofClass("unknown"), ...ofClass("unknown", PREFIX)]).toEqual([])
     expect(ofClass("rejected")).toEqual(REJECTED)
     expect(ofClass("obeyed")).toEqual(expect.arrayContaining([...NODE_WIDE, ...PER_LISTENER]))
@@ -127,6 +129,15 @@ describe("combined settings", () => {
     ["sasl.jaas.config=com.example.LdapLoginModule required;", "login module other than"]
   ])("%s is rejected", (line, expected) => {
     expect(() => properties(LISTENERS, line)).toThrow(expected)
+  })
+
+  it.each(["audience", "issuer"])("need an expected %s if it must be verified", (claim) => {
+    const strict = `sasl.oauthbearer.allow.unverified.${claim}=false`
+    const keys = "sasl.oauthbearer.jwks.endpoint.url=file:/keys.json"
+    for (const prefix of ["", "listener.name.sasl_ssl.oauthbearer."])
+      expect(() => properties(LISTENERS, keys, prefix + strict)).toThrow(`Set sasl.oauthbearer.expected.${claim}.`)
+    for (const lines of [[strict], [keys], [keys, strict, `sasl.oauthbearer.expected.${claim}=a`]])
+      expect(properties(LISTENERS, ...lines).warnings).toEqual([])
   })
 
   it("accept a typical secured Kafka configuration", () => {

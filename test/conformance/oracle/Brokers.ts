@@ -5,6 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { ORACLE_VERSION } from "../../kafka/Jars.ts"
 import { freeNodePorts, launchKafka, type NodePorts, type Settings } from "../../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { DevCluster } from "../../support/DevCluster.ts"
@@ -83,6 +84,7 @@ export const startKafka = async (
   const kafka = await launchKafka({
     directory,
     nodes: ports,
+    version: ORACLE_VERSION,
     settings: { ...replicated(nodes), ...more, ...listening }
   })
   const side = sideAt("kafka", ports.map(({ client }) => `127.0.0.1:${client}`).join())

@@ -11,7 +11,7 @@ const HEAD = `# Differences from Apache Kafka
 
 <!-- Generated from test/conformance/oracle/Differences.ts by \`npm run oracle -- --write-docs\`. Do not edit. -->
 
-The [differential test](conformance.md) sends the same requests to Apache Kafka 4.3.1 and to chronik-effect, and compares the
+The [differential test](conformance.md) sends the same requests to Apache Kafka 4.4.0 and to chronik-effect, and compares the
 responses field by field. This page lists every known difference with its reason, and any other difference fails the test.`
 
 const NOT_TESTED = `The test does not send these requests, because it could not tell the known difference from a bug, or because Kafka's

@@ -17,7 +17,7 @@
 import { closeSync, openSync, writeFileSync, writeSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { exitOnSignals } from "../../kafka/Children.ts"
-import { missingForKafka } from "../../kafka/Jars.ts"
+import { missingForKafka, ORACLE_VERSION } from "../../kafka/Jars.ts"
 import { AUTHORIZED, runAccessScenario } from "./Access.ts"
 import { type Running, runningAt, startKafka, startOurs } from "./Brokers.ts"
 import { DOCUMENT_PATH, renderDocument } from "./Document.ts"
@@ -74,7 +74,7 @@ const main = async (): Promise<boolean> => {
     writeFileSync(DOCUMENT_PATH, renderDocument())
     return true
   }
-  const missing = given.kafka === undefined || given.listeners ? missingForKafka() : undefined
+  const missing = given.kafka === undefined || given.listeners ? missingForKafka(ORACLE_VERSION) : undefined
   if (missing !== undefined) {
     console.error(missing)
     process.exit(2)

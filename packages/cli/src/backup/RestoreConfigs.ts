@@ -15,7 +15,12 @@ import {
 } from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { fittedLocalRetention } from "@chronik-effect/core/config/RestoredTier.ts"
-import { MAX_MESSAGE_BYTES_LIMIT, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import {
+  DECOMPRESSED_BYTES,
+  MAX_MESSAGE_BYTES_LIMIT,
+  RECORD_BYTES_UNLIMITED,
+  VALIDATION_CONFIGS
+} from "@chronik-effect/core/config/TopicConfig.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"
 import type { SavedTopic } from "./Manifest.ts"
@@ -41,6 +46,7 @@ export const duringRestore = (configs: Configs): Configs => ({
   ...fittedLocalRetention({ ...configs, "retention.ms": "-1", "retention.bytes": "-1" }, () => undefined),
   "compression.type": "producer",
   "max.message.bytes": String(MAX_MESSAGE_BYTES_LIMIT),
+  ...(DECOMPRESSED_BYTES in configs ? { [DECOMPRESSED_BYTES]: String(RECORD_BYTES_UNLIMITED) } : {}),
   // A record's schema may have been deleted, or not be restored yet.
   ...Object.fromEntries(VALIDATION_CONFIGS.filter((name) => name in configs).map((name) => [name, "false"])),
   // Raise a small segment size, because a batch must fit into a segment.

@@ -3,7 +3,7 @@
  * flushing and the archive.
  */
 import { CLUSTER_WIDE, type ConfigDefinition, define, LONG_MAX, NO_EFFECT } from "./ConfigDefinition.ts"
-import { messageBytesProblem } from "./TopicConfig.ts"
+import { DECOMPRESSED_BYTES, messageBytesProblem, RECORD_BYTES_UNLIMITED } from "./TopicConfig.ts"
 
 const MIB = 1024 * 1024
 const HOUR_MS = 3_600_000
@@ -222,6 +222,11 @@ export const LOG_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define("message.max.bytes", "int", 1_048_588, "The default for the topic config max.message.bytes.", {
     min: 0,
     check: messageBytesProblem,
+    ...CLUSTER_WIDE
+  }),
+  define(DECOMPRESSED_BYTES, "int", RECORD_BYTES_UNLIMITED, "The default for the topic config of the same name.", {
+    min: 1,
+    max: RECORD_BYTES_UNLIMITED,
     ...CLUSTER_WIDE
   }),
   define("compression.type", "string", "producer", "The default for the topic config of the same name.", {

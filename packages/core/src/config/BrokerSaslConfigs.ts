@@ -60,6 +60,18 @@ export const SASL_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "The accepted audiences. A token's aud claim must contain one of them. If the list is empty, a token must " +
       "have no audience."
   ),
+  define(
+    "sasl.oauthbearer.allow.unverified.audience",
+    "boolean",
+    null,
+    "Applies if sasl.oauthbearer.expected.audience is empty. With true, a token may have any audience. With false, a node that accepts tokens does not start."
+  ),
+  define(
+    "sasl.oauthbearer.allow.unverified.issuer",
+    "boolean",
+    null,
+    "Applies if sasl.oauthbearer.expected.issuer is unset. With false, a node that accepts tokens does not start. Otherwise a token may have any issuer."
+  ),
   define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The token claim that holds the user name."),
   define(
     "sasl.oauthbearer.clock.skew.seconds",

@@ -10,7 +10,7 @@ import * as Result from "effect/Result"
 import { BrokerConfig } from "./BrokerConfig.ts"
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
 import { checkRegistry } from "./BrokerRegistryConfigs.ts"
-import { invalidReason, listElements } from "./ConfigDefinition.ts"
+import { booleanOf, invalidReason, listElements } from "./ConfigDefinition.ts"
 import { type ConfigEnvironment, resolvePlaceholders } from "./ConfigProviders.ts"
 import { jaasText, jaasUsers, type LoginModule, parseJaas, parseJaasFile } from "./Jaas.ts"
 import {
@@ -221,6 +221,17 @@ const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Repo
   }
 }
 
+/** Reports each claim of a token that must be verified, but has no expected value. */
+const checkTokenClaims = (broker: BrokerConfig, listener: string, report: Report): void => {
+  const view = listenerView(broker, listener, "OAUTHBEARER")
+  if (!view.text("sasl.oauthbearer.jwks.endpoint.url")) return
+  for (const claim of ["audience", "issuer"]) {
+    const [allow, expected] = [`sasl.oauthbearer.allow.unverified.${claim}`, `sasl.oauthbearer.expected.${claim}`]
+    if (booleanOf(view.text(allow) ?? "true") || listElements(view.text(expected) ?? "").length > 0) continue
+    report(allow, `${allow} is false, but ${listener} has no ${claim} to verify. Set ${expected}.`)
+  }
+}
+
 /** Reports the errors in a listener's settings and returns the warnings. */
 const checkListener = (broker: BrokerConfig, listener: Listener, report: Report): ReadonlyArray<string> => {
   const { name, protocol } = listener
@@ -241,6 +252,7 @@ const checkListener = (broker: BrokerConfig, listener: Listener, report: Report)
       )
     }
   }
+  if (protocol.startsWith("SASL")) checkTokenClaims(broker, name, report)
   const isExempt = protocol === "SASL_SSL" && !broker.staticValues.has(authKey)
   return isExempt && clientAuthOf(broker, { name, protocol: "SSL" }) === "required"
     ? [

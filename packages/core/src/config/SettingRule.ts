@@ -95,10 +95,11 @@ const HARMLESS = [
   anyOf(`controller.quorum.*.ms controller.quorum.*.bytes controller.performance.* controller.socket.timeout.ms
     metadata.log.* metadata.max.* internal.metadata.* initial.broker.registration.timeout.ms server.max.startup.time.ms
     socket.connection.setup.* log.initial.task.delay.ms producer.id.expiration.check.interval.ms
-    unclean.leader.election.interval.ms group.consumer.regex.refresh.interval.ms zookeeper.*`),
+    unclean.leader.election.interval.ms group.consumer.regex.refresh.interval.ms zookeeper.*
+    group.consumer.assignor.offload.enable`),
   // Features that this broker does not have, such as a separate share coordinator.
   anyOf(`group.share.* share.* group.streams.* remote.* follower.fetch.last.tiered.offset.enable kafka.metrics.*
-    metric.reporters metrics.* telemetry.max.bytes unstable.*`)
+    metric.reporters metrics.* telemetry.max.bytes unstable.* log.remote.copy.lag.*`)
 ]
 
 /** Returns a sentence to append to a warning about these harmless keys, or "". */

@@ -37,6 +37,10 @@ export const messageBytesProblem = (text: string): string | undefined =>
       "send smaller batches"
     : undefined
 
+/** The default and the upper bound of `max.decompressed.message.bytes`, which mean no limit. */
+export const RECORD_BYTES_UNLIMITED = 2_147_483_639
+export const DECOMPRESSED_BYTES = "max.decompressed.message.bytes"
+
 /** Validates a list of `partition:broker` pairs, or `*`. */
 const throttledReplicasProblem = (text: string): string | undefined =>
   text === "" || text === "*" || listElements(text).every((pair) => /^\d+:\d+$/.test(pair))
@@ -198,6 +202,14 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     { min: 0, check: messageBytesProblem }
   ),
   topic(
+    DECOMPRESSED_BYTES,
+    "int",
+    RECORD_BYTES_UNLIMITED,
+    [DECOMPRESSED_BYTES],
+    "The maximum size of one record in a compressed batch that a producer sends, after decompression. Stored records are not affected.",
+    { min: 1, max: RECORD_BYTES_UNLIMITED }
+  ),
+  topic(
     "message.timestamp.type",
     "string",
     "CreateTime",
@@ -326,6 +338,28 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     "Must be true to turn remote.storage.enable off, which deletes the records that have left the disks."
   ),
   topic(
+    "remote.copy.lag.ms",
+    "long",
+    0,
+    [],
+    "How long records wait before they may be uploaded. Must be 0, because the archive is also the backup.",
+    {
+      min: -1,
+      check: (text) =>
+        BigInt(text) === 0n
+          ? undefined
+          : "A topic cannot delay its uploads, because the archive is also the backup. Use 0, and set the broker config archive.lag.max.ms instead"
+    }
+  ),
+  topic(
+    "remote.copy.lag.bytes",
+    "long",
+    -1,
+    [],
+    "The size of newer data at which records may be uploaded before remote.copy.lag.ms has passed. That time is always 0, so no value delays an upload.",
+    { min: -1 }
+  ),
+  topic(
     "local.retention.ms",
     "long",
     -2,
@@ -402,7 +436,10 @@ export const topicConfigValue = (
 export const brokerValueOf = (definition: ConfigDefinition, broker: BrokerConfig): string => {
   for (const synonym of definition.synonyms) {
     const text = broker.text(synonym.name)
-    if (text !== null && text !== undefined) return applyFactor(text, synonym.factor)
+    if (text === null || text === undefined) continue
+    // An earlier release stores any text under a key that it does not know.
+    if (synonym.name === DECOMPRESSED_BYTES && invalidReason(definition, text) !== undefined) continue
+    return applyFactor(text, synonym.factor)
   }
   return definition.default ?? ""
 }

@@ -38,6 +38,7 @@ export interface TopicSettings {
   readonly maxCompactionLagMs: number
   readonly minCleanableDirtyRatio: number
   readonly maxMessageBytes: number
+  readonly maxDecompressedMessageBytes: number
   readonly timestampType: TimestampType
   readonly timestampBeforeMaxMs: number
   readonly timestampAfterMaxMs: number
@@ -130,6 +131,7 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
     maxCompactionLagMs: integer("max.compaction.lag.ms"),
     minCleanableDirtyRatio: Number(text("min.cleanable.dirty.ratio")),
     maxMessageBytes: integer("max.message.bytes"),
+    maxDecompressedMessageBytes: integer("max.decompressed.message.bytes"),
     timestampType: text("message.timestamp.type").trim() as TimestampType,
     timestampBeforeMaxMs: integer("message.timestamp.before.max.ms"),
     timestampAfterMaxMs: integer("message.timestamp.after.max.ms"),

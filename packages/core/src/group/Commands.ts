@@ -89,7 +89,8 @@ export interface CommitCommand {
   readonly memberId: string
   readonly groupInstanceId: string | null
   /**
-   * Whether the request predates OffsetCommit v9, so its generation cannot be a member epoch of the consumer protocol.
+   * Whether the request predates OffsetCommit v9 or TxnOffsetCommit v6, and so the errors of the consumer protocol.
+   * Outside a transaction, its generation cannot be a member epoch.
    */
   readonly beforeMemberEpochs?: boolean
   /** -1 means the broker's `offsets.retention.minutes`. */

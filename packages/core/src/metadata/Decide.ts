@@ -10,9 +10,10 @@
 import { Result } from "effect"
 import { type BrokerConfig, DEFAULT_FACTOR } from "../config/BrokerConfig.ts"
 import { withinSizeLimit } from "../config/SizeLimits.ts"
-import { topicConfigsProblem } from "../config/TopicConfig.ts"
+import { topicConfigsProblem, topicConfigValue } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { CreatePartitions, CreateTopic, NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
+import { configFormatProblem, isTooNew } from "./ConfigFormats.ts"
 import { withCoordinatorSettings } from "./CoordinatorTopics.ts"
 import { isLeaving } from "./DesiredMembership.ts"
 import { importConfigProblem } from "./ImportSupport.ts"
@@ -190,11 +191,13 @@ const decideConfigs = (
     if (value === null) {
       return reject(ErrorCode.INVALID_CONFIG, `Null value not supported for topic configs: ${name}`)
     }
+    if (isTooNew(name, image) && value === topicConfigValue(values, broker, name)) continue
     values.set(name, withinSizeLimit(name, value))
   }
   const problem =
     topicConfigsProblem(values, broker) ??
     validationProblem(values, image) ??
+    configFormatProblem(values.keys(), image) ??
     shareConfigProblem(values.keys(), image) ??
     importConfigProblem(values, image) ??
     tieredTopicProblem({ name: topic, internal: isInternalTopic(topic), configs: values }, image, broker)

@@ -11,6 +11,7 @@ import { withinSizeLimit } from "../config/SizeLimits.ts"
 import { IMPORT_SOURCE } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type AlterConfigs, type ConfigChange, ConfigOp, ConfigResource } from "./Command.ts"
+import { configFormatProblem, isTooNew } from "./ConfigFormats.ts"
 import { type ConfigTarget, targetOf } from "./ConfigTarget.ts"
 import { type Decision, type Rejection, reject } from "./Decide.ts"
 import { DESIRED_MEMBERSHIPS, isLeaving, MEMBERSHIP_CONFIG, membershipCommand } from "./DesiredMembership.ts"
@@ -126,14 +127,20 @@ const nullValue = (name: string): Rejection => ({
 
 const commandOf = (
   target: ConfigTarget,
-  changes: ReadonlyArray<ConfigChange>,
+  requested: ReadonlyArray<ConfigChange>,
   image: MetadataImage
 ): Decision<AlterConfigs> => {
+  const changes = requested.filter(
+    ({ name, op, value }) => !(op === ConfigOp.SET && isTooNew(name, image) && value === target.inherited(name))
+  )
   const values = changedConfigs(target.overrides, changes, target.inherited)
   const set = changes.filter(({ op }) => op !== ConfigOp.DELETE).map(({ name }) => name)
   const problem = target.problem(values, set)
   if (problem !== undefined) return Result.fail(problem)
-  const unsupported = shareConfigProblem(set, image) ?? (swapOf(changes) && importSupportProblem(image, "Mirrors"))
+  const unsupported =
+    configFormatProblem(set, image) ??
+    shareConfigProblem(set, image) ??
+    (swapOf(changes) && importSupportProblem(image, "Mirrors"))
   if (unsupported !== undefined) return reject(ErrorCode.INVALID_CONFIG, unsupported)
   return Result.succeed({
     _tag: "AlterConfigs",

@@ -10,7 +10,7 @@
  * 2. Base offset 0 (87), size (10), CRC (2), a known codec (-1).
  * 3. A record count above 0 that equals lastOffsetDelta + 1 (87), not a control batch (87),
  *    a sequence if there is a producer id (87), no log append time (32).
- * 4. Records that decompress, parse and fill the batch (87), keys (87), timestamps (32).
+ * 4. Records that decompress, are not too large, parse and fill the batch (87), keys (87), timestamps (32).
  * 5. A size that fits in a segment (18), an epoch if there is a producer id (47).
  *
  * The results were compared with Kafka 4.3.1 on 60 malformed batches. Three differences are intentional:
@@ -23,6 +23,7 @@
  * after the first, so the caller must append exactly `sizeInBytes` bytes, not the whole field.
  */
 import { readInt8, readInt32 } from "../base/Bytes.ts"
+import { readVarint } from "../base/Varint.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { CompressionFault, Decompressor } from "./Compression.ts"
 import * as RecordBatch from "./RecordBatch.ts"
@@ -33,6 +34,8 @@ export interface BatchRules {
   /** The version of the Produce request. */
   readonly apiVersion: number
   readonly maxMessageBytes: number
+  /** The limit for one record of a compressed batch, without its length field. If absent, there is no limit. */
+  readonly maxDecompressedMessageBytes?: number
   /** If absent, there is no limit. */
   readonly segmentBytes?: number
   /** The current time in milliseconds. */
@@ -105,6 +108,12 @@ export function validateRecords(
   rejection?: Rejection
 ): ErrorCode {
   const compressed = RecordBatch.codecId(header, pos) !== RecordBatch.Codec.NONE
+  const limit = rules.maxDecompressedMessageBytes
+  const size = compressed && limit !== undefined ? firstSizeAbove(limit, records, start, end) : undefined
+  if (size !== undefined) {
+    const message = `A record has ${size} bytes after decompression, more than max.decompressed.message.bytes=${limit}.`
+    return reject(rejection, ErrorCode.INVALID_RECORD, message)
+  }
   if (
     scan.scan(records, start, end, RecordBatch.recordsCount(header, pos)) &&
     !(compressed && (scan.attributes & RecordBatch.CODEC_MASK) !== 0) &&
@@ -115,6 +124,18 @@ export function validateRecords(
     return ErrorCode.NONE
   }
   return explainRecords(header, pos, records, start, end, rules, rejection)
+}
+
+/** Returns the first record size above `limit`. Stops at a malformed length, which the scan rejects. */
+function firstSizeAbove(limit: number, bytes: Uint8Array, start: number, end: number): number | undefined {
+  const cursor = { bytes, pos: start, end }
+  while (end - cursor.pos > limit) {
+    const size = readVarint(cursor)
+    if (size > limit) return size
+    if (!(size > 0)) break
+    cursor.pos += size
+  }
+  return undefined
 }
 
 /**

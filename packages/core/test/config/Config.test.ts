@@ -12,7 +12,7 @@ import {
 } from "../../src/config/TopicConfig.ts"
 import { topicSettings } from "../../src/config/TopicSettings.ts"
 
-/** Kafka 4.3's topic configs and their defaults, from its documentation. */
+/** Kafka 4.4's topic configs and their defaults, from its documentation. */
 const KAFKA_TOPIC_DEFAULTS: Record<string, string> = {
   "cleanup.policy": "delete",
   "compression.gzip.level": "-1",
@@ -30,6 +30,7 @@ const KAFKA_TOPIC_DEFAULTS: Record<string, string> = {
   "local.retention.bytes": "-2",
   "local.retention.ms": "-2",
   "max.compaction.lag.ms": LONG_MAX,
+  "max.decompressed.message.bytes": "2147483639",
   "max.message.bytes": "1048588",
   "message.timestamp.after.max.ms": "3600000",
   "message.timestamp.before.max.ms": LONG_MAX,
@@ -38,6 +39,8 @@ const KAFKA_TOPIC_DEFAULTS: Record<string, string> = {
   "min.compaction.lag.ms": "0",
   "min.insync.replicas": "1",
   preallocate: "false",
+  "remote.copy.lag.bytes": "-1",
+  "remote.copy.lag.ms": "0",
   "remote.log.copy.disable": "false",
   "remote.log.delete.on.disable": "false",
   "remote.storage.enable": "false",
@@ -64,6 +67,20 @@ describe("topic configs", () => {
       .filter((name) => !name.startsWith("confluent.") && name !== "import.source")
       .map((name) => [name, topicConfigValue(new Map(), broker, name)])
     expect(shown).toEqual(Object.entries(KAFKA_TOPIC_DEFAULTS).sort(([a], [b]) => (a < b ? -1 : 1)))
+  })
+
+  it("inherits a record size limit, unless an earlier release has stored an invalid one", () => {
+    const limitWith = (text: string) =>
+      topicSettings(
+        { configs: new Map() },
+        broker.withDynamic(new Map([["max.decompressed.message.bytes", text]]), new Map())
+      ).maxDecompressedMessageBytes
+    expect(["100", "1MB", "0"].map(limitWith)).toEqual([100, 2_147_483_639, 2_147_483_639])
+  })
+
+  it("rejects a delay of uploads", () => {
+    expect(problem(["remote.copy.lag.ms", "0"], ["remote.copy.lag.bytes", "5"])).toBeUndefined()
+    for (const lag of ["-1", "1"]) expect(problem(["remote.copy.lag.ms", lag])).toContain("cannot delay its uploads")
   })
 
   it("documents every key, and every default is a legal value of its key", () => {

@@ -88,6 +88,17 @@ const responds = (cases: ReadonlyArray<Case>) => {
   for (const [name, bytes, code, changes] of cases) it(name, () => expect(check(bytes, changes).code).toBe(code))
 }
 
+it("limits the size of each record, but only in a compressed batch", () => {
+  const records = [record("a"), record("b"), record("cc")]
+  const compressed = buildBatch(records, { codec: Codec.LZ4, compress })
+  expect(check(compressed, { maxDecompressedMessageBytes: 13 }).code).toBe("NONE")
+  expect(check(compressed, { maxDecompressedMessageBytes: 12 })).toMatchObject({
+    code: "INVALID_RECORD",
+    message: "A record has 13 bytes after decompression, more than max.decompressed.message.bytes=12."
+  })
+  expect(check(buildBatch(records), { maxDecompressedMessageBytes: 12 }).code).toBe("NONE")
+})
+
 describe("error codes that Kafka 4.3.1 returned for the same bytes", () => {
   const magic = (value: number) =>
     damaged(good, (bytes) => {

@@ -4,7 +4,8 @@
  * Versions: v2 leader epochs; v3 flexible, and member and generation are checked (KIP-447); v5 the offsets are added to
  * the transaction implicitly (KIP-890); v6 topic ids instead of names (KIP-1319).
  *
- * A group-level error is returned for each partition. A stale member epoch gets ILLEGAL_GENERATION.
+ * A group-level error is returned for each partition. Before v6, a stale member epoch or an unknown group gets
+ * ILLEGAL_GENERATION.
  * @see KIP-98
  */
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
@@ -26,6 +27,7 @@ import { offsetResponses, planOffsets } from "./OffsetsToCommit.ts"
 const ABORTABLE_FROM = 4
 const IMPLICIT_ADD_FROM = 5
 const BY_ID_FROM = 6
+const MEMBER_EPOCHS_FROM = 6
 
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
@@ -64,6 +66,7 @@ export const make = Effect.gen(function* () {
           generationId: request.generationIdOrMemberEpoch,
           memberId: request.memberId,
           groupInstanceId: request.groupInstanceId,
+          beforeMemberEpochs: apiVersion < MEMBER_EPOCHS_FROM,
           retentionTimeMs: -1,
           offsets,
           producer: { ...producer, transactionVersion: joins ? TRANSACTIONS_V2 : 0 }

@@ -216,6 +216,7 @@ const rules: { -readonly [K in keyof BatchRules]: BatchRules[K] } = {
   apiVersion: 0,
   now: 0,
   maxMessageBytes: 0,
+  maxDecompressedMessageBytes: 0,
   segmentBytes: 0,
   timestampType: "CreateTime",
   timestampBeforeMaxMs: 0,
@@ -236,6 +237,7 @@ const rulesOf = (settings: TopicSettings, apiVersion: number, now: number): void
   rules.apiVersion = apiVersion
   rules.now = now
   rules.maxMessageBytes = settings.maxMessageBytes
+  rules.maxDecompressedMessageBytes = settings.maxDecompressedMessageBytes
   rules.segmentBytes = settings.segmentBytes
   rules.timestampType = settings.timestampType
   rules.timestampBeforeMaxMs = settings.timestampBeforeMaxMs

@@ -6,6 +6,7 @@
  * acknowledge, but kafkajs mistakes that status for success, and no client needs it.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { describeKeyError, type KeySetOptions, openKeySet } from "./KeySet.ts"
@@ -18,6 +19,8 @@ export interface TokenRules {
   readonly keysMaxAgeMs: number
   readonly issuer: string | undefined
   readonly audiences: ReadonlyArray<string>
+  /** Applies if `audiences` is empty. */
+  readonly acceptsAnyAudience: boolean
   readonly nameClaim: string
   readonly clockSkewSeconds: number
 }
@@ -30,6 +33,7 @@ export const tokenRules = (broker: BrokerConfig): TokenRules | undefined => {
     keysMaxAgeMs: broker.integer("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
     issuer: broker.text("sasl.oauthbearer.expected.issuer") || undefined,
     audiences: broker.list("sasl.oauthbearer.expected.audience"),
+    acceptsAnyAudience: booleanOf(broker.text("sasl.oauthbearer.allow.unverified.audience") ?? "false"),
     nameClaim: broker.text("sasl.oauthbearer.sub.claim.name") ?? "sub",
     clockSkewSeconds: broker.integer("sasl.oauthbearer.clock.skew.seconds")
   }
@@ -51,7 +55,7 @@ const makeCheck = async (rules: TokenRules, environment: Environment): Promise<C
       ...(rules.audiences.length === 0 ? {} : { audience: [...rules.audiences] })
     })
     // RFC 7519, 4.1.3: a receiver that is not among the audiences must reject the token.
-    if (rules.audiences.length === 0 && payload.aud !== undefined) {
+    if (rules.audiences.length === 0 && !rules.acceptsAnyAudience && payload.aud !== undefined) {
       throw new Error("it has an audience, but sasl.oauthbearer.expected.audience is not set")
     }
     const name = payload[rules.nameClaim]

@@ -95,7 +95,11 @@ it("supports the oldest handshake, after which tokens come without a header", as
   socket.destroy()
 })
 
-it("accepts tokens signed with known keys, for as long as they are valid", async () => {
+it.for([
+  { audience: { "sasl.oauthbearer.expected.audience": "kafka" }, own: 60, others: 58 },
+  { audience: { "sasl.oauthbearer.allow.unverified.audience": "true" }, own: 60, others: 60 },
+  { audience: {}, own: 58, others: 58 }
+])("accepts tokens signed with known keys, for as long as they are valid (%#)", async ({ audience, own, others }) => {
   const [known, stranger] = [await generateKeyPair("RS256"), await generateKeyPair("RS256")]
   const file = join(tmpdir(), `chronik-keys-${process.pid}.json`)
   writeFileSync(file, JSON.stringify({ keys: [{ ...(await exportJWK(known.publicKey)), kid: "a", alg: "RS256" }] }))
@@ -103,7 +107,7 @@ it("accepts tokens signed with known keys, for as long as they are valid", async
     config: {
       listeners: "SASL_PLAINTEXT://127.0.0.1:0",
       "sasl.oauthbearer.jwks.endpoint.url": `file:${file}`,
-      "sasl.oauthbearer.expected.audience": "kafka"
+      ...audience
     }
   })
   const by = async (key: CryptoKey, audience: string, expires: string) => {
@@ -121,8 +125,8 @@ it("accepts tokens signed with known keys, for as long as they are valid", async
       })
     )
   }
-  expect(await by(known.privateKey, "kafka", "1h")).toEqual(Exit.succeed(60))
-  expect(await by(known.privateKey, "others", "1h")).toEqual(Exit.succeed(58))
+  expect(await by(known.privateKey, "kafka", "1h")).toEqual(Exit.succeed(own))
+  expect(await by(known.privateKey, "others", "1h")).toEqual(Exit.succeed(others))
   expect(await by(known.privateKey, "kafka", "-1h")).toEqual(Exit.succeed(58))
   expect(await by(stranger.privateKey, "kafka", "1h")).toEqual(Exit.succeed(58))
 })

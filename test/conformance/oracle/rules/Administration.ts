@@ -5,9 +5,7 @@ import type { Value } from "../Compare.ts"
 import { codeAround, isEmpty, type Rule } from "../Rule.ts"
 
 /** The keys of the APIs that Kafka supports and chronik-effect does not. */
-const NOT_SERVED: ReadonlySet<unknown> = new Set([71, 72, 83, 84, 85, 86, 87, 88, 89])
-
-const NEWER: ReadonlySet<unknown> = new Set([18, 28, 42])
+const NOT_SERVED: ReadonlySet<unknown> = new Set([71, 72, 83, 84, 85, 86, 87, 88, 89, 93, 94])
 
 const SHARED_FEATURES: ReadonlySet<unknown> = new Set([
   "metadata.version",
@@ -29,16 +27,9 @@ export const administrationRules: ReadonlyArray<Rule> = [
     path: "apiKeys[]",
     what:
       "chronik-effect does not list the API keys 71 and 72 (client telemetry), 83 to 87 (share state, which " +
-      "only Kafka's brokers call), or 88 and 89 (streams groups).",
+      "only Kafka's brokers call), 88, 89 and 93 (streams groups), or 94 (dedicated controllers).",
     when: ({ kafka, ours }) => ours === undefined && NOT_SERVED.has((kafka as Value).apiKey),
     reason: "These APIs are not implemented, and clients change their behavior as soon as a key is listed."
-  },
-  {
-    api: "ApiVersions",
-    path: "apiKeys.maxVersion",
-    what: "chronik-effect supports ApiVersions v5, TxnOffsetCommit v6 and DeleteGroups v3. Kafka 4.3.1 does not.",
-    when: ({ kafka, ours, kafkaAround }) => Number(ours) === Number(kafka) + 1 && NEWER.has(kafkaAround.at(-1)?.apiKey),
-    reason: "These versions are part of Kafka 4.4."
   },
   {
     api: "ApiVersions",
@@ -52,9 +43,20 @@ export const administrationRules: ReadonlyArray<Rule> = [
   {
     api: "ApiVersions",
     path: /^(supportedFeatures\.maxVersion|finalizedFeatures\.(min|max)VersionLevel)$/,
-    what: "The feature `share.version` has level 2. In Kafka 4.3.1, it has level 1.",
-    when: ({ kafka, ours, kafkaAround }) => kafka === 1 && ours === 2 && kafkaAround.at(-1)?.name === "share.version",
-    reason: "Level 2 enables the dead-letter topics of Kafka 4.4."
+    what: "The feature `metadata.version` has level 30, as in Kafka 4.3. In Kafka 4.4.0, it has level 33.",
+    when: ({ kafka, ours, kafkaAround }) =>
+      kafka === 33 && ours === 30 && kafkaAround.at(-1)?.name === "metadata.version",
+    reason: "The level describes Kafka's own metadata records. It stays the same while a cluster is upgraded."
+  },
+  {
+    api: "*",
+    path: "groups.assignmentEpoch",
+    what: "If a consumer or share group becomes empty, Kafka raises its `assignmentEpoch` to the group epoch. chronik-effect keeps the epoch of the last assignment, as Kafka 4.3 does.",
+    when: ({ kafka, ours, kafkaAround }) =>
+      kafkaAround.at(-1)?.groupState === "Empty" &&
+      kafka === kafkaAround.at(-1)?.groupEpoch &&
+      Number(ours) < Number(kafka),
+    reason: "An empty group has no assignment, and its next member gets the same epoch from both brokers."
   },
   {
     api: "Metadata",

@@ -45,6 +45,7 @@ export const UNSUPPORTED_PREFIXES = [
   "metadata.",
   "initial.broker.registration.timeout.ms",
   "remote.",
+  "log.remote.copy.lag.",
   "follower.fetch.last.tiered.offset.enable",
   "telemetry.",
   "metric",
@@ -92,8 +93,8 @@ const ADDED: ReadonlyArray<string> = [
 
 /** Defaults that differ on purpose, each with its reason. */
 export const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
-  ["broker.heartbeat.interval.ms", "A node failure is detected in under a second."],
-  ["broker.session.timeout.ms", "A node failure is detected in under a second."],
+  ["broker.heartbeat.interval.ms", "A frozen node is detected sooner."],
+  ["broker.session.timeout.ms", "A frozen node is detected sooner. The timeout lengthens on slow hosts."],
   ["fetch.max.bytes", "Smaller responses need less memory. A consumer gets the rest with its next fetch."],
   ["group.coordinator.rebalance.protocols", "Streams groups are not supported."],
   ["group.initial.rebalance.delay.ms", "A new consumer gets its first records without a delay."],
@@ -103,6 +104,8 @@ export const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ],
   ["offsets.topic.replication.factor", "A single node works without configuration."],
   ["sasl.enabled.mechanisms", "Kerberos is not supported."],
+  ["sasl.oauthbearer.allow.unverified.audience", "Unset, so that a configuration without an audience keeps working."],
+  ["sasl.oauthbearer.allow.unverified.issuer", "Unset, so that a configuration without an issuer keeps working."],
   ["socket.listen.backlog.size", "Many clients can connect at the same time."],
   ["ssl.endpoint.identification.algorithm", "The CA and the cluster secret identify a node."],
   ["ssl.keystore.type", "The file format is detected automatically."],
@@ -123,6 +126,20 @@ export const configRules: ReadonlyArray<Rule> = [
     reason:
       "Kafka writes this config into its metadata when the cluster is formatted with eligible leader replicas. " +
       "chronik-effect does not."
+  },
+  {
+    api: "DescribeConfigs",
+    path: "results.configs.synonyms[]",
+    what: "The topic configs `remote.copy.lag.*` inherit from no broker config, and `remote.copy.lag.ms` must be 0.",
+    when: (difference) => nameOf(difference).startsWith("remote.copy.lag."),
+    reason: "The archive is also the backup, so a topic cannot delay its uploads."
+  },
+  {
+    api: "DescribeConfigs",
+    path: "results.configs.synonyms[]",
+    what: "Kafka lists the defaults of the group configs `errors.deadletterqueue.*` as synonyms. chronik-effect does not.",
+    when: (difference) => isOf(GROUP, difference) && nameOf(difference).startsWith("errors.deadletterqueue."),
+    reason: "These configs inherit from no broker config. Their values and sources are the same."
   },
   {
     api: "IncrementalAlterConfigs",
@@ -147,13 +164,6 @@ export const configRules: ReadonlyArray<Rule> = [
       "They configure features that chronik-effect does not have. A config that has no effect would be misleading."
   },
   {
-    api: "*",
-    path: /\.configs\[\]$/,
-    what: "chronik-effect lists the broker, topic and group configs `errors.deadletterqueue.*`. Kafka 4.3.1 does not.",
-    when: (difference) => difference.kafka === undefined && nameOf(difference).startsWith("errors.deadletterqueue."),
-    reason: "Dead-letter topics are part of Kafka 4.4."
-  },
-  {
     api: "DescribeConfigs",
     path: "results.configs[]",
     what: `chronik-effect also lists these broker configs: ${codeList(ADDED)}.`,
@@ -171,7 +181,7 @@ export const configRules: ReadonlyArray<Rule> = [
   },
   {
     api: "DescribeConfigs",
-    path: /^results\.configs\.(value|synonyms\.value)$/,
+    path: /^results\.configs\.(value|synonyms\.value|synonyms\[\])$/,
     what: "Some broker configs have [different defaults](#broker-configs-with-different-defaults).",
     when: (difference) => isOf(BROKER, difference) && OTHER_DEFAULTS.has(nameOf(difference)),
     reason: "Each default has its own reason, which is listed with it."

@@ -7,6 +7,8 @@ const INVALID_PRODUCER_EPOCH = 47
 const ILLEGAL_GENERATION = 22
 const UNKNOWN_MEMBER_ID = 25
 
+const GROUP_ID_NOT_FOUND = 69
+
 export const transactionRules: ReadonlyArray<Rule> = [
   {
     api: "TxnOffsetCommit",
@@ -25,8 +27,9 @@ export const transactionRules: ReadonlyArray<Rule> = [
     path: "topics.partitions.errorCode",
     what:
       "For an unknown member of a group whose only offsets were aborted, Kafka returns `UNKNOWN_MEMBER_ID`. " +
-      "chronik-effect returns `ILLEGAL_GENERATION`.",
-    when: ({ kafka, ours }) => kafka === UNKNOWN_MEMBER_ID && ours === ILLEGAL_GENERATION,
+      "chronik-effect returns `ILLEGAL_GENERATION`, or `GROUP_ID_NOT_FOUND` from v6 on.",
+    when: ({ kafka, ours }) =>
+      kafka === UNKNOWN_MEMBER_ID && (ours === ILLEGAL_GENERATION || ours === GROUP_ID_NOT_FOUND),
     reason:
       "Kafka keeps the empty group until its next check for expired offsets, and chronik-effect does not. " +
       "Clients abort the transaction after either error."

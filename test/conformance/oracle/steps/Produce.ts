@@ -225,12 +225,24 @@ const configured = async (model: ClusterModel): Promise<void> => {
 /** Sends batches at, just below and just above a size limit. */
 const sized = async (model: ClusterModel): Promise<void> => {
   const { random } = model
+  if (random.chance(0.4)) return decompressed(model)
   const limit = random.pick([100, 500, 1_048_588])
   const configs: Readonly<Record<string, string>> = limit === 1_048_588 ? {} : { "max.message.bytes": String(limit) }
   const topic = await model.createTopic(1, configs)
   for (const bytes of [limit, limit + 1, limit - 1]) {
     const batch = batchOfSize(model, bytes)
     await send(model, [{ topic, index: 0, records: batch, count: 1, times: [timeOf(model)] }])
+    if (!model.topics.includes(topic)) return
+  }
+}
+
+/** Sends records around `max.decompressed.message.bytes`. A record with 43 value bytes has 49 bytes. */
+const decompressed = async (model: ClusterModel): Promise<void> => {
+  const topic = await model.createTopic(1, { "max.decompressed.message.bytes": "50" })
+  for (const length of [43, 44, 45, 45, 300_000]) {
+    const timestamp = timeOf(model)
+    const records = buildBatch([{ key: null, value: new Uint8Array(length), timestamp }], codecOf(model))
+    await send(model, [{ topic, index: 0, records, count: 1, times: [timestamp] }], -1, 7)
     if (!model.topics.includes(topic)) return
   }
 }

@@ -30,7 +30,7 @@ export const validateConsumerCommit = (
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
   if (member.classic === null && command.beforeMemberEpochs && !inTransaction) return ErrorCode.UNSUPPORTED_VERSION
   const current = currentAssignmentOf(group, memberId)
-  const usesMemberEpochs = member.classic === null && !inTransaction
+  const usesMemberEpochs = member.classic === null && !command.beforeMemberEpochs
   const stale = usesMemberEpochs ? ErrorCode.STALE_MEMBER_EPOCH : ErrorCode.ILLEGAL_GENERATION
   if (generationId === current.memberEpoch) return ALLOW_ALL
   if (generationId > current.memberEpoch) return stale

@@ -20,7 +20,7 @@ export const validateCommit = (group: ClassicGroup | undefined, command: CommitC
   const inTransaction = command.producer !== undefined
   if (group === undefined) {
     if (generationId < 0) return ErrorCode.NONE
-    return inTransaction || command.beforeMemberEpochs ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.GROUP_ID_NOT_FOUND
+    return command.beforeMemberEpochs ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.GROUP_ID_NOT_FOUND
   }
   if (generationId < 0 && group.state === "Empty") return ErrorCode.NONE
   if (generationId < 0 && memberId === "" && groupInstanceId === null) {

@@ -45,6 +45,7 @@ export const SETTINGS: TopicSettings = {
   minCompactionLagMs: 0,
   maxCompactionLagMs: 0,
   minCleanableDirtyRatio: 0.5,
+  maxDecompressedMessageBytes: 2_147_483_639,
   maxMessageBytes: 1_048_588,
   timestampType: "CreateTime",
   timestampBeforeMaxMs: Number.MAX_SAFE_INTEGER,
