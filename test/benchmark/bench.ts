@@ -23,6 +23,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["share", "share.ts"],
   ["sustained", "sustained.ts"],
   ["testkit", "testkit.ts"],
+  ["ticks", "ticks.ts"],
   ["tls", "tls.ts"],
   ["verifying", "verifying.ts"],
   ["failover", "../durability/clusterFailover.ts"],

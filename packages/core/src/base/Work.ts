@@ -21,6 +21,13 @@ export function* visiting<A>(items: Iterable<A>, visit: (item: A) => unknown): W
   }
 }
 
+/** Like `filter`. */
+export function* filtering<A>(items: Iterable<A>, matches: (item: A) => boolean): Work<Array<A>> {
+  const found: Array<A> = []
+  yield* visiting(items, (item) => matches(item) && found.push(item))
+  return found
+}
+
 /** Like `Map.groupBy`. */
 export function* grouping<Key, A>(items: Iterable<A>, keyOf: (item: A) => Key): Work<Map<Key, Array<A>>> {
   const groups = new Map<Key, Array<A>>()

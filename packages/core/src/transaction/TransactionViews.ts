@@ -43,7 +43,10 @@ export interface TransactionFilter {
 export const unknownStates = (states: ReadonlyArray<string>): ReadonlyArray<string> =>
   states.filter((name) => !NAMES.has(name))
 
-export type TransactionListing = Pick<TransactionDescription, "transactionalId" | "producerId" | "stateName">
+export type TransactionListing = Pick<
+  TransactionDescription,
+  "transactionalId" | "producerId" | "stateName" | "timeoutMs"
+>
 
 export function* listTransactions(
   machine: TransactionMachine,
@@ -54,12 +57,12 @@ export function* listTransactions(
   const producerIds = new Set(filter.producerIds)
   // An id that expires and returns meanwhile is visited twice.
   const listed = new Map<string, TransactionListing>()
-  yield* visiting(machine.transactions(), ([transactionalId, { state, producerId, startedAt }]) => {
+  yield* visiting(machine.transactions(), ([transactionalId, { state, producerId, startedAt, timeoutMs }]) => {
     if (states.size > 0 && !states.has(state)) return
     if (producerIds.size > 0 && !producerIds.has(producerId)) return
     if (filter.longerThanMs >= 0 && now - startedAt <= filter.longerThanMs) return
     if (filter.matches(transactionalId))
-      listed.set(transactionalId, { transactionalId, producerId, stateName: stateName(state) })
+      listed.set(transactionalId, { transactionalId, producerId, timeoutMs, stateName: stateName(state) })
   })
   return [...listed.values()]
 }

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest"
 import { AssertionError } from "../../src/base/Assert.ts"
 import { Prng } from "../../src/base/Prng.ts"
+import { atOnce } from "../../src/base/Work.ts"
 import { decodeEdit, type Edit, encodeEdit, type FileEntry } from "../../src/log/Edit.ts"
 import { LogManifest, unchangedCount } from "../../src/log/LogManifest.ts"
 import { Manifest } from "../../src/log/Manifest.ts"
@@ -249,6 +250,19 @@ it("encodes logs in the order of their ids, and an old manifest gets claims with
   for (const _tag of ["Release", "Claim"] as const) manifest.apply(0, { _tag, names: ["a"] })
   const { logs, claims } = Manifest.decode(manifest.encode(5).subarray(5))
   expect([[...logs.keys()], claims]).toEqual([[1, 2, 3], new Set(["a"])])
+})
+
+it.each([0, 1, 2, 3, 4, 5])("an encoding shows no change that follows its step %i", (steps) => {
+  const manifest = new Manifest(new Map([1, 2, 3].map((logId) => [logId, exampleAfter()])), 0, ["a"])
+  const before = manifest.encode()
+  const work = manifest.encoding(0)
+  for (let step = 0; step < steps; step++) expect(work.next().done).toBe(false)
+  manifest.log(1).relocate(10, 9000, 75)
+  manifest.apply(2, { _tag: "Delete" })
+  manifest.apply(3, { _tag: "Drop", at: 9 })
+  for (const logId of [3, 4]) manifest.apply(logId, { _tag: "Promise", epoch: 99 })
+  manifest.apply(0, { _tag: "Release", names: ["a"] })
+  expect(atOnce(work)).toEqual(before)
 })
 
 /** Returns an edit that the owner of the log could make now. It may be offered later, when it no longer fits. */

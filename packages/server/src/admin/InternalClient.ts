@@ -5,10 +5,10 @@
 
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/Connection.ts"
-import { forEachInSlices, inSlices } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices } from "@chronik-effect/client/io/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
-import { sorting } from "@chronik-effect/core/base/Work.ts"
+import { filtering, sorting } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect, type Scope } from "effect"
@@ -116,8 +116,7 @@ export const pageOf = Effect.fnUntraced(function* <A>(
   { limit = LIMIT, search = "" }: { readonly limit?: number | undefined; readonly search?: string | undefined }
 ): Effect.fn.Return<{ readonly page: ReadonlyArray<A>; readonly leftOut: number }> {
   const wanted = search.toLowerCase()
-  const found: Array<A> = []
-  yield* forEachInSlices(all, (one) => nameOf(one).toLowerCase().includes(wanted) && found.push(one))
+  const found = yield* inSlices(filtering(all, (one) => nameOf(one).toLowerCase().includes(wanted)))
   const sorted = yield* inSlices(sorting(found, (a, b) => (nameOf(a) < nameOf(b) ? -1 : 1)))
   const page = sorted.slice(0, Math.max(0, limit))
   return { page, leftOut: found.length - page.length }

@@ -9,10 +9,13 @@ const PARTS: ReadonlyArray<() => Promise<unknown>> = [
   () => import("@chronik-effect/core/admin/AdminRpcs.ts"),
   () => import("../io/HttpServer.ts"),
   () => import("../security/InProcessClient.ts"),
+  () => import("./ShareProgress.ts"),
   () => import("./metrics/Metrics.ts"),
   () => import("./traces/TraceHandlers.ts"),
   () => import("./JobHandlers.ts"),
   () => import("./GroupHandlers.ts"),
+  () => import("./ProduceHandlers.ts"),
+  () => import("./AdminHandlers.ts"),
   () => import("./AdminCalls.ts")
 ]
 

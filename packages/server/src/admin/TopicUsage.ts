@@ -7,7 +7,9 @@ import { EARLIEST, LATEST } from "@chronik-effect/client/Admin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/Connection.ts"
 import { assignmentOf, type GroupListing, type TopicPartition } from "@chronik-effect/client/GroupAdmin.ts"
+import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { grouping } from "@chronik-effect/core/base/Work.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -19,8 +21,10 @@ import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/mess
 import { Array as Arrays, Effect } from "effect"
 import type { InternalClient } from "./InternalClient.ts"
 
-/** The number of partitions or groups per request. It bounds how long one request occupies a broker. */
+/** The number of partitions per request. It bounds how long one request occupies a broker. */
 const BATCH_SIZE = 500
+/** The response has every offset of each group. */
+const GROUPS_PER_REQUEST = 128
 /** How long a count waits for one batch. A leader that is down must not delay the counts of the other topics for long. */
 const COUNT_TIMEOUT_MS = 5_000
 /** The last version of OffsetFetch that identifies topics by name. */
@@ -64,6 +68,7 @@ export const recordCounts = Effect.fnUntraced(function* (kafka: InternalClient, 
   const sizes = new Map<string, number>()
   const askLeader = Effect.fnUntraced(function* (leader: number, led: ReadonlyArray<TopicPartition>) {
     for (const batch of Arrays.chunksOf(led, BATCH_SIZE)) {
+      yield* pace
       const found = yield* kafka
         .request((client) => client.atBroker(leader, (connection) => sizesAt(connection, batch)))
         .pipe(Effect.timeout(COUNT_TIMEOUT_MS))
@@ -153,13 +158,14 @@ export const consumersOf = (
         const { errorCode, groups } = yield* connection.request(ListGroupsApi, {})
         if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing groups")
         const found = new Set<string>()
-        const { share = [], other = [] } = Object.groupBy(groups, (one) =>
-          one.groupType === "share" ? "share" : "other"
-        )
-        for (const batch of Arrays.chunksOf(share, BATCH_SIZE)) {
+        const byKind = yield* inSlices(grouping(groups, ({ groupType }) => groupType === "share"))
+        const [share = [], other = []] = [byKind.get(true), byKind.get(false)]
+        for (const batch of Arrays.chunksOf(share, GROUPS_PER_REQUEST)) {
+          yield* pace
           for (const groupId of yield* sharing(connection, batch, topic)) found.add(groupId)
         }
-        for (const batch of Arrays.chunksOf(other, BATCH_SIZE)) {
+        for (const batch of Arrays.chunksOf(other, GROUPS_PER_REQUEST)) {
+          yield* pace
           for (const groupId of yield* committedIn(connection, batch, topic)) found.add(groupId)
           for (const groupId of yield* assignedIn(connection, batch, topic)) found.add(groupId)
         }

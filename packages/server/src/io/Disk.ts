@@ -125,8 +125,11 @@ export class Disk extends Context.Service<
     readonly rename: (from: string, to: string) => void
     /** Removes a file, or a directory with its contents. Does nothing if the path does not exist. */
     readonly remove: (path: string) => void
-    /** Like `remove`, but in the thread pool, because freeing the blocks of a large file takes tens of milliseconds. */
-    readonly removeLater: (path: string, done: (error: DiskError | undefined) => void) => void
+    /**
+     * Like `remove`, but in the thread pool, because freeing the blocks of a large file takes long. `onProgress` is called
+     * whenever a part of such a file is gone.
+     */
+    readonly removeLater: (path: string, done: (error: DiskError | undefined) => void, onProgress?: () => void) => void
     /** Makes the creations, renames and removals in a directory survive a crash. Runs on the calling thread. */
     readonly syncDirectory: (path: string) => void
     readonly syncDirectoryLater: (path: string, done: (error: DiskError | undefined) => void) => void

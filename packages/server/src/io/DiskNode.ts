@@ -181,12 +181,13 @@ const FLAGS: Record<OpenMode, string> = { create: "w+", write: "r+", read: "r" }
 const UNLINK_STEP_BYTES = 128 * 1024 * 1024
 
 /** Truncates a file step by step, then calls `then` even if that failed. Only the unlink has to succeed. */
-const truncateInSteps = (at: string, bytes: number, then: () => void): void => {
+const truncateInSteps = (at: string, bytes: number, then: () => void, onProgress?: () => void): void => {
+  onProgress?.()
   if (bytes <= UNLINK_STEP_BYTES) return then()
   // Truncate only at page boundaries. Truncating within a page would zero the rest of that page, which a socket may
   // still have to send.
   const left = (Math.ceil(bytes / UNLINK_STEP_BYTES) - 1) * UNLINK_STEP_BYTES
-  fs.truncate(at, left, (cause) => (cause === null ? truncateInSteps(at, left, then) : then()))
+  fs.truncate(at, left, (cause) => (cause === null ? truncateInSteps(at, left, then, onProgress) : then()))
 }
 
 export const disk: Disk["Service"] = Disk.of({
@@ -208,12 +209,14 @@ export const disk: Disk["Service"] = Disk.of({
   makeDirectory: (at, mode) => attempt("makeDirectory", at, () => makeDirectory(at, mode)),
   rename: (from, to) => attempt("rename", from, () => renameFile(from, to)),
   remove: (at) => attempt("remove", at, () => removeTree(at)),
-  removeLater: (at, done) => {
+  removeLater: (at, done, onProgress) => {
     const remove = () =>
       removeTreeLater(at, (cause) => done(cause === null ? undefined : diskError("remove", at, cause)))
     // Truncating through a hard or symbolic link would destroy the file under its other name, such as a backup.
     fs.lstat(at, (cause, stats) =>
-      cause === null && stats.isFile() && stats.nlink === 1 ? truncateInSteps(at, stats.size, remove) : remove()
+      cause === null && stats.isFile() && stats.nlink === 1
+        ? truncateInSteps(at, stats.size, remove, onProgress)
+        : remove()
     )
   },
   syncDirectory: (at) => attempt("syncDirectory", at, () => syncDirectory(at)),

@@ -2,7 +2,9 @@
  * Validates and orders PEM keys and certificates before they are passed to TLS. Errors thrown here never contain a
  * secret.
  */
+
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto"
+import { visiting, type Work } from "@chronik-effect/core/base/Work.ts"
 
 export const pemOf = (label: string, der: Uint8Array): string =>
   `-----BEGIN ${label}-----\n${Buffer.from(der)
@@ -99,12 +101,11 @@ export interface Expiry {
   readonly expiresAtMs: number
 }
 
-export const expiriesOf = (certificates: string): ReadonlyArray<Expiry> =>
-  blocksOf(certificates).map(({ text }) => {
-    const { subject = "", serialNumber, validToDate } = new X509Certificate(text)
-    return {
-      subject: subject.split("\n").reverse().join(","),
-      serial: serialNumber,
-      expiresAtMs: validToDate.getTime()
-    }
+export function* expiriesOf(certificates: string): Work<ReadonlyArray<Expiry>> {
+  const expiries: Array<Expiry> = []
+  yield* visiting(blocksOf(certificates), ({ text }) => {
+    const { subject = "", serialNumber: serial, validToDate } = new X509Certificate(text)
+    expiries.push({ subject: subject.split("\n").reverse().join(","), serial, expiresAtMs: validToDate.getTime() })
   })
+  return expiries
+}

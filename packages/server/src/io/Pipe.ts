@@ -10,6 +10,8 @@ import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import type { NetSocket, SocketEvents } from "./Net.ts"
 
 const ADDRESS = "127.0.0.1"
+/** A larger response is delivered in a later slice, so that one tick does not both encode and decode it. */
+const PROMPT_BYTES_MAX = 64 * 1024
 
 class Pipe implements NetSocket, ClientSocket {
   readonly remoteAddress: string
@@ -21,6 +23,8 @@ class Pipe implements NetSocket, ClientSocket {
   /** Data that the server side has not read yet. */
   readonly #waiting: Array<Uint8Array> = []
   #waitingBytes = 0
+  /** What the server side has done since a large response that is not delivered yet, in order. */
+  #postponed: Array<() => void> | undefined
   #reading = true
   #open = true
 
@@ -54,9 +58,16 @@ class Pipe implements NetSocket, ClientSocket {
   }
 
   writeAll(chunks: ReadonlyArray<Uint8Array>): void {
+    if (this.#postponed === undefined && chunks.reduce((sum, { length }) => sum + length, 0) > PROMPT_BYTES_MAX) {
+      this.#postponed = []
+      runtime.slices().wait(() => {
+        for (const action of this.#postponed!) runtime.afterCallback(action)
+        this.#postponed = undefined
+      })
+    }
     for (const chunk of chunks) {
       const copy = chunk.slice()
-      runtime.afterCallback(() => {
+      this.#toClient(() => {
         if (this.#open) this.#client.data(copy)
       })
     }
@@ -76,11 +87,16 @@ class Pipe implements NetSocket, ClientSocket {
   }
 
   endWriting(): void {
-    runtime.afterCallback(() => this.#end("the broker closed it"))
+    this.#toClient(() => this.#end("the broker closed it"))
   }
 
   destroy(): void {
-    runtime.afterCallback(() => this.#end("the broker closed it"))
+    this.#toClient(() => this.#end("the broker closed it"))
+  }
+
+  #toClient(action: () => void): void {
+    if (this.#postponed === undefined) runtime.afterCallback(action)
+    else this.#postponed.push(action)
   }
 
   readonly #deliver = (): void => {

@@ -149,6 +149,10 @@ export const waitingFor = <A, E, R>(what: string, work: Effect.Effect<A, E, R>):
     )
   })
 
+/** Runs a long wait, which reports its progress, so that its supervised fiber does not count as stuck. */
+export const withProgress = <A, E>(wait: (onProgress: () => void) => Effect.Effect<A, E>): Effect.Effect<A, E> =>
+  Effect.withFiber((fiber) => wait(() => entryOfFiber.get(fiber)?.progressed()))
+
 export class FiberEntry implements Supervisor.Supervisor {
   readonly id: number
   readonly options: FiberOptions
@@ -201,7 +205,11 @@ export class FiberEntry implements Supervisor.Supervisor {
 
   /** A child that ends is progress for a fiber that waits for its children. */
   onEnd(fiber: Fiber.Fiber<unknown, unknown>): void {
-    if (fiber !== this.#fiber && this.#status === "waiting") this.#sinceMicros = monotonicMicros()
+    if (fiber !== this.#fiber) this.progressed()
+  }
+
+  progressed(): void {
+    if (this.#status === "waiting") this.#sinceMicros = monotonicMicros()
   }
 
   /** Records a failure. Unless it is `final`, the fiber will be restarted. */

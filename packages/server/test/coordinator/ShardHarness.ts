@@ -1,12 +1,6 @@
 /** A coordinator shard on an in-memory log and a test clock, and commands to send to it. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
-import type {
-  CommitCommand,
-  ConsumerHeartbeatCommand,
-  GroupCommand,
-  GroupResult,
-  JoinCommand
-} from "@chronik-effect/core/group/Commands.ts"
+import type { GroupCommand, GroupResult, JoinCommand } from "@chronik-effect/core/group/Commands.ts"
 import { rejection } from "@chronik-effect/core/group/Commands.ts"
 import { defaultGroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
@@ -14,7 +8,6 @@ import type { GroupRecord } from "@chronik-effect/core/group/GroupRecord.ts"
 import { fetchOffsets } from "@chronik-effect/core/group/GroupViews.ts"
 import { rebalanceWaitedFor, rebalanceWaitsFor } from "@chronik-effect/core/group/GroupWaits.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
-import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { it } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import { Actor } from "../../src/actor/Actor.ts"
@@ -66,39 +59,11 @@ export const join = (clientId: string, more: Partial<JoinCommand> = {}): JoinCom
   ...more
 })
 
-export const commit = (offset: number, more: Partial<CommitCommand> = {}): CommitCommand => ({
-  _tag: "Commit",
-  groupId: "g",
-  generationId: -1,
-  memberId: "",
-  groupInstanceId: null,
-  retentionTimeMs: -1,
-  offsets: [{ topic: "t", topicId: ZERO_UUID, partition: 0, offset, leaderEpoch: 0, metadata: "" }],
-  ...more
-})
+export { commit, consumerBeat } from "./GroupCommands.ts"
 
 export const member = { groupId: "g", generationId: 1, memberId: "a-1", groupInstanceId: null }
 export const sync = { _tag: "Sync", ...member, protocolType: null, protocolName: null, assignments: [] } as const
 export const heartbeat = { _tag: "Heartbeat", ...member } as const
-
-export const consumerBeat = (groupId: string): ConsumerHeartbeatCommand => ({
-  _tag: "ConsumerHeartbeat",
-  groupId,
-  memberId: "a",
-  memberEpoch: 0,
-  instanceId: null,
-  rackId: null,
-  rebalanceTimeoutMs: 60_000,
-  subscribedTopicNames: ["t"],
-  subscribedTopicRegex: null,
-  serverAssignor: null,
-  topicPartitions: [],
-  asker: { principal: anonymous, host: "127.0.0.1" },
-  clientId: "a",
-  clientHost: "/127.0.0.1",
-  requireMemberId: true,
-  uuid: "1"
-})
 
 export const offsetOf = (shard: Shard, groupId = "g") =>
   shard.read(

@@ -16,6 +16,7 @@ import { PAUSE_MUTATIONS } from "./pauses.ts"
 import { SERVER_REASSIGNMENT_MUTATIONS } from "./reassignments.ts"
 import { RESTORE_MUTATIONS } from "./restores.ts"
 import { SHARE_MUTATIONS } from "./shares.ts"
+import { SLICE_MUTATIONS } from "./slices.ts"
 import { SLOW_HOST_MUTATIONS } from "./slowHosts.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { STORAGE_MUTATIONS } from "./storage.ts"
@@ -310,6 +311,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...DISK_MUTATIONS,
   ...OPERATOR_MUTATIONS,
   ...SHARE_MUTATIONS,
+  ...SLICE_MUTATIONS,
   ...SLOW_HOST_MUTATIONS,
   ...PAUSE_MUTATIONS,
   ...THIN_LINK_MUTATIONS,

@@ -34,6 +34,7 @@ import { RESET_SCENES } from "./resets.ts"
 import { RESTORED_SNAPSHOT_SCENES } from "./restoredSnapshots.ts"
 import { type Play, playScene } from "./Scene.ts"
 import { SHARE_SCENES } from "./shares.ts"
+import { SLICE_SCENES } from "./slices.ts"
 import { SLOW_HOST_SCENES } from "./slowHosts.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { STALE_DIRECTORY_SCENES } from "./staleDirectories.ts"
@@ -54,6 +55,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...REPLICA_SCENES,
   ...REASSIGNMENT_SCENES,
   ...GROUP_SCENES,
+  ...SLICE_SCENES,
   ...TRANSACTION_SCENES,
   ...FAILOVER_SCENES,
   ...SNAPSHOT_SCENES,

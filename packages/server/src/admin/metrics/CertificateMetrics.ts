@@ -1,4 +1,5 @@
 /** The expiry of the certificates that are in use. A renewed file that the node has rejected does not count. */
+import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
 import { Effect } from "effect"
 import type { LiveStores } from "../../config/LiveStores.ts"
 import type { Expiry } from "../../io/Pem.ts"
@@ -20,10 +21,11 @@ export const certificateMetrics: (page: MetricPage, stores: LiveStores) => Effec
     used.push({ listener: "outgoing", use: "trusted", pem: extraAuthorities() })
     const parsed = new Map<string, ReadonlyArray<Expiry>>()
     for (const pem of new Set(used.flatMap(({ pem }) => pem ?? []))) {
-      parsed.set(
-        pem,
-        lastParsed.get(stores)?.get(pem) ?? (yield* Effect.promise(() => import("../../io/Pem.ts"))).expiriesOf(pem)
+      const { expiriesOf } = yield* Effect.tap(
+        Effect.promise(() => import("../../io/Pem.ts")),
+        pace
       )
+      parsed.set(pem, lastParsed.get(stores)?.get(pem) ?? (yield* inSlices(expiriesOf(pem))))
     }
     lastParsed.set(stores, parsed)
     const samples = used.flatMap(({ listener, use, pem = "" }) => {

@@ -1,6 +1,7 @@
 /** Authorization guards for the group APIs. */
 
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { filtering } from "@chronik-effect/core/base/Work.ts"
 import { isMirrorCommit } from "@chronik-effect/core/group/offsets/MirrorCommit.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -263,12 +264,12 @@ const listGroups = dataGuard(ListGroupsApi, (request, access) =>
     ? undefined
     : {
         request,
-        finish: (response) => ({
-          ...response,
-          groups: (response.groups ?? []).filter(({ groupId = "" }) =>
+        *finishing(response) {
+          const groups = yield* filtering(response.groups ?? [], ({ groupId = "" }) =>
             access.sees(Operation.DESCRIBE, ResourceType.GROUP, groupId)
           )
-        })
+          return { ...response, groups }
+        }
       }
 )
 

@@ -3,6 +3,7 @@
  * the client is not authorized for, and adds Kafka's error codes for those parts to the response. It also removes from
  * the response anything that the client may not see. Guards are pure, and handlers are unaware of them.
  */
+import type { Work } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -18,6 +19,8 @@ export type Verdict<Req, Res> =
       readonly request: Req
       readonly finish: (response: Partially<Res>) => Partially<Res>
     }
+  /** The same, for a listing that grows with the cluster. */
+  | { readonly request: Req; readonly finishing: (response: Partially<Res>) => Work<Partially<Res>> }
 
 export interface Guard {
   readonly api: Api

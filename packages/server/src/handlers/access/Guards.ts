@@ -3,6 +3,7 @@
  *
  * Every API must either have a guard or be listed as deliberately unguarded. Otherwise the node does not start.
  */
+import { inSlices } from "@chronik-effect/client/io/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
@@ -74,9 +75,10 @@ const withGuard = (
     const verdict = guard.check(request, access) ?? { request, finish: (response: unknown) => response }
     for (const rejection of access.denials) audit?.logDenial(context, handler.api.key, rejection)
     if ("response" in verdict) return Effect.succeed(verdict.response)
-    const finish = verdict.finish as (response: unknown) => unknown
+    const finish = (response: never) =>
+      "finish" in verdict ? Effect.succeed(verdict.finish(response)) : inSlices(verdict.finishing(response))
     return Effect.flatMap(handler.handle(verdict.request as never, context), (response) =>
-      guard.returnsData && isRevoked(request, access) ? handle(request, context) : Effect.succeed(finish(response))
+      guard.returnsData && isRevoked(request, access) ? handle(request, context) : finish(response as never)
     )
   }
   return { ...handler, handle }

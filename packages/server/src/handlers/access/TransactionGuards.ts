@@ -1,4 +1,5 @@
 /** Authorization guards for the producer id and transaction APIs, and for FindCoordinator. */
+import { filtering } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
@@ -189,12 +190,12 @@ const describeTransactions = dataGuard(DescribeTransactionsApi, (request, access
 
 const listTransactions = dataGuard(ListTransactionsApi, (request, access) => ({
   request,
-  finish: (response) => ({
-    ...response,
-    transactionStates: (response.transactionStates ?? []).filter(({ transactionalId = "" }) =>
+  *finishing(response) {
+    const transactionStates = yield* filtering(response.transactionStates ?? [], ({ transactionalId = "" }) =>
       access.sees(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, transactionalId)
     )
-  })
+    return { ...response, transactionStates }
+  }
 }))
 
 export const TRANSACTION_GUARDS: ReadonlyArray<Guard> = [

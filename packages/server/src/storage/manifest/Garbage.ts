@@ -13,7 +13,7 @@ import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import { Effect, Queue } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/Disk.ts"
-import { asIdle } from "../../observe/Fibers.ts"
+import { asIdle, withProgress } from "../../observe/Fibers.ts"
 import { type StrayContext, setAside } from "../directory/Strays.ts"
 import { parentOf } from "../segment/Names.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
@@ -126,7 +126,7 @@ export class Garbage {
       }
       const woken = Queue.take(this.#wakeUps)
       const next = this.#waiting.nextDeadline()
-      if (next === Number.POSITIVE_INFINITY) yield* woken
+      if (next === Number.POSITIVE_INFINITY) yield* asIdle(woken)
       else yield* asIdle(Effect.raceFirst(Effect.sleep(Math.max(1, Math.ceil(next - now))), woken))
     }
   })
@@ -174,12 +174,16 @@ export class Garbage {
     const parent = parentOf(path)
     for (const entry of parent === directory ? yield* attemptDisk(() => this.#claimedIn(path)) : []) {
       handles.close(entry)
-      yield* diskCallback((done) => disk.removeLater(entry, done))
+      yield* this.#unlink(entry)
     }
     const isOwn = parent === directory ? (yield* attemptDisk(() => disk.list(path))).length === 0 : claims.has(path)
-    if (isOwn) yield* diskCallback((done) => disk.removeLater(path, done))
+    if (isOwn) yield* this.#unlink(path)
     else yield* attemptDisk(() => setAside(this.#parts, parent, path.slice(parent.length + 1)))
   })
+
+  #unlink(path: string): Effect.Effect<void, DiskError> {
+    return withProgress((onProgress) => diskCallback((done) => this.#parts.disk.removeLater(path, done, onProgress)))
+  }
 
   /** Throws `DiskError`. */
   #claimedIn(folder: string): ReadonlyArray<string> {

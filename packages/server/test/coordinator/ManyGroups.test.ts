@@ -1,0 +1,40 @@
+/** Counts the work per slice of a coordinator with many groups. */
+import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
+import { expect, it, onTestFinished, vi } from "@effect/vitest"
+import { Effect } from "effect"
+import { installCountedSlices } from "../../../../test/support/CountedSlices.ts"
+import { until } from "../../../../test/support/Until.ts"
+import { commit } from "./GroupCommands.ts"
+import { MemoryNode, TOPIC_ID, withGroups } from "./GroupHarness.ts"
+
+const GROUPS = 1_000
+const STEPS = 10
+
+it.effect("loads, summarizes and sweeps a few groups per slice, in all shards together", () =>
+  Effect.gen(function* () {
+    const node = new MemoryNode({ "offsets.topic.num.partitions": "10" })
+    node.createTopic("t", TOPIC_ID)
+    yield* withGroups(node, (_, groups) =>
+      Effect.gen(function* () {
+        yield* groups.find("any")
+        for (let index = 0; index < GROUPS; index++) yield* groups.ask(commit(1, { groupId: `g${index}` }))
+      })
+    )
+    const endOf = vi.fn(() => 5)
+    const steps = [vi.spyOn(GroupMachine.prototype, "load"), endOf, vi.spyOn(GroupMachine.prototype, "replay")]
+    const done = (): number => steps.reduce((sum, { mock }) => sum + mock.calls.length, 0)
+    const totals = [0]
+    onTestFinished(installCountedSlices(STEPS, () => totals.push(done())))
+    yield* withGroups(node, (_, groups) =>
+      Effect.gen(function* () {
+        expect((yield* groups.list([], [])).value).toHaveLength(GROUPS)
+        expect((yield* groups.summarize(endOf)).filter(({ topics }) => topics[0]!.lag === 4)).toHaveLength(GROUPS)
+        node.apply({ _tag: "DeleteTopic", topicId: TOPIC_ID })
+        yield* until("all tombstones", () => done() === 3 * GROUPS)
+      })
+    )
+    const perSlice = totals.map((total, index) => (totals[index + 1] ?? done()) - total)
+    // The tombstones of several slices can be replayed in one.
+    expect(Math.max(...perSlice)).toBeLessThan(GROUPS / 10)
+  })
+)

@@ -1,0 +1,88 @@
+/** Counts the work per slice of retention and deletion in a long log. */
+import { installRuntime, runtime } from "@chronik-effect/client/io/Runtime.ts"
+import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import * as Retention from "@chronik-effect/server/storage/cleaning/Retention.ts"
+import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { expect, it, onTestFinished, vi } from "@effect/vitest"
+import { Effect, Logger } from "effect"
+import { installCountedSlices } from "../../../../../test/support/CountedSlices.ts"
+import { until } from "../../../../../test/support/Until.ts"
+import { appendWaiting, makeBatch, openStream, SETTINGS, start } from "../log/PartitionStoreWorld.ts"
+
+const batch = (): Uint8Array => makeBatch({ records: 1, bytes: 10, timestamp: 1 })
+const BYTES = batch().length
+const KEPT = 100
+
+const logOf = Effect.fnUntraced(
+  function* (segments: number) {
+    const [disk, fibers] = [DiskMemory.make(), new FiberRegistry()]
+    const world = yield* Effect.provideService(start(disk), Fibers, fibers)
+    yield* Effect.addFinalizer(() => world.close)
+    const store = openStream(world, 1, {
+      ...SETTINGS,
+      segmentBytes: BYTES,
+      retentionMs: -1,
+      retentionBytes: KEPT * BYTES
+    })
+    world.flusher.start()
+    for (let index = 0; index < segments; index++) yield* appendWaiting(world, store, batch())
+    yield* Effect.andThen(world.wal.awaitDurable, world.flusher.flushNow(store))
+    expect(store.segments.files).toHaveLength(segments)
+    return { disk, fibers, stores: world.stores, store }
+  },
+  Effect.provide(Logger.layer([]))
+)
+
+it.live("one round of retention deletes in steps, and keeps exactly retention.bytes", () =>
+  Effect.gen(function* () {
+    const step = Retention.SEGMENTS_PER_STEP
+    const { stores, store } = yield* logOf(2 * step + 30 + KEPT)
+    const startAt = vi.spyOn(store, "startAt")
+    yield* Retention.Retention.use(({ round }) => round).pipe(
+      Effect.provide(Retention.layer({ checkIntervalMs: 1e9 })),
+      Effect.provideService(PartitionStores, stores)
+    )
+    expect(startAt.mock.calls.flat()).toEqual([step, 2 * step, 2 * step + 30])
+  })
+)
+
+it.live("a deleted log's files and claims go a few per slice, without a listing of them all", () =>
+  Effect.gen(function* () {
+    const { disk, stores, store } = yield* logOf(300)
+    const [exists, list] = [vi.spyOn(disk, "exists"), vi.spyOn(disk, "list")]
+    stores.context.claims.save()
+    let most = 0
+    const count = (): void => {
+      most = Math.max(most, exists.mock.calls.length)
+      exists.mockClear()
+    }
+    onTestFinished(installCountedSlices(10, count))
+    stores.delete(store)
+    yield* until("all claims are released", () => stores.context.journal.claims!.size === 0)
+    count()
+    expect(most).toBeLessThan(50)
+    expect(list.mock.results.flatMap(({ value }) => value)).toEqual([])
+    expect(disk.exists(store.segments.directory)).toBe(false)
+  })
+)
+
+it.live("the file remover is stuck only if a large file has stopped shrinking", () =>
+  Effect.gen(function* () {
+    const { disk, fibers, stores, store } = yield* logOf(1)
+    let now = runtime.micros()
+    const before = installRuntime({ ...runtime, micros: () => now })
+    onTestFinished(() => void installRuntime(before))
+    const { mock } = vi.spyOn(disk, "removeLater").mockImplementationOnce(() => {})
+    stores.delete(store)
+    yield* until("a removal", () => mock.calls.length > 0)
+    const [path, done, onProgress] = mock.calls[0]!
+    const activities = [true, true, true, false].map((shrinks) => {
+      if (shrinks) onProgress?.()
+      now += 1_500_000
+      return fibers.list({ limit: 1, search: "file remover" }).fibers[0]!.activity
+    })
+    disk.removeLater(path, done)
+    expect(activities).toEqual(["busy", "busy", "busy", "stuck"])
+  })
+)
