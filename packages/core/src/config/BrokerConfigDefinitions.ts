@@ -304,8 +304,9 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "broker.session.timeout.ms",
     "int",
     2_000,
-    `${CLUSTER_ONLY}The controller fences a node that sends no heartbeat for this long. A node whose process has ` +
-      "exited is fenced immediately.",
+    `${CLUSTER_ONLY}The controller fences a node that is silent for this long, and a silent controller is replaced ` +
+      "after half of it. False alarms lengthen the timeout for a while, to at most five times this value. A node " +
+      "whose process has exited is fenced immediately.",
     { min: 50 }
   ),
   define(

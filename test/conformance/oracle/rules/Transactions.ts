@@ -6,7 +6,6 @@ const INVALID_PRODUCER_ID_MAPPING = 49
 const INVALID_PRODUCER_EPOCH = 47
 const ILLEGAL_GENERATION = 22
 const UNKNOWN_MEMBER_ID = 25
-
 const GROUP_ID_NOT_FOUND = 69
 
 export const transactionRules: ReadonlyArray<Rule> = [

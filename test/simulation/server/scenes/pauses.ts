@@ -6,7 +6,7 @@ import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Context } from "effect"
 import { actorOf } from "../NodeActors.ts"
 import type { Play, Scene } from "./Scene.ts"
-import { epochsOf, makeTopic, mustWrite, SHIPPED, termOf } from "./slowHosts.ts"
+import { epochsOf, makeTopic, mustWrite, SHIPPED, storeOf, termOf } from "./slowHosts.ts"
 
 const SESSION_MS = 2_000
 const SESSION_MS_MAX = 10_000
@@ -36,9 +36,11 @@ const pause = (scene: Scene, node: number, forMs: number): void => {
 
 const mustKeepPartitions = (scene: Scene, during: () => void): void => {
   const before = epochsOf(scene, 1)
+  const { brokers } = storeOf(scene, 1).image()
   during()
   scene.pass(1_000)
   scene.must(`the leaders are still ${before}, not ${epochsOf(scene, 1)}`, epochsOf(scene, 1) === before)
+  scene.must("no node was fenced", storeOf(scene, 1).image().brokers === brokers)
 }
 
 const mustKeepAllLeaders = (scene: Scene, during: () => void): void => {

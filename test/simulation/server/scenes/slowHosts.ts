@@ -44,7 +44,7 @@ const slowDown = (scene: Scene, nodes: ReadonlyArray<number>, fsyncMs = FSYNC_MS
   for (const node of nodes) scene.cluster.disk(node).throttle(fsyncMs)
 }
 
-const storeOf = (scene: Scene, node: number) => Context.get(scene.cluster.node(node).services!, MetadataStore)
+export const storeOf = (scene: Scene, node: number) => Context.get(scene.cluster.node(node).services!, MetadataStore)
 
 export const termOf = (scene: Scene, node: number): number =>
   Context.get(scene.cluster.node(node).services!, MetadataLog).quorum().term
