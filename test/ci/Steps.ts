@@ -27,7 +27,7 @@ const inParts = (count: number, { name, command, needs }: Step): ReadonlyArray<S
 const CACHED = 'export NODE_COMPILE_CACHE="$PWD/node_modules/.cache/test-compile";'
 const VITEST = `${CACHED} npm run test:all --`
 /** Vitest would load every file to read its tags. A file of shared cases stands for its folder. */
-const WITH_FULL_TAG = `$(git grep -lE 'tags:.*"full"' -- '*.ts' ':!test/ci' | sed -E '/test.ts$/!s|[^/]*$||')`
+const WITH_FULL_TAG = `$(git grep -lE 'tags:.*"full"' -- '*.ts' ':!test/ci' ':!*/oldCluster.test.ts' | sed -E '/test.ts$/!s|[^/]*$||')`
 const KILL = "npm run kill:cluster -- --seed 1"
 const LIBRDKAFKA = 'LIBRDKAFKA_PREFIX="$PROGRAMS_HOME/librdkafka"'
 const CONFORMANCE = "npm run conformance -- --nodes 3 --only"
@@ -77,6 +77,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
     `${VITEST} --tagsFilter full --maxWorkers 1 ${WITH_FULL_TAG}`,
     ...(["root", "chromium", "go", "otelcol", "minio", "garage"] as const)
   ),
+  step("old-cluster", `${VITEST} --tagsFilter full test/endurance/oldCluster.test.ts`, "chromium"),
   ...RELEASES.slice(0, -1).map(release),
   step("mutations", `${CACHED} npm run simulate:mutations`),
   ...inParts(2, step("server-mutations", `${CACHED} npm run simulate:mutations -- --server`)),
@@ -92,6 +93,7 @@ export const FULL_STEPS: ReadonlyArray<Step> = [
       "npm run simulate:server -- --runs 100 --from 2000",
       "npm run simulate:server -- --runs 12 --from 3000 --set archives=true",
       "npm run simulate:server -- --runs 12 --from 4000 --set tiers=true",
+      "npm run simulate:server -- --runs 30 --from 5000 --set aged=true",
       "npm run simulate:storage -- --seed 2000 --seeds 500",
       "SEEDS=50 npm run test:all -- firstBatches"
     )

@@ -4,6 +4,7 @@
  */
 
 import type { Mutation } from "../Mutation.ts"
+import { SERVER_AGE_MUTATIONS } from "./age.ts"
 import { AGE_MUTATIONS } from "./ages.ts"
 import { ARCHIVE_MUTATIONS } from "./archives.ts"
 import { DAMAGE_MUTATIONS } from "./damage.ts"
@@ -319,6 +320,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...UPGRADE_MUTATIONS,
   ...DEFAULT_MUTATIONS,
   ...AGE_MUTATIONS,
+  ...SERVER_AGE_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...RESTORE_MUTATIONS,
   ...SERVER_REASSIGNMENT_MUTATIONS,
