@@ -151,7 +151,8 @@ const measure = Effect.fnUntraced(function* (meter: Meter, pairs: ReadonlyArray<
     if (largestMs > 0 || known.length === places.length) measured.push({ ...pair, seconds: largestMs / 1_000 })
   })
   const named = (yield* inSlices(ranking(measured, (a, b) => b.seconds - a.seconds))).slice(0, PAIRS_MAX)
-  meter.last = { samples: named.map(({ group, topic, seconds }) => [{ group, topic }, seconds]), unmeasured }
+  const samples = named.map(({ group, topic, seconds }) => [{ group, topic }, seconds] as const)
+  meter.last = { samples, unmeasured }
   return meter.last
 }, Effect.scoped)
 
