@@ -210,6 +210,8 @@ export const startFlushing = Effect.gen(function* () {
   )
   stores.sweep(known, image.offset, image.nextLogId)
   flusher.start()
+  // The logs were opened with older metadata, which may have had a shorter expiration time.
+  yield* Effect.forEach([...stores.all()], Retention.expireAllProducers, { discard: true })
 })
 
 /** The platform that a node runs on: this host, unless a simulation supplies another. */

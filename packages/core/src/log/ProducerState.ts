@@ -387,7 +387,8 @@ export class ProducerState {
       table.setLastAppendMillis(row, Math.min(estimate, millis))
       if (estimate - millis > this.toleranceMs) this.agings++
       this.#setEstimated(table, row, false)
-      if (this.#isExpired(table, row, nowMillis)) this.#remove(table, row)
+      // Only the leader's verdict counts, because a node that is starting may have an outdated expiration time.
+      if (ageMs === EXPIRED && this.#isExpired(table, row, nowMillis)) this.#remove(table, row)
     }
     this.#asked = undefined
   }

@@ -306,7 +306,7 @@ describe("the other APIs of groups", () => {
     )
   )
 
-  it.effect("a consumer group's offsets expire once no member subscribes to their topic", () =>
+  it.effect("a consumer group's offsets expire a retention time after its last member has left", () =>
     onTopics(
       (call) =>
         Effect.gen(function* () {
@@ -325,7 +325,9 @@ describe("the other APIs of groups", () => {
           }
           expect((yield* call(9, 7, { groupId: "g", topics: null })).topics.length).toBe(1)
           yield* a.beat({ memberEpoch: -1 })
-          yield* TestClock.adjust("11 seconds")
+          yield* TestClock.adjust("50 seconds")
+          expect((yield* call(9, 7, { groupId: "g", topics: null })).topics.length).toBe(1)
+          yield* TestClock.adjust("21 seconds")
           expect((yield* call(16, 5, {})).groups).toEqual([])
         }),
       { "offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "10000" }

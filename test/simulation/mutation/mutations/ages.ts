@@ -36,7 +36,7 @@ export const AGE_MUTATIONS: ReadonlyArray<Mutation> = [
   inScene("producers keep their ages across a truncation")(
     "a truncation resets a producer's age",
     "server/src/storage/log/ProducerRecovery.ts",
-    "?? expiredMillis",
+    "?? EXPIRED_MILLIS",
     "?? nowMillis"
   )
 ]

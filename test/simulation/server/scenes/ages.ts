@@ -99,6 +99,11 @@ const restart = (scene: Scene): void => {
   volumes.swap(1, volumes.stop(1))
   volumes.mustServe(1)
   mustKnowOnlyLive(scene, 1)
+  const kept = volumes.stop(1)
+  scene.pass(EXPIRATION_MS)
+  volumes.swap(1, kept)
+  volumes.mustServe(1)
+  scene.must("the downtime counts", scene.partition(1, TOPIC)!.store.producers.size === 0)
 }
 
 /** The truncation removes all remembered batches of a producer, so the state is rebuilt from the whole log. */

@@ -52,6 +52,14 @@ export class Retention extends Context.Service<
 /** The number of segments that one step examines, and so can delete. */
 export const SEGMENTS_PER_STEP = 500
 
+/** Scans all of a log's producers. An expired one counts against the node's limit until a scan finds it. */
+export const expireAllProducers = Effect.fnUntraced(function* ({ producers, listener, context }: PartitionStore) {
+  for (let left = producers.tables.length; left > 0; left -= TABLES_PER_EXPIRY) {
+    listener.expireProducers(context.nowMillis())
+    yield* pace
+  }
+})
+
 const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const stores = yield* PartitionStores
   const clock = yield* Clock.Clock
@@ -66,11 +74,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     let seen = 0
     let hasSpared = false
     for (const store of [...stores.all()]) {
-      // `applyRetention` scans the last tables. An expired producer counts against the node's limit until it is found.
-      for (let left = store.producers.tables.length; left > TABLES_PER_EXPIRY; left -= TABLES_PER_EXPIRY) {
-        store.listener.expireProducers(stores.context.nowMillis())
-        yield* pace
-      }
+      if (store.producers.tables.length > TABLES_PER_EXPIRY) yield* expireAllProducers(store)
       if (hasLimits(store)) yield* store.rolls.updateFully()
       if (skipped.has(store.identity.topicId)) continue
       const nowMillis = stores.context.nowMillis()

@@ -11,6 +11,8 @@ import { damageIn } from "../segment/StorageError.ts"
 import type { LogView } from "./StoreContext.ts"
 import { walBatch } from "./WalBatches.ts"
 
+const EXPIRED_MILLIS = -1
+
 /** The last appends of the producers that have written below `endOffset`. The others there have expired. */
 interface KnownTimes {
   readonly times: ReadonlyMap<number, number>
@@ -61,14 +63,13 @@ export const replayProducers = (
   let readTo = Math.max(fromOffset, state.startOffset)
   let problem: string | undefined
   let firstError: unknown
-  const expiredMillis = nowMillis - producers.expirationMs - 1
   const visit = (bytes: Uint8Array, pos: number, writtenMillis = nowMillis): boolean => {
     const baseOffset = RecordBatch.baseOffset(bytes, pos)
     const endOffset = RecordBatch.endOffset(bytes, pos)
     if (endOffset <= fromOffset) return true
     // Timestamps come from clients and may be years old. A producer that expires too early has a retry stored twice.
     const isKnown = known !== undefined && baseOffset < known.endOffset
-    const millis = isKnown ? (known.times.get(RecordBatch.producerId(bytes, pos)) ?? expiredMillis) : writtenMillis
+    const millis = isKnown ? (known.times.get(RecordBatch.producerId(bytes, pos)) ?? EXPIRED_MILLIS) : writtenMillis
     producers.appended(bytes, pos, baseOffset, millis, true)
     if (baseOffset <= readTo) readTo = Math.max(readTo, endOffset)
     return true
@@ -106,7 +107,8 @@ export const replayProducers = (
       visit(view ?? (RecordBatch.isControl(header, 0) ? walBatch(log, i, header) : header), 0)
     }
   })
-  producers.expire(nowMillis, producers.tables.length)
+  // Remove only those that had expired before. During startup, the configured expiration time may be outdated.
+  if (known !== undefined) producers.expire(EXPIRED_MILLIS + producers.expirationMs, producers.tables.length)
   // Deletion and compaction have removed the aborted records below these offsets.
   producers.transactions.startAt(Math.max(state.startOffset, state.cleanedOffset))
   if (readTo < state.endOffset)

@@ -1,4 +1,5 @@
 /** The ages of producers and of records without timestamps, across restarts and copies. */
+
 import { mkdtempDisposableSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -6,6 +7,7 @@ import { PRODUCERS_PER_TABLE } from "@chronik-effect/core/log/ProducerState.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { disk } from "@chronik-effect/server/io/DiskNode.ts"
 import { answerOf } from "@chronik-effect/server/replication/ProducerAges.ts"
+import { expireAllProducers } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { rebuildProducers } from "@chronik-effect/server/storage/log/ProducerRecovery.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
@@ -39,6 +41,8 @@ it.effect.each([
       const after = yield* start(disk, { dataDir: folder.path })
       const store = openStream(after, 1, settings)
       if (what === "a rebuilt state") rebuildProducers(store)
+      expect(store.producers.size, "opening a log expires nothing").toBe(1)
+      yield* expireAllProducers(store)
       expect(after.stores.context.producerBudget.used).toBe(kept)
       yield* after.retention.round
       expect(store.logEndOffset - store.logStartOffset).toBe(kept)
