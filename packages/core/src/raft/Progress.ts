@@ -22,6 +22,8 @@ export interface SnapshotSend {
   nextOffset: number
   /** Whether the last chunk has been sent. An empty snapshot has one chunk. */
   complete: boolean
+  /** The round in which the latest chunk was sent. */
+  sentRound: number
   /**
    * The offset that the transfer last rewound to, so that a lost chunk causes one rewind and not one per later chunk.
    */
@@ -68,7 +70,7 @@ export class Progress {
   }
 
   get inflightBytes(): number {
-    const transfer = this.transfer
+    const transfer = this.unresponsive ? undefined : this.transfer
     return this.#inflightTotal + (transfer === undefined ? 0 : transfer.nextOffset - transfer.acknowledgedBytes)
   }
 
@@ -88,13 +90,12 @@ export class Progress {
   }
 
   /**
-   * Marks the peer as unresponsive after an election timeout. In-flight messages are assumed lost, and no new entries
-   * are sent.
+   * Marks the peer as unresponsive after an election timeout. In-flight entries are assumed lost, and no new ones are
+   * sent. A snapshot transfer keeps its position.
    */
   becomeUnresponsive(): void {
     this.unresponsive = true
-    if (this.state === "snapshot") this.becomeSnapshot()
-    else this.becomeProbe(this.match + 1)
+    if (this.state !== "snapshot") this.becomeProbe(this.match + 1)
   }
 
   /**

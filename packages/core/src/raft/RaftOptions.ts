@@ -22,9 +22,9 @@ export interface RaftOptions {
   readonly lease: boolean
   /** The maximum clock drift between two nodes, as a fraction. The lease is shortened by this fraction. */
   readonly clockDriftMax: number
-  /** The maximum entry bytes per Append message. One entry is always allowed. */
+  /** The maximum entry bytes per Append message. One entry is always allowed. Only a whole message is a sign of life. */
   readonly appendBytesMax: number
-  /** The maximum unacknowledged bytes per peer. */
+  /** The maximum unacknowledged bytes per peer. Heartbeats and the controller's messages wait behind them. */
   readonly inflightBytesMax: number
   /** The maximum bytes of uncommitted entries. Beyond this, `propose` returns `busy`. */
   readonly uncommittedBytesMax: number
@@ -45,11 +45,11 @@ export const defaultRaftOptions = (self: Member): RaftOptions => ({
   silenceMsMax: 0,
   lease: false,
   clockDriftMax: 0.1,
-  appendBytesMax: 1024 * 1024,
-  inflightBytesMax: 4 * 1024 * 1024,
+  appendBytesMax: 64 * 1024,
+  inflightBytesMax: 512 * 1024,
   uncommittedBytesMax: 64 * 1024 * 1024,
   cacheBytesMax: 16 * 1024 * 1024,
-  snapshotChunkBytes: 256 * 1024,
+  snapshotChunkBytes: 64 * 1024,
   snapshotBytesMax: 1024 * 1024 * 1024,
   pendingReadsMax: 10_000,
   pendingProposalsMax: 65_536

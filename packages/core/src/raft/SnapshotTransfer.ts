@@ -37,7 +37,9 @@ export function sendChunks(p: Participant, leadership: Leadership, peer: Progres
   peer.transfer ??= startTransfer(p, peer)
   const transfer = peer.transfer
   if (transfer === undefined) return false
-  if (p.nowMs - transfer.progressAtMs >= p.options.electionTimeoutMs) rewind(p, transfer, transfer.acknowledgedBytes)
+  // Rule 43: the chunks may only be late, unless the peer has responded to a heartbeat that was sent after them.
+  const isOverdue = p.nowMs - transfer.progressAtMs >= p.options.electionTimeoutMs
+  if (isOverdue && peer.acknowledgedRound > transfer.sentRound) rewind(p, transfer, transfer.acknowledgedBytes)
   let sent = false
   while (!transfer.complete) {
     const size = Math.min(p.options.snapshotChunkBytes, transfer.totalBytes - transfer.nextOffset)
@@ -65,6 +67,7 @@ function startTransfer(p: Participant, peer: Progress): SnapshotSend | undefined
     acknowledgedBytes: 0,
     nextOffset: 0,
     complete: false,
+    sentRound: 0,
     rewoundTo: -1,
     restartedAtMs: Number.NEGATIVE_INFINITY,
     progressAtMs: p.nowMs
@@ -86,6 +89,7 @@ function sendChunk(
   )
   transfer.nextOffset = offset + bytes.length
   transfer.complete = transfer.nextOffset === transfer.totalBytes
+  transfer.sentRound = leadership.round
   p.send({
     _tag: "SnapshotChunk",
     from: p.self,
