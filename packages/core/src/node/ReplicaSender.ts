@@ -51,9 +51,16 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
   readonly #pacing: Pacing<SentAppend>
   readonly #window: SendWindow<SentAppend>
   /** The replicas that have an append request for the peer, longest wait first. Each is in at most one queue. */
-  readonly #queues: Record<Backlog, Set<HostedReplica<D, S>>> = { none: new Set(), new: new Set(), old: new Set() }
+  readonly #queues: Record<Backlog, Set<HostedReplica<D, S>>> = {
+    none: new Set(),
+    new: new Set(),
+    blocking: new Set(),
+    old: new Set()
+  }
   /** The replicas that are reading their request from disk. Each keeps its place in the window. */
   readonly #reading = new Set<HostedReplica<D, S>>()
+  /** The size of the last catch-up request. One large batch can exceed the size that was asked for. */
+  #catchUpBytes = 0
   #turnMs = 0
   /** The round of the last turn, and the number of probes in it. */
   #round = -1
@@ -111,7 +118,8 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     const { inbox } = this
     const queues = this.#queues
     const hasMail = inbox.changed.size > 0 || inbox.requests.length > 0 || inbox.hasResponses
-    const isQueued = queues.none.size + queues.new.size + queues.old.size + this.#reading.size > 0
+    const isQueued =
+      queues.none.size + queues.new.size + queues.blocking.size + queues.old.size + this.#reading.size > 0
     const hasWork = hasMail || isQueued || inbox.offer.entries.length > 0
     if (!hasWork || !this.#options.isReachable()) return Number.POSITIVE_INFINITY
     if (hasMail || this.#mayCatchUp) return nowMs
@@ -129,11 +137,15 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
   }
 
   get #maySendNew(): boolean {
-    return this.#queues.new.size > 0 && this.#window.takesNew(this.#reading.size * this.#window.chunkBytes)
+    return this.#queues.new.size > 0 && this.#window.takesNew(this.#readingBytes)
   }
 
   get #mayCatchUp(): boolean {
-    return this.#queues.old.size > 0 && this.#window.takesCatchUp(this.#reading.size * this.#window.chunkBytes)
+    return this.#queues.blocking.size + this.#queues.old.size > 0 && this.#window.takesCatchUp(this.#readingBytes)
+  }
+
+  get #readingBytes(): number {
+    return this.#reading.size * Math.max(this.#window.chunkBytes, this.#catchUpBytes)
   }
 
   get #acceptsProposals(): boolean {
@@ -159,8 +171,8 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     const hasProposed = this.#propose(nowMs)
     while (this.#queues.none.size > 0 && this.#probes < PROBES_MAX) this.#askNext(nowMs, "none")
     for (; isOwed || this.#maySendNew; isOwed = false) this.#askNext(nowMs, "new")
-    for (const hosted of read) this.#ask(nowMs, hosted, hosted.replica.backlogOf(nowMs, this.peer) === "old")
-    while (this.#mayCatchUp) this.#askNext(nowMs, "old")
+    for (const hosted of read) this.#ask(nowMs, hosted, hosted.replica.backlogOf(nowMs, this.peer) !== "new")
+    while (this.#mayCatchUp) this.#askNext(nowMs, this.#queues.blocking.size > 0 ? "blocking" : "old")
     this.#pacing.endRequest(nowMs)
     return hasProposed
   }
@@ -262,7 +274,7 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     queue.delete(hosted)
     // The response to an earlier probe may have arrived meanwhile.
     if (backlog === "none" && hosted.replica.backlogOf(nowMs, this.peer) !== "none") this.#enqueue(nowMs, hosted)
-    else this.#ask(nowMs, hosted, backlog === "old")
+    else this.#ask(nowMs, hosted, backlog !== "new")
   }
 
   /** Asks the replica for one request, and sends it. */
@@ -285,7 +297,8 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
         hasRecords = true
         const append = { topicId: request.topicId, partition: request.partition, end: request.end }
         this.#window.sent(nowMs, append, read.bytes, isCatchUp)
-        if (!isCatchUp) this.#pacing.sent(append, read.batches.length)
+        if (isCatchUp) this.#catchUpBytes = read.bytes
+        else this.#pacing.sent(append, read.batches.length)
       }
       this.#router.send(request, read.release)
     }

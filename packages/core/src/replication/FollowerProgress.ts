@@ -25,8 +25,11 @@ const DOUBLINGS_MAX = 3
 /** How long records count as new after the follower was last sent all of them. It covers the queue of a thin link. */
 const NEW_MS = 5_000
 
-/** What a follower's next request holds: no records, new records, or old ones with which it catches up. */
-export type Backlog = "none" | "new" | "old"
+/**
+ * What a follower's next request holds: no records, new records, or old ones with which it catches up. Old records are
+ * `blocking` if a commit or a leadership transfer waits for that follower.
+ */
+export type Backlog = "none" | "new" | "blocking" | "old"
 
 export interface InflightAppend {
   readonly end: OffsetAndEpoch

@@ -205,10 +205,16 @@ export class Leader<D> {
     for (const follower of this.#followers)
       if (!propose(nowMs, context, follower, baseOffset, heldByAll, read)) this.#wake(nowMs, follower)
     if (this.#hasPromptQuorum(nowMs)) return
-    for (const { replica } of this.#followers) context.senderTo(replica.node)?.inbox.needed()
+    for (const { replica, sendable, next } of this.#followers) {
+      const sender = context.senderTo(replica.node)
+      sender?.inbox.needed()
+      // A follower that waits for its turn to catch up now blocks a commit, so its replicator must look again.
+      if (sender !== undefined && sendable && next.offset < context.log.watermarks.highWatermark)
+        context.event({ _tag: "Sendable", peer: replica.node })
+    }
   }
 
-  /** Returns whether a transfer or a commit would wait for `node`, which is spare. */
+  /** Returns whether a transfer or a commit would wait for `node`, which is spare or behind. */
   needs(nowMs: number, node: number): boolean {
     const { end, watermarks } = this.#context.log
     return this.#transfer.target === node || (watermarks.highWatermark < end.offset && !this.#hasPromptQuorum(nowMs))

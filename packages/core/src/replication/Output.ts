@@ -115,7 +115,7 @@ export type ReplicaEvent =
   | { readonly _tag: "Promised"; readonly epoch: number; readonly position: OffsetAndEpoch }
   /** This follower's log lacks a position that it acknowledged to the leader, so its directory has lost data. */
   | { readonly _tag: "Forgot"; readonly acknowledged: OffsetAndEpoch }
-  /** There is data for a peer, which `planSend` will return. Emitted at most once per peer until the next plan. */
+  /** There is data for a peer, which `planSend` will return. It is repeated only if the data becomes more urgent. */
   | { readonly _tag: "Sendable"; readonly peer: number }
 
 /** The records that a follower must truncate to accept an append request: from `fromOffset` to the end of its log. */

@@ -270,7 +270,8 @@ export class Replica<D> {
   }
   backlogOf(nowMs: number, node: number): Backlog {
     const follower = this.#leader?.progress(node)
-    return follower?.backlog(nowMs, this.logEndOffset, this.watermarks, this.#context.options) ?? "none"
+    const backlog = follower?.backlog(nowMs, this.logEndOffset, this.watermarks, this.#context.options) ?? "none"
+    return backlog === "old" && this.needs(nowMs, node) ? "blocking" : backlog
   }
   /** Returns whether this leader has sent the log up to `end` to `node`, and expects an acknowledgement. */
   isAwaited(node: number, end: OffsetAndEpoch): boolean {

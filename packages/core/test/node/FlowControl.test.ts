@@ -16,6 +16,7 @@ class World {
   probes = 0
   emptyMs = 0
   queueMsMax = 0
+  isTwoDown = false
   isLost = (_: Message) => false
   readonly #there: Array<[number, Message]> = []
   readonly #back: Array<[number, Message]> = []
@@ -60,7 +61,7 @@ class World {
     const [leader, two, three] = this.nodes
     this.nowMs += STEP_MS
     for (const node of this.nodes) node.nowMs = this.nowMs
-    for (const message of exchange([leader, two], ...this.#arrived(this.#back))) {
+    for (const message of exchange(this.isTwoDown ? [leader] : [leader, two], ...this.#arrived(this.#back))) {
       if (message.to.node === 3) this.#carry(message)
     }
     if (this.nowMs % this.shape.syncMs === 0) {
@@ -141,6 +142,18 @@ it("producers that exceed the link neither stop a catch-up nor build a long queu
   const tookMs = world.catchUp(() => world.nodes[0].append(PLAIN.partitions, PLAIN.batchBytes))
   expect(tookMs).toBeLessThan(10_000)
   expect(world.queueMsMax).toBeLessThan(2 * NEW_WINDOWS * QUEUE_MS)
+})
+
+it("a partition that cannot commit without the peer catches up first", () => {
+  const world = new World({ ...PLAIN, batchBytes: 1_000_000, partitions: 60 })
+  const [leader] = world.nodes
+  world.miss(90_000)
+  while (world.sentBatches < 5) world.step()
+  world.isTwoDown = true
+  leader.hostedReplicas.senderTo(2).disconnected()
+  leader.append(59, 1_000_000)
+  for (let ms = 0; ms < 4_000; ms += STEP_MS) world.step()
+  expect(leader.hosted(59).replica.highWatermark).toBe(4)
 })
 
 it("a replica that stops responding does not keep its place in the window", () => {
