@@ -194,7 +194,7 @@ export const fetchOffsets = (
   requireStable: boolean
 ): ReadonlyArray<FetchedTopic> => {
   const entry = machine.groups.get(groupId)
-  const requestedTopics = topics ?? allOf(entry)
+  const requestedTopics = topics ?? allOf(machine, entry)
   return requestedTopics.map(({ name, topicId, partitionIndexes }) => ({
     name,
     topicId,
@@ -202,12 +202,14 @@ export const fetchOffsets = (
   }))
 }
 
-const allOf = (entry: GroupEntry | undefined): ReadonlyArray<OffsetsOfTopic> =>
+/** Prefers the current topic ids, because a coordinator can move before it has removed a deleted topic's offsets. */
+const allOf = ({ environment }: GroupMachine, entry: GroupEntry | undefined): ReadonlyArray<OffsetsOfTopic> =>
   entry === undefined
     ? []
     : Array.from(entry.offsets.topics(), (name) => {
         const partitionIndexes = entry.offsets.partitionsOf(name)
-        const topicId = entry.offsets.get(name, partitionIndexes[0]!)?.topicId ?? ZERO_UUID
+        const topicId =
+          (environment.topics().topic(name) ?? entry.offsets.get(name, partitionIndexes[0]!))?.topicId ?? ZERO_UUID
         return { name, topicId, partitionIndexes }
       })
 

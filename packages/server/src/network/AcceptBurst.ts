@@ -8,15 +8,19 @@ const REQUESTS_PER_ACCEPT = 4
 const PLAIN_MIN = 32
 /** Each handshake takes about a millisecond of a later tick. */
 const TLS_MIN = 4
+const HANDSHAKES_MAX = 256
 
+/** A TLS listener passes `unfinished`, which counts the connections that have yet to authenticate. */
 export const makeAcceptBurst = (
   stats: Pick<TrafficStats, "requests" | "connectionsOpen">,
-  usesTls: boolean
+  unfinished?: () => number
 ): (() => number) => {
   let requestsBefore = 0
   return () => {
     const served = Math.min(stats.requests - requestsBefore, stats.connectionsOpen)
     requestsBefore = stats.requests
-    return Math.max(usesTls ? TLS_MIN : PLAIN_MIN, Math.floor(served / REQUESTS_PER_ACCEPT))
+    const share = Math.floor(served / REQUESTS_PER_ACCEPT)
+    if (unfinished === undefined) return Math.max(PLAIN_MIN, share)
+    return Math.max(1, Math.min(Math.max(TLS_MIN, share), HANDSHAKES_MAX - unfinished()))
   }
 }

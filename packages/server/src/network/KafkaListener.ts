@@ -172,7 +172,7 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
   )
   yield* sweeping(connections, warnings, sweepMs)
   for (const listener of port.listeners) {
-    const burst = makeAcceptBurst(traffic.stats, listener.certificates !== undefined)
+    const burst = makeAcceptBurst(traffic.stats, listener.certificates && (() => connections.unauthenticated.size))
     listener.socket.accept((accepted) => connections.arrive(accepted, listener), connections.acceptFailed, burst)
   }
   return KafkaListener.of({
@@ -237,7 +237,7 @@ class Connections implements ConnectionHandler {
 
   private readonly authenticator: Authenticator | undefined
   /** The unauthenticated connections, oldest first, each with its age in sweeps. */
-  private readonly unauthenticated: Map<Connection, number> = new Map()
+  readonly unauthenticated: Map<Connection, number> = new Map()
   private readonly unauthenticatedLimits: UnauthenticatedLimits
 
   constructor(

@@ -38,3 +38,16 @@ it.effect("loads, summarizes and sweeps a few groups per slice, in all shards to
     expect(Math.max(...perSlice)).toBeLessThan(GROUPS / 10)
   })
 )
+
+it.effect("an offset that a sweep has missed does not apply to a new topic of the same name", () =>
+  Effect.gen(function* () {
+    const node = new MemoryNode()
+    node.createTopic("t", TOPIC_ID)
+    const offsets = commit(7).offsets.map((offset) => ({ ...offset, topicId: TOPIC_ID }))
+    yield* withGroups(node, (_, groups) => Effect.andThen(groups.find("g"), groups.ask(commit(7, { offsets }))))
+    node.apply({ _tag: "DeleteTopic", topicId: TOPIC_ID })
+    node.createTopic("t", "CCCCCCCCCCCCCCCCCCCCCQ")
+    const { value } = yield* withGroups(node, (_, groups) => groups.fetchOffsets("g", null, false))
+    expect(value).toMatchObject([{ partitions: [{ committedOffset: -1 }] }])
+  })
+)

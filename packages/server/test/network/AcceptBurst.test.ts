@@ -6,10 +6,10 @@ import { Effect } from "effect"
 import { listen } from "../../src/io/Net.ts"
 import { makeAcceptBurst } from "../../src/network/AcceptBurst.ts"
 
-it.each([false, true])("new clients wait for a number of requests that grows linearly (TLS: %s)", (usesTls) => {
+it("new clients wait for a number of requests that grows linearly", () => {
   for (const clients of [500, 5_000, 50_000]) {
     const stats = { requests: 0, connectionsOpen: 0 }
-    const burst = makeAcceptBurst(stats, usesTls)
+    const burst = makeAcceptBurst(stats)
     for (; stats.connectionsOpen < clients; stats.connectionsOpen += burst()) stats.requests += stats.connectionsOpen
     expect(stats.requests).toBeLessThan(6 * clients)
     // Idle connections do not lengthen a burst.
@@ -17,9 +17,13 @@ it.each([false, true])("new clients wait for a number of requests that grows lin
   }
 })
 
-const hasAccept = fromCLibrary((ffi) => ffi)() !== undefined
+it("a TLS listener's bursts leave a limited number of handshakes unfinished", () => {
+  const burstWith = (unfinished: number) =>
+    makeAcceptBurst({ requests: 1e6, connectionsOpen: 5_000 }, () => unfinished)()
+  expect([0, 200, 2_000].map(burstWith)).toEqual([256, 56, 1])
+})
 
-it.live.runIf(hasAccept)("a port accepts a burst per tick, and each of its sockets works", () =>
+it.live.runIf(process.platform === "linux")("a port accepts a burst per tick, and each of its sockets works", () =>
   Effect.gen(function* () {
     const { host, port, accept } = yield* listen({ host: "127.0.0.1", port: 0 })
     const bursts: Array<Array<string>> = []
@@ -40,6 +44,7 @@ it.live.runIf(hasAccept)("a port accepts a burst per tick, and each of its socke
     for (const client of clients) onTestFinished(() => void client.destroy())
     const echoes = yield* Effect.promise(() => Promise.all(clients.map((client) => once(client, "data"))))
     expect(echoes.map(([bytes]) => bytes[0])).toEqual([...clients.keys()])
-    expect(bursts).toEqual([8, 8, 4].map((length) => Array(length).fill(host)))
+    const hasCLibrary = fromCLibrary((ffi) => ffi)() !== undefined
+    expect(bursts).toEqual((hasCLibrary ? [8, 8, 4] : clients.map(() => 1)).map((length) => Array(length).fill(host)))
   })
 )

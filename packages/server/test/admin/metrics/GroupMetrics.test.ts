@@ -1,8 +1,8 @@
 import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
 import { expect, it } from "vitest"
-import { groupMetrics } from "../../src/admin/metrics/GroupMetrics.ts"
-import { MetricPage } from "../../src/observe/MetricPage.ts"
+import { groupMetrics } from "../../../src/admin/metrics/GroupMetrics.ts"
+import { MetricPage } from "../../../src/observe/MetricPage.ts"
 
 const DAY_MS = 86_400_000
 
