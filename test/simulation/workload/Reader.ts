@@ -37,7 +37,11 @@ export class Reader {
         .flatMap(({ baseOffset, batch }) => batch.ids.map((id, i) => ({ id, offset: baseOffset + i })))
         .filter((record) => record.offset >= offset)
       at.world.observe({ _tag: "Fetched", client, topicId, partition, node, offset, records, highWatermark })
-      this.#positions.set(key, response.batches.at(-1)?.endOffset ?? offset)
+      const last = response.batches.at(-1)
+      this.#positions.set(
+        key,
+        last === undefined ? offset : last.baseOffset + last.batch.ids.length + (last.batch.gap ?? 0)
+      )
     })
   }
 }
