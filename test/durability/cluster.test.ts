@@ -9,7 +9,8 @@ describe("three nodes, one of which crashes, pauses or is isolated", { tags: ["f
       workloads: ["records"],
       partitions: 6,
       faults: ["kill", "sleep", "isolate"],
-      durationMsMax: 1_500
+      // Only a fault that outlasts the session timeout causes a failover.
+      durationMsMax: 4_000
     })
     // Each round waits for a record in every partition.
     expect(report.records!.acknowledged).toBeGreaterThanOrEqual(4 * 6)

@@ -27,7 +27,7 @@ export const SLOW_HOST_MUTATIONS: ReadonlyArray<Mutation> = [
     "p.resumeElectionTimer()",
     "{}"
   ),
-  allSlow(
+  inScene("a node with a short session registers on slow disks")(
     "a node is fenced while it stores its registration",
     "core/src/controller/Liveness.ts",
     "hasJustRegistered ? options.firstHeartbeatMs : 0",

@@ -76,6 +76,21 @@ const allSlow = (scene: Scene): void => {
   mustWrite(scene, 30_000)
 }
 
+const registersSlowly = (scene: Scene): void => {
+  const { controller, cluster } = scene
+  const restarted = cluster.node(scene.othersThan(controller)[0]!)
+  restarted.crash("killed")
+  scene.pass(500)
+  let wasFenced = false
+  storeOf(scene, controller).subscribe((delta, { brokers }) => {
+    wasFenced ||= delta.brokersChanged && brokers.get(restarted.node)!.fenced
+  })
+  slowDown(scene, [restarted.node])
+  restarted.start()
+  scene.until("the node is back", () => cluster.serves, 60_000)
+  scene.must("the node is not fenced again", !wasFenced)
+}
+
 /** The slow node lacks the last metadata entry, so only the fast node can win, and it must wait for the slow vote. */
 const slowVoter = (scene: Scene): void => {
   makeTopic(scene)
@@ -151,6 +166,12 @@ const PATIENT = { ...SHIPPED, "broker.session.timeout.ms": "60000" }
 
 export const SLOW_HOST_SCENES: ReadonlyArray<Play> = [
   { name: "writes resume after the controller fails on slow disks", play: allSlow, broker: SHIPPED },
+  // With the default timeout, the node's other traffic alone would keep it alive while it stores its registration.
+  {
+    name: "a node with a short session registers on slow disks",
+    play: registersSlowly,
+    broker: { ...SHIPPED, "broker.session.timeout.ms": "200" }
+  },
   { name: "a fast candidate waits for a slow voter", play: slowVoter, broker: SHIPPED },
   { name: "a transaction ends on slow disks", play: transactionEnds, broker: SHIPPED },
   { name: "a cluster forms on slow disks", play: formsSlowly, broker: SHIPPED },
