@@ -342,7 +342,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     "long",
     0,
     [],
-    "How long records wait before they may be uploaded. Must be 0, because the archive is also the backup.",
+    `${NO_EFFECT}Must be 0: the archive is also the backup, so a topic cannot delay its uploads.`,
     {
       min: -1,
       check: (text) =>
@@ -356,7 +356,7 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     "long",
     -1,
     [],
-    "The size of newer data at which records may be uploaded before remote.copy.lag.ms has passed. That time is always 0, so no value delays an upload.",
+    `${NO_EFFECT}As in Kafka, no value delays an upload while remote.copy.lag.ms is 0.`,
     { min: -1 }
   ),
   topic(
