@@ -26,7 +26,7 @@ const begun = (scene: Scene) => {
     )
     return results
   }
-  return { node, groups: Context.get(services!, GroupCoordinator), run }
+  return { node, groups: Context.getUnsafe(services!, GroupCoordinator), run }
 }
 
 const requestsDuringSweep = (scene: Scene): void => {

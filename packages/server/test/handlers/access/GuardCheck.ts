@@ -1,4 +1,5 @@
 /** Runs one guard on a node with the topics a, b and c. */
+import { atOnce } from "@chronik-effect/core/base/Work.ts"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
@@ -51,5 +52,8 @@ export const check = <Req extends object, Res extends object>(
   const verdict = GUARDS.get(api.key)!.check(request as never, access) as Verdict<Req, Res>
   if (verdict === undefined) return { request, response: handled }
   if ("response" in verdict) return { request: undefined, response: verdict.response }
-  return { request: verdict.request, response: verdict.finish(handled) }
+  return {
+    request: verdict.request,
+    response: "finish" in verdict ? verdict.finish(handled) : atOnce(verdict.finishing(handled))
+  }
 }
