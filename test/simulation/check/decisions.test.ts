@@ -19,7 +19,7 @@ const calm: Options = {
   ...{ oneWayWeight: 0, partitionWeight: 0, isolateWeight: 0, bridgeWeight: 0, ringWeight: 0, slowLinkWeight: 0 },
   ...{ resetWeight: 0, membershipEveryMs: 0, wipesMax: 0, nodeSessionMs: 200, electionTimeoutMs: 150 },
   ...{ fsyncMs: 1, fsyncJitterMs: 1, fsyncTailChance: 0, slowDiskWeight: 0 },
-  ...{ wipesInMove: false, lagsInMove: false, removesNode: false }
+  ...{ wipesInMove: false, lagsInMove: false, removesNode: false, linkBytesPerMs: 0 }
 }
 
 /** Three nodes and one partition, observed by only these two checkers. */
