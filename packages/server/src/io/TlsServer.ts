@@ -152,9 +152,12 @@ const logRejections = (warn: TlsSettings["warn"]) => {
   }
 }
 
-/** Returns whether the client presented an untrusted certificate, which only `optional` tolerates. */
+/**
+ * Returns whether the client presented an untrusted certificate, which only `optional` tolerates. The certificate is read
+ * even then, because that clears OpenSSL's error from the failed verification, which would otherwise close the connection.
+ */
 const hasUntrustedCertificate = (socket: TLSSocket, clients: ClientCertificates): boolean =>
-  clients !== "none" && clients !== "optional" && !socket.authorized && socket.getPeerX509Certificate() !== undefined
+  clients !== "none" && !socket.authorized && socket.getPeerX509Certificate() !== undefined && clients !== "optional"
 
 const createOrReject = <A>(make: () => A): A => {
   try {
