@@ -179,7 +179,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     // An empty log may belong to a deleted topic whose creation is being replayed, so it is no proof of lost records.
     // If the topic still exists, the leader's next probe finds the loss.
     if (early?.acknowledged === true && hosted.replica.logEndOffset === 0) return
-    if (early !== undefined) this.receive(early)
+    if (early !== undefined) (this.#ports.admission ?? this).receive(early)
   }
 
   #drop(topicId: string, partition: number): void {
