@@ -80,6 +80,7 @@ function metricsIn(file: ReadonlyArray<Node>): ReadonlyArray<DeclaredMetric> {
 
 export const declaredMetrics = (): ReadonlyArray<DeclaredMetric> => {
   const files = listFiles("packages/server/src/admin/metrics").map((path) =>
+    // The walk reads all kinds of node through one loose type, instead of the parser's union.
     nodesOf(parseAst(read(path), { lang: "ts" }) as unknown as Node)
   )
   const shared = files.flatMap(exportsOf)

@@ -3,7 +3,7 @@
  *
  * Patience only delays campaigns, votes and stepping down, so no safety property depends on it. In particular, a lease
  * lasts for `electionTimeoutMs`, which never changes. A broken connection ends the wait for that node, and a node
- * without a leader waits for nobody, so patience delays neither the failover after a crash nor a cluster's start.
+ * without a leader does not wait, so patience delays neither the failover after a crash nor a cluster's start.
  */
 import { SilenceTimer } from "../base/SilenceTimer.ts"
 import type { RaftOptions } from "./RaftOptions.ts"

@@ -226,7 +226,7 @@ export class FollowerProgress {
     this.#clearInflight()
     this.mode = "probe"
     this.next = next
-    // The probe must not wait behind other partitions' records, so it is announced anew.
+    // The probe must not wait behind other partitions' records, so `Sendable` is emitted again.
     this.sendable = false
   }
 

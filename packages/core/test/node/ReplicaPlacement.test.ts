@@ -18,6 +18,7 @@ it("remembers a replica that has moved away, until its topic is deleted", () => 
   const image = commands.reduce((before, command) => replay(before, command, before.offset).image, emptyImage("c"))
   const markers = [{ epoch: 0, offset: 0, unclean: false }]
   const recovered = { markers, logStartOffset: 0, logEndOffset: 0, highWatermark: 0, promised: 0 }
+  // The replicas get no input, so only `dropped` is called.
   const shell = { dropped: ignore } as unknown as ReplicaShell<never>
   const ports = { open: () => ({ shell, recovered }), opened: ignore, since: () => 0, created: ignore, dropped: ignore }
   const placement = new ReplicaPlacement<never, ReplicaShell<never>>(

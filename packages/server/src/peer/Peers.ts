@@ -120,10 +120,7 @@ export class Peers extends Context.Service<
       sent?: () => void,
       parent?: Tracer.AnySpan
     ) => void
-    /**
-     * Returns the bytes of `replica` messages that the peer has not read yet. A replicator applies its own limit to
-     * this value.
-     */
+    /** Returns the bytes of `replica` messages that the peer has not read yet. */
     readonly unsentBytes: (to: number) => number
     readonly isConnected: (to: number) => boolean
     /**

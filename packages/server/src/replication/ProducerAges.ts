@@ -15,6 +15,7 @@ import type { Partition } from "./Partition.ts"
 
 const PRODUCERS_PER_CALL = 8_192
 const LOGS_PER_CALL = 512
+/** The batches that are copied in this time share one call. It is also the delay before a retry. */
 const GATHER_MS = 250
 const TIMEOUT_MS = 10_000
 
