@@ -121,6 +121,8 @@ export interface Options {
   readonly lossChance: number
   /** The bandwidth with which a node receives from all other nodes until the healing. 0 is unlimited. */
   readonly linkBytesPerMs: number
+  /** A server run is a `CatchUpRun`. No seed draws this. */
+  readonly catchesUp: boolean
   readonly duplicateChance: number
   /** The chance that a message may overtake earlier ones. With 0, each link and lane is FIFO. */
   readonly reorderChance: number
@@ -389,6 +391,7 @@ const drawNetwork = (from: Sources) => ({
   tailChance: from.some("tailChance", 0.5, 0.001, 0.03),
   tailMs: from.pick("tailMs", [50, 200, 800]),
   linkBytesPerMs: from.some("linkBytesPerMs", 0.15, 100, 2_000),
+  catchesUp: false,
   lossChance: from.some("lossChance", 0.4, 0.001, 0.1),
   duplicateChance: from.some("duplicateChance", 0.4, 0.001, 0.1),
   reorderChance: from.some("reorderChance", 0.4, 0.01, 0.5),

@@ -7,7 +7,7 @@
  * `livenessMs` the nodes must converge on byte-identical logs that contain every acknowledged record. Finally, a
  * graceful stop must leak nothing.
  *
- * With `archives`, an `ArchiveRun` adds to each phase. Otherwise, with `operatorFaults`, the run is an `OperatorRun`.
+ * With `archives`, an `ArchiveRun` adds to each phase. `kindOf` lists the other kinds of run.
  */
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
@@ -16,6 +16,7 @@ import { Violation } from "../check/Checker.ts"
 import { ElectionSafety } from "../check/ElectionSafety.ts"
 import { Faults } from "../kernel/Faults.ts"
 import { Kernel } from "../kernel/Kernel.ts"
+import type { Options } from "../kernel/Options.ts"
 import type { RunResult, RunSimulation } from "../kernel/RunResult.ts"
 import { slowRecoveryMs, startSlowDisks } from "../kernel/SlowDisks.ts"
 import { ArchiveRun, archiveBroker } from "./archive/ArchiveRun.ts"
@@ -28,6 +29,7 @@ import { Removal } from "./clients/Removal.ts"
 import { auditShares } from "./clients/ShareAudit.ts"
 import { SHARE_BROKER } from "./clients/ShareWorld.ts"
 import { type RunningWorkload, startWorkload } from "./clients/Workload.ts"
+import { CatchUpRun, catchUpOptions } from "./links/CatchUpRun.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
 import { checkOldLogs, growOld } from "./OldCluster.ts"
 import { OperatorRun, operatorOptions } from "./operators/OperatorRun.ts"
@@ -70,11 +72,18 @@ const TWIN_MS = 20_000
 /** The maximum extension of the safety phase while a removed node has not rejoined. */
 const REMOVAL_MS = 3_000
 
-export const runSimulation: RunSimulation = (seed, options, { trace }) =>
+/** Returns the kind of run that the options ask for, and the options that it runs with. */
+const kindOf = (options: Options): readonly [new (kernel: Kernel) => { play(): void }, Options] => {
+  if (options.catchesUp) return [CatchUpRun, catchUpOptions(options)]
+  if (options.operatorFaults && !options.archives) return [OperatorRun, operatorOptions(options)]
+  return [Run, options]
+}
+
+export const runSimulation: RunSimulation = (seed, drawn, { trace }) =>
   ServerCluster.simulated(() => {
-    const hasOperator = options.operatorFaults && !options.archives
-    const kernel = new Kernel(seed, hasOperator ? operatorOptions(options) : options, trace)
-    const run = hasOperator ? new OperatorRun(kernel) : new Run(kernel)
+    const [Kind, options] = kindOf(drawn)
+    const kernel = new Kernel(seed, options, trace)
+    const run = new Kind(kernel)
     let violation: RunResult["violation"]
     try {
       run.play()
