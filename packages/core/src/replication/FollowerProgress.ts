@@ -10,7 +10,9 @@
  * Invariant: `match` <= `next` in replicate mode. `match` never decreases, unless the replica shows that it has
  * restarted from an empty log. Lowering it is always safe.
  */
+
 import { assert } from "../base/Assert.ts"
+import { EPOCHS_MAX } from "../log/LeaderEpochs.ts"
 import type { ReplicaId } from "./AppendRequest.ts"
 import type { ReplicaOptions } from "./Assignment.ts"
 import { comparePositions, maxPosition, NO_POSITION, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
@@ -30,6 +32,12 @@ const NEW_MS = 5_000
  * `blocking` if a commit or a leadership transfer waits for that follower.
  */
 export type Backlog = "none" | "new" | "blocking" | "old"
+
+/**
+ * The most epoch starts in one request, and again in flight before it. A follower of an earlier release keeps only
+ * `EPOCHS_MAX`, and must still know the acknowledged position if the leader returns there.
+ */
+export const REQUEST_EPOCHS_MAX: number = EPOCHS_MAX / 4
 
 export interface InflightAppend {
   readonly end: OffsetAndEpoch
@@ -129,6 +137,7 @@ export class FollowerProgress {
     if (this.mode === "probe") return this.inflight.length === 0
     if (this.inflight.length >= options.inflightRequestsMax || this.inflightBytes >= options.inflightBytesMax)
       return false
+    if (this.next.epoch - (this.match ?? this.next).epoch > REQUEST_EPOCHS_MAX) return false
     if (comparePositions(this.next, logEnd) < 0) return true
     return nowMs >= this.watermarksDueMs(log, options)
   }

@@ -1,7 +1,7 @@
 /** A leader's append requests, which probe a follower and bring it up to the log end. `Proposing` continues from there. */
 import { assert } from "../base/Assert.ts"
 import type { AppendRequest } from "./AppendRequest.ts"
-import type { FollowerProgress } from "./FollowerProgress.ts"
+import { type FollowerProgress, REQUEST_EPOCHS_MAX } from "./FollowerProgress.ts"
 import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { ReplicaContext } from "./ReplicaContext.ts"
 import type { SendPlan } from "./SendPlan.ts"
@@ -30,7 +30,7 @@ export function planRequest<D>(
     node: follower.replica.node,
     epoch: log.end.epoch,
     previous,
-    markers: log.markers.between(previous.epoch, limit),
+    markers: log.markers.between(previous.epoch, limit, REQUEST_EPOCHS_MAX),
     from,
     limit,
     maxBytes: Math.max(0, options.inflightBytesMax - follower.inflightBytes),
@@ -40,14 +40,22 @@ export function planRequest<D>(
   }
 }
 
+/** Ends the content at the last epoch start of a full plan. The read cannot stop there, because a filler may span it. */
+function withinEpochs<D>({ markers }: SendPlan, content: Content<D>): Content<D> {
+  if (markers.length < REQUEST_EPOCHS_MAX) return content
+  const endOffset = Math.min(content.endOffset, markers.at(-1)!.offset)
+  return { ...content, endOffset, batches: content.batches.filter((batch) => batch.endOffset <= endOffset) }
+}
+
 /** Builds the request for a plan, and counts it as in flight. Returns undefined if the plan is out of date. */
 export function buildRequest<D>(
   nowMs: number,
   context: ReplicaContext<D>,
   follower: FollowerProgress,
   plan: SendPlan,
-  { endOffset, bytes, batches, startState, heldByAll }: Content<D>
+  content: Content<D>
 ): AppendRequest<D> | undefined {
+  const { endOffset, bytes, batches, startState, heldByAll } = withinEpochs(plan, content)
   const { log, options, topicId, partition, self } = context
   if (!follower.hasWork(nowMs, log.end, log.watermarks, options)) return undefined
   if (comparePositions(plan.previous, sendableFrom(context, follower.next)) !== 0) return undefined

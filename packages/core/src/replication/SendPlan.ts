@@ -11,8 +11,8 @@ export interface SendPlan {
   /** The position that the request continues from. */
   readonly previous: OffsetAndEpoch
   /**
-   * The epoch start records up to `limit`. The request includes those at or before the offset that the shell actually
-   * read to.
+   * The epoch start records up to `limit`, but at most `REQUEST_EPOCHS_MAX`. The request includes those at or before
+   * the offset that the shell actually read to.
    */
   readonly markers: ReadonlyArray<EpochStartRecord>
   /** The offset from which to read whole batches. */

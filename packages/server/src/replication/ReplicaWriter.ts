@@ -3,8 +3,10 @@
  * a single step. A write that finds no space in the WAL waits in `ReplicaWrites`, and returns to the partition's actor
  * as a signal.
  */
+
 import { unreachable } from "@chronik-effect/core/base/Assert.ts"
 import { FILLER_OFFSETS_MAX, fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { AFTER_MERGED_MIN } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { ownedBatches } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { NO_PRODUCER_ID, partitionLeaderEpoch, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
@@ -245,9 +247,11 @@ export const recoveredReplica = (store: PartitionStore): RecoveredReplica => {
     markers.push({ epoch, offset: pairs[i + 1]!, unclean: pairs[i]! < 0 })
   }
   const first = markers[0]
-  // Every log starts in epoch 0, even if nothing was written in that epoch.
+  // Every log starts in epoch 0, even if nothing was written in that epoch. But a merged entry must stay the first, or a
+  // follower would take the batches of the epochs in it for damaged.
+  const startsAtOrigin = logStartOffset === 0 && epochs.size < AFTER_MERGED_MIN
   if (first === undefined) markers.push({ epoch: 0, offset: logStartOffset, unclean: false })
-  else if (logStartOffset === 0 && first.epoch > 0) markers.unshift({ epoch: 0, offset: 0, unclean: false })
+  else if (startsAtOrigin && first.epoch > 0) markers.unshift({ epoch: 0, offset: 0, unclean: false })
   return {
     markers,
     logStartOffset,

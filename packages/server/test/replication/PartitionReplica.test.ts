@@ -1,3 +1,4 @@
+import { EPOCHS_MAX } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -231,6 +232,21 @@ describe("a replica's log", () => {
             [60, 61]
           ])
           expect(recoveredReplica(store).markers).toEqual([{ epoch: 3, offset: 55, unclean: true }])
+          yield* world.close
+        })
+      )
+    ))
+
+  it("gets no epoch before one into which an earlier release has merged others", () =>
+    run(
+      Effect.scoped(
+        Effect.gen(function* () {
+          const world = yield* start(new SimulatedDisk(4).service)
+          const { store, write } = yield* replicaOn(world)
+          store.beginEpoch(9)
+          write({ _tag: "Batches", batches: [batchAt(0, 5, 3)], endOffset: 5 })
+          for (let i = 1; i < EPOCHS_MAX; i++) store.beginEpoch(9 + i)
+          expect(recoveredReplica(store).markers[0]).toEqual({ epoch: 9, offset: 0, unclean: false })
           yield* world.close
         })
       )

@@ -98,8 +98,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
       {
         // Otherwise a probe that carries the epoch start record truncates the tail before it is committed.
         file: `${REPLICATION}/Requesting.ts`,
-        find: "markers: log.markers.between(previous.epoch, limit)",
-        replace: "markers: records ? log.markers.between(previous.epoch, limit) : []"
+        find: "markers: log.markers.between(previous.epoch, limit, REQUEST_EPOCHS_MAX)",
+        replace: "markers: records ? log.markers.between(previous.epoch, limit, REQUEST_EPOCHS_MAX) : []"
       }
     ],
     seedsMax: 200,
@@ -115,8 +115,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${REPLICATION}/Requesting.ts`,
-        find: "markers: log.markers.between(previous.epoch, limit)",
-        replace: "markers: records ? log.markers.between(previous.epoch, limit) : []"
+        find: "markers: log.markers.between(previous.epoch, limit, REQUEST_EPOCHS_MAX)",
+        replace: "markers: records ? log.markers.between(previous.epoch, limit, REQUEST_EPOCHS_MAX) : []"
       }
     ],
     seedsMax: 20,
