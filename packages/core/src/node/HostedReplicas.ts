@@ -164,9 +164,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   restored(image: MetadataImage): void {
     this.#image = image
     this.fenced = unavailableNodes(image)
-    for (const { replica } of [...this.hosted.values()]) {
-      if (image.topicById(replica.topicId) === undefined) this.#drop(replica.topicId, replica.partition)
-    }
+    this.#placement.deleteMissing(image)
     for (const topic of image.topics()) for (const p of topic.partitions) this.#reconcile(topic, p, true)
   }
 
@@ -189,6 +187,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Called by the placement when it drops a replica. */
   forget(hosted: HostedReplica<D, S>): void {
     this.#reportQueue.forget(hosted)
+    this.#promises.delete(partitionKey(hosted.replica.topicId, hosted.replica.partition))
     this.touched(hosted)
     for (const sender of this.#senders) sender.inbox.changed.delete(hosted)
     this.#host.cover("replica dropped")

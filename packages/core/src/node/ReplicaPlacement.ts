@@ -8,7 +8,7 @@
  * happens if a snapshot skipped the node's removal, and the log may then have missed tombstones that other replicas
  * have compacted away.
  */
-import type { PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
+import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { addedAtOf } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { RecoveredReplica, ReplicaOptions } from "../replication/Assignment.ts"
@@ -150,6 +150,15 @@ export class ReplicaPlacement<D, S extends ReplicaShell<D>> {
     this.drop(topicId, partition, offset)
     const key = partitionKey(topicId, partition)
     if (!this.hosted.has(key)) for (const known of [this.#promised, this.#since, this.#dropped]) known.delete(key)
+  }
+
+  /** Deletes the present and former replicas of all topics that the image lacks. */
+  deleteMissing(image: MetadataImage): void {
+    for (const key of this.#since.keys()) {
+      const slash = key.lastIndexOf("/")
+      const topicId = key.slice(0, slash)
+      if (image.topicById(topicId) === undefined) this.delete(topicId, Number(key.slice(slash + 1)), image.offset)
+    }
   }
 
   /** The number of entries about present and former replicas. */

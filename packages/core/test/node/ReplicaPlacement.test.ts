@@ -8,7 +8,7 @@ import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 
 const ignore = (): void => {}
 
-it("remembers a replica that has moved away, until its topic is deleted", () => {
+it.each(["command", "snapshot"])("remembers a replica that has moved away, until a %s deletes its topic", (by) => {
   const topicId = "t".repeat(22)
   const partitions = [0, 1].map(() => ({ replicas: [1], isr: [1], leader: 1 }))
   const commands: ReadonlyArray<Command> = [
@@ -30,7 +30,9 @@ it("remembers a replica that has moved away, until its topic is deleted", () => 
   const topic = image.topicById(topicId)!
   for (const partition of topic.partitions) placement.place(topic, partition, 2, false)
   placement.drop(topicId, 0, 3)
+  placement.deleteMissing(image)
   expect([placement.hosted.size, placement.memory]).toEqual([1, 4])
-  for (const partition of [0, 1]) placement.delete(topicId, partition, 4)
+  if (by === "snapshot") placement.deleteMissing(replay(image, { _tag: "DeleteTopic", topicId }, 3).image)
+  else for (const partition of [0, 1]) placement.delete(topicId, partition, 4)
   expect([placement.hosted.size, placement.memory]).toEqual([0, 0])
 })
