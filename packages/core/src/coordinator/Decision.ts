@@ -75,19 +75,24 @@ export class DecisionBuilder<Record, Response> implements Decision<Record, Respo
 
 /** A command that concerns every group or transactional id, divided into one decision per key. */
 export interface Sweep<Record, Response> {
+  /** Sweeps of the same name differ only in their subjects, so one visit can serve them all. */
+  readonly name: string
+  /** What the sweep is about, such as the deleted topics. */
+  readonly subjects?: ReadonlyArray<string>
   /** A live view, which may repeat a key. */
   readonly keys: IterableIterator<string>
-  /** Adds the records for one key, which need not exist. */
-  readonly visit: (builder: DecisionBuilder<Record, Response>, key: string) => void
+  /** Adds the records for one key, which need not exist. `isDue` selects the subjects. */
+  readonly visit: (builder: DecisionBuilder<Record, Response>, key: string, isDue: (subject: string) => boolean) => void
 }
 
 /** Adds a whole sweep to one decision. */
 export const sweepAtOnce = <Record, Response>(
-  { keys, visit }: Sweep<Record, Response>,
+  { keys, visit, subjects }: Sweep<Record, Response>,
   builder: DecisionBuilder<Record, Response>
 ): void => {
   builder.divisible = true
-  for (const key of new Set(keys)) visit(builder, key)
+  const due = new Set(subjects)
+  for (const key of new Set(keys)) visit(builder, key, (subject) => due.has(subject))
 }
 
 export interface CoordinatorMachine<Command, Record, Response> {

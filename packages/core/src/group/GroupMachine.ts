@@ -197,14 +197,16 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   sweepOf(command: GroupCommand): Sweep<GroupRecord, GroupResult> | undefined {
     if (command._tag !== "ExpireOffsets" && command._tag !== "TopicsDeleted") return undefined
     return {
+      name: command._tag,
+      subjects: command._tag === "TopicsDeleted" ? command.topics : [],
       keys: this.groupIds(),
-      visit: (builder, groupId) => {
+      visit: (builder, groupId, isDeleted) => {
         // An expiration check retries this, in case the tombstones of a deleted topic could not be written.
         removeDeletedTopics(this.shares, builder, groupId)
         const entry = this.#groups.get(groupId)
         if (entry === undefined) return
         if (command._tag === "ExpireOffsets") this.#expireOffsets(builder, entry)
-        else this.#topicsDeleted(builder, entry, command.topics)
+        else this.#topicsDeleted(builder, entry, isDeleted)
       }
     }
   }
@@ -412,8 +414,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     for (const record of plan.records) builder.append(record)
   }
 
-  #topicsDeleted(builder: GroupDecisionBuilder, { group, offsets }: GroupEntry, topics: ReadonlyArray<string>): void {
-    for (const topic of topics) {
+  #topicsDeleted(
+    builder: GroupDecisionBuilder,
+    { group, offsets }: GroupEntry,
+    isDeleted: (topic: string) => boolean
+  ): void {
+    for (const topic of offsets.topicsWithOffsets()) {
+      if (!isDeleted(topic)) continue
       for (const partition of offsets.partitionsWithOffsetsOf(topic)) {
         builder.append({ _tag: "Offset", groupId: group.groupId, topic, partition, value: null })
       }

@@ -175,7 +175,7 @@ export class TransactionMachine
 
   sweepOf(command: TransactionCommand): Sweep<TransactionRecord, TransactionResult> | undefined {
     if (command._tag !== "Forget") return undefined
-    return { keys: this.#entries.keys(), visit: (builder, id) => this.#expire(builder, id) }
+    return { name: command._tag, keys: this.#entries.keys(), visit: (builder, id) => this.#expire(builder, id) }
   }
 
   replay({ transactionalId, value }: TransactionRecord, now: number): TransactionDecision {

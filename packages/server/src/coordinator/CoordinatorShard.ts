@@ -277,7 +277,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     if (message._tag === "Read") return void this.#round.reads.push(message)
     const { command } = message
     const sweep = message._tag === "Tell" ? machine.sweepOf(command) : undefined
-    if (sweep !== undefined) return this.#sweeps.add(JSON.stringify(command), sweep)
+    if (sweep !== undefined) return this.#sweeps.add(sweep)
     const ticket = this.#nextTicket++
     const decision = machine.decide(ticket, command, this.#round.now)
     this.#decided(ticket, command, decision)

@@ -1,4 +1,5 @@
 /** Counts the work per slice of a coordinator with many groups. */
+import { Sweeps } from "@chronik-effect/core/coordinator/Sweeps.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import { expect, it, onTestFinished, vi } from "@effect/vitest"
 import { Effect } from "effect"
@@ -49,5 +50,24 @@ it.effect("an offset that a sweep has missed does not apply to a new topic of th
     node.createTopic("t", "CCCCCCCCCCCCCCCCCCCCCQ")
     const { value } = yield* withGroups(node, (_, groups) => groups.fetchOffsets("g", null, false))
     expect(value).toMatchObject([{ partitions: [{ committedOffset: -1 }] }])
+  })
+)
+
+it.effect("hundreds of deleted topics share two passes over the groups", () =>
+  Effect.gen(function* () {
+    const node = new MemoryNode({ "offsets.topic.num.partitions": "1" })
+    node.createTopic("t", TOPIC_ID)
+    yield* withGroups(node, (_, groups) =>
+      Effect.gen(function* () {
+        yield* groups.find("any")
+        for (let index = 0; index < 100; index++) yield* groups.ask(commit(1, { groupId: `g${index}` }))
+        const [shard, step] = [groups.shards()[0]!, vi.spyOn(Sweeps.prototype, "step")]
+        onTestFinished(() => step.mockRestore())
+        for (let i = 0; i < 300; i++) shard.tell({ _tag: "TopicsDeleted", topics: [i === 150 ? "t" : `t${i}`] })
+        yield* until("the sweeps", () => step.mock.calls.length > 0 && !shard.isSweeping)
+        expect(step.mock.calls.length).toBeLessThanOrEqual(202)
+        expect((yield* groups.fetchOffsets("g99", null, false)).value).toEqual([])
+      })
+    )
   })
 )

@@ -11,7 +11,7 @@ const ofCheckpoint = (name: string, find: string, replace: string): Mutation =>
 export const SLICE_MUTATIONS: ReadonlyArray<Mutation> = [
   ofSweep("a commit overtakes a sweep", COORDINATOR, '"groupId" in command ? command.groupId : undefined', "undefined"),
   ofSweep("a read overtakes a sweep", COORDINATOR, "readError,\n        groupId", "readError"),
-  ofSweep("a sweep visits a group twice", "core/src/coordinator/Sweeps.ts", "visited.add(key)", ""),
+  ofSweep("a sweep visits a group twice", "core/src/coordinator/Sweeps.ts", "this.#visited.set(key, this.#count)", ""),
   ofScan(
     "a scan continues during a write",
     "server/src/coordinator/CoordinatorShard.ts",

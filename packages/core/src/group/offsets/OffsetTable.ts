@@ -142,6 +142,13 @@ export class OffsetTable {
     }
   }
 
+  /** Returns the topics that have a committed or pending offset. */
+  topicsWithOffsets(): ReadonlySet<string> {
+    const topics = new Set(this.#topics.keys())
+    for (const { topic } of this.#unstable.values()) topics.add(topic)
+    return topics
+  }
+
   /** Returns the partitions of one topic that have a committed or pending offset. */
   partitionsWithOffsetsOf(topic: string): ReadonlyArray<number> {
     const partitions = new Set(this.partitionsOf(topic))
