@@ -11,3 +11,17 @@ export const actorOf = <Message, Signal = never>({ services }: ServerNode, name:
   assert(actor instanceof Actor, `the node must have an actor called ${name}`)
   return actor
 }
+
+/** Makes an actor lose some of its messages. Returns the function that ends the fault. */
+export const dropMessages = <Message>(
+  node: ServerNode,
+  name: string,
+  isLost: (message: Message) => boolean
+): (() => void) => {
+  const actor = actorOf<Message>(node, name)
+  const tell = actor.tell.bind(actor)
+  actor.tell = (message) => (isLost(message) ? undefined : tell(message))
+  return () => {
+    actor.tell = tell
+  }
+}

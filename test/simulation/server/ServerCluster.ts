@@ -176,6 +176,10 @@ export class ServerCluster {
       random: this.kernel.stream(`client ${machine}`),
       clockRate: 1
     })
+    return this.clientIn(process)
+  }
+
+  clientIn(process: SimProcess): Client {
     return {
       process,
       run: (effect, ended = () => {}) =>

@@ -4,7 +4,7 @@ import type { ControllerInput } from "@chronik-effect/server/cluster/Controller.
 import type { RaftMessage } from "@chronik-effect/server/metadata/RaftNode.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Context } from "effect"
-import { actorOf } from "../NodeActors.ts"
+import { dropMessages } from "../NodeActors.ts"
 import type { Play, Scene } from "./Scene.ts"
 import { epochsOf, makeTopic, mustWrite, SHIPPED, storeOf, termOf } from "./slowHosts.ts"
 
@@ -59,13 +59,6 @@ const mustReplace = (scene: Scene, node: number, withinMs: number): void => {
 const falseAlarm = (scene: Scene, node: number, forMs: number): void => {
   pause(scene, node, forMs)
   scene.pass(7_000)
-}
-
-/** Makes an actor lose some of its messages. */
-const drop = <Message>(scene: Scene, node: number, name: string, isLost: (message: Message) => boolean): void => {
-  const actor = actorOf<Message>(scene.cluster.node(node), name)
-  const tell = actor.tell.bind(actor)
-  actor.tell = (message) => (isLost(message) ? undefined : tell(message))
 }
 
 type Step = readonly [name: string, play: (scene: Scene) => void]
@@ -128,7 +121,11 @@ const frozenAfter =
 
 const withoutHeartbeats = (scene: Scene): void => {
   const node = anotherNode(scene)
-  drop<ControllerInput>(scene, scene.controller, "controller", (one) => one._tag === "Control" && one.from === node)
+  dropMessages<ControllerInput>(
+    scene.cluster.node(scene.controller),
+    "controller",
+    (one) => one._tag === "Control" && one.from === node
+  )
   mustKeepAllLeaders(scene, () => scene.pass(SESSION_MS_MAX - 2_000))
   mustReplace(scene, node, 1_000 + SLACK_MS)
 }
@@ -138,7 +135,11 @@ const withoutRaftMessages = (scene: Scene): void => {
   const others = scene.othersThan(controller)
   const term = termOf(scene, controller)
   for (const node of others)
-    drop<RaftMessage>(scene, node, "raft", (one) => one._tag === "Step" && one.message.from.node === controller)
+    dropMessages<RaftMessage>(
+      scene.cluster.node(node),
+      "raft",
+      (one) => one._tag === "Step" && one.message.from.node === controller
+    )
   mustKeepAllLeaders(scene, () => scene.pass(SESSION_MS_MAX - 3_000))
   scene.until("another node is elected", () => termOf(scene, others[0]!) > term, 2_000)
 }
