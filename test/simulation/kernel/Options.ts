@@ -186,6 +186,8 @@ export interface Options {
   readonly damageEveryMs: number
   /** A node is restored from a snapshot of its running volume. Server simulator only. */
   readonly restoresSnapshot: boolean
+  /** The number of faults of a `TimedRun`, which replace the others, or 0 for a usual run. Server simulator only. */
+  readonly timedFaults: number
   /** An operator's mistakes replace all other faults. This and the next five are for the server simulator only. */
   readonly operatorFaults: boolean
   /** The number of mistakes. With 0, the operator only rolls the nodes, gated by the probe. */
@@ -451,6 +453,7 @@ const drawFaults = (from: Sources) => {
     damageEveryMs: from.some("damageEveryMs", 0.3, 50, 600),
     lagsInMove: from.chance("lagsInMove", 0.3),
     restoresSnapshot: from.chance("restoresSnapshot", 0.6),
+    timedFaults: 0,
     removesNode: from.chance("removesNode", 0.15),
     removesDead: from.chance("removesDead", 0.5)
   }

@@ -28,6 +28,7 @@ const CHUNK = 25
 const UNLESS_ASKED = [
   "aged=false",
   "operatorFaults=false",
+  "timedFaults=0",
   "shareWorkers=0",
   "slowFsyncMs=0",
   "linkBytesPerMs=0",

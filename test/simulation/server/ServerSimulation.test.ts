@@ -34,11 +34,11 @@ const SIMULATE = new URL("../simulate.ts", import.meta.url).pathname
 
 const kept = JSON.parse(readFileSync(new URL("./seeds.json", import.meta.url), "utf8")) as ReadonlyArray<KeptSeed>
 
-/** Operator runs have their own test. */
-const NO_OPERATOR = "operatorFaults=false"
+/** Operator runs and timed runs have their own tests. */
+const USUAL = ["operatorFaults=false", "timedFaults=0"]
 
 const pass = ({ seed, sets }: Job): RunResult => {
-  const job = { seed, sets: [NO_OPERATOR, ...sets] }
+  const job = { seed, sets: [...USUAL, ...sets] }
   const result = runJob(runSimulation, job)
   expect(result.ok, result.ok ? "" : renderFailure(result, job.sets, "simulate:server")).toBe(true)
   return result
@@ -58,14 +58,14 @@ describe("the same seed", () => {
     for (const seed of seeds) {
       const { stdout } = spawnSync(
         process.execPath,
-        [SIMULATE, "--server", "--seed", String(seed), "--set", NO_OPERATOR, "--last", "100000"],
+        [SIMULATE, "--server", "--seed", String(seed), ...USUAL.flatMap((set) => ["--set", set]), "--last", "100000"],
         {
           encoding: "utf8",
           maxBuffer: 1 << 28
         }
       )
       const trace = new Trace()
-      const { events, hash } = runJob(runSimulation, { seed, sets: [NO_OPERATOR] }, trace)
+      const { events, hash } = runJob(runSimulation, { seed, sets: USUAL }, trace)
       const told = `${events} events`
       expect(trace.size).toBeGreaterThan(50)
       expect(stdout.slice(stdout.indexOf("         ms"), stdout.indexOf(told))).toBe(`${trace.render()}\n\n`)

@@ -57,6 +57,7 @@ import { configure } from "./tier/TierClients.ts"
 import { loseMajority } from "./tier/TierFaults.ts"
 import { readTiered } from "./tier/TierReads.ts"
 import { TierWatch } from "./tier/TierWatch.ts"
+import { TimedRun, timedOptions } from "./timed/TimedRun.ts"
 
 const REST_CHECK_MS = 50
 const FORMATION_MS_MAX = 3_000
@@ -76,6 +77,7 @@ const REMOVAL_MS = 3_000
 const kindOf = (options: Options): readonly [new (kernel: Kernel) => { play(): void }, Options] => {
   if (options.catchesUp) return [CatchUpRun, catchUpOptions(options)]
   if (options.operatorFaults && !options.archives) return [OperatorRun, operatorOptions(options)]
+  if (options.timedFaults > 0 && !options.archives) return [TimedRun, timedOptions(options)]
   return [Run, options]
 }
 

@@ -1,0 +1,122 @@
+/** Clients whose requests arrive between the slices of a group coordinator's sweeps and scans. */
+import { createTopic, deleteTopic } from "@chronik-effect/client/Admin.ts"
+import { groupOffsets, listGroups, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
+import { OFFSETS_TOPIC } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
+import { Effect } from "effect"
+import { Violation } from "../../check/Checker.ts"
+import { uniform } from "../../kernel/Draw.ts"
+import type { Site } from "../operators/Site.ts"
+import type { ServerNode } from "../ServerNode.ts"
+import { imageAt } from "../ServerWiping.ts"
+
+const TOPIC = { name: "recreated", partitions: 1, replicationFactor: 3 }
+const GROUPS = Array.from({ length: 60 }, (_, i) => `idle-${i}`)
+const AT_ONCE = { concurrency: "unbounded" } as const
+/** Too short for a false alarm. */
+const CUT_MS = 50
+
+export class Groups {
+  readonly #site: Site
+  readonly #random: Prng
+  /** Each group's offset in the current topic. */
+  readonly #offsets = new Map<string, number>()
+  #requests = 0
+
+  constructor(site: Site) {
+    this.#site = site
+    this.#random = site.kernel.stream("groups")
+  }
+
+  /** Recreates a topic. Some groups read and commit while the coordinator removes the old topic's offsets. */
+  sweep(): void {
+    const some = () => this.#random.shuffle([...GROUPS]).slice(0, this.#random.between(1, 4))
+    this.#withGroups((kafka) =>
+      Effect.gen({ self: this }, function* (this: Groups) {
+        yield* deleteTopic(kafka, TOPIC.name)
+        this.#offsets.clear()
+        yield* this.#untilTopicExists(false)
+        yield* this.#check(kafka, some())
+        yield* this.#create(kafka)
+        yield* this.#commit(kafka, some())
+        yield* Effect.sleep(uniform(this.#random, 0, 500))
+        yield* this.#check(kafka, GROUPS)
+      })
+    )
+  }
+
+  /** Lists the groups while a member creates one. The coordinator is cut off meanwhile, so it cannot commit that. */
+  scan(): void {
+    const { network, nodes } = this.#site.cluster
+    this.#withGroups((kafka) =>
+      Effect.gen({ self: this }, function* (this: Groups) {
+        const { node } = this.#coordinator
+        const groupId = `new-${this.#requests++}`
+        let isCut = true
+        for (const other of nodes) network.cut(node, other.node)
+        const mend = Effect.sync(() => {
+          isCut = false
+          for (const other of nodes) network.mend(node, other.node)
+        })
+        const list = Effect.map(listGroups(kafka), (groups) => {
+          const ids = groups.map((group) => group.groupId)
+          const wrong = GROUPS.find((id) => ids.filter((other) => other === id).length !== 1)
+          if (wrong !== undefined) this.#site.fail(new Violation("scan-incomplete", `${wrong} is not listed once`))
+          if (isCut && ids.includes(groupId)) this.#site.fail(new Violation("scan-uncommitted", `${groupId} is listed`))
+        })
+        const member = { groupId, memberId: "m", memberEpoch: 0, rebalanceTimeoutMs: 1_000, topicPartitions: [] }
+        const join = kafka.atCoordinator(groupId, (connection) =>
+          connection.request(ConsumerGroupHeartbeatApi, { ...member, subscribedTopicNames: [TOPIC.name] })
+        )
+        yield* Effect.all([list, join, Effect.delay(mend, CUT_MS)], AT_ONCE)
+      })
+    )
+  }
+
+  get #coordinator(): ServerNode {
+    const { cluster } = this.#site
+    return cluster.node(imageAt(cluster.nodes[0]!)!.topic(OFFSETS_TOPIC)!.partitions[0]!.leader)
+  }
+
+  /** Gives every group an offset, and then runs a client. */
+  #withGroups(client: (kafka: KafkaClient) => Effect.Effect<void, unknown>): void {
+    this.#site.ask("the groups", (kafka) =>
+      Effect.gen({ self: this }, function* (this: Groups) {
+        if (this.#requests === 0) yield* this.#create(kafka)
+        yield* this.#commit(
+          kafka,
+          GROUPS.filter((group) => !this.#offsets.has(group))
+        )
+        yield* client(kafka)
+      })
+    )
+  }
+
+  #create(kafka: KafkaClient): Effect.Effect<void, unknown> {
+    return Effect.andThen(createTopic(kafka, TOPIC), this.#untilTopicExists(true))
+  }
+
+  #untilTopicExists(exists: boolean): Effect.Effect<void> {
+    const knows = (node: ServerNode) => (imageAt(node)!.topic(TOPIC.name) !== undefined) === exists
+    return Effect.repeat(Effect.sleep(1), { until: () => this.#site.cluster.nodes.every(knows) })
+  }
+
+  #commit(kafka: KafkaClient, groups: ReadonlyArray<string>): Effect.Effect<unknown, unknown> {
+    const offset = this.#requests++
+    for (const group of groups) this.#offsets.set(group, offset)
+    const offsets = [{ topic: TOPIC.name, partition: 0, offset }]
+    return Effect.forEach(groups, (group) => setGroupOffsets(kafka, group, offsets), AT_ONCE)
+  }
+
+  #check(kafka: KafkaClient, groups: ReadonlyArray<string>): Effect.Effect<unknown, unknown> {
+    const check = (group: string) =>
+      Effect.map(groupOffsets(kafka, group), ([found]) => {
+        const expected = this.#offsets.get(group)
+        if (found?.offset !== expected)
+          this.#site.fail(new Violation("sweep-offset", `${group} has the offset ${found?.offset}, not ${expected}`))
+      })
+    return Effect.forEach(groups, check, AT_ONCE)
+  }
+}
