@@ -19,6 +19,7 @@ import * as Effect from "effect/Effect"
 import { type ArchiveHealth, archiveHealth } from "./ArchiveHealth.ts"
 import { brokerError, type ClientError, clientError } from "./ClientError.ts"
 import { type ClusterStatus, clusterStatus, type NodeStatus, type PartitionStatus } from "./ClusterAdmin.ts"
+import { clusterWarnings } from "./ClusterWarnings.ts"
 import { RESOURCE_TYPES } from "./ConfigAdmin.ts"
 import type { Connection } from "./Connection.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
@@ -47,6 +48,8 @@ export interface ClusterHealth extends ClusterStatus {
   readonly trouble: ReadonlyArray<PartitionTrouble>
   /** Nodes whose report this client is not authorized to read. That requires DescribeConfigs on the cluster. */
   readonly unchecked: ReadonlyArray<number>
+  /** Absent if there are none. They do not affect `healthy`. */
+  readonly warnings?: ReadonlyArray<string>
   readonly archive?: ArchiveHealth
   /** Absent if no node has reported its release. */
   readonly upgrade?: UpgradeStatus
@@ -164,6 +167,8 @@ export const clusterHealth: (client: KafkaClient) => Effect.Effect<ClusterHealth
     )
     const archive = archiveHealth(new Map(responses), status.controller)
     const releases = withReleases(nodes, new Map(responses))
-    return { ...status, ...releases, healthy, problems, trouble, unchecked, ...(archive && { archive }) }
+    const warnings = clusterWarnings(new Map(responses), status.controller)
+    const optional = { ...(archive && { archive }), ...(warnings.length > 0 && { warnings }) }
+    return { ...status, ...releases, healthy, problems, trouble, unchecked, ...optional }
   }
 )

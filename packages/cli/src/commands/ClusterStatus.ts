@@ -33,9 +33,19 @@ const nameOf = ({ topic, partition }: Pick<NodeProblem, "topic" | "partition">):
 export const describeProblem = (problem: NodeProblem): string =>
   `Node ${problem.node}, ${problem.kind}${problem.topic === undefined ? "" : ` on ${nameOf(problem)}`}: ${problem.message}`
 
-/** Returns the partitions that have one or two replicas in a cluster. */
-export const withFewReplicas = ({ nodes, partitions }: ClusterHealth): ClusterHealth["partitions"] =>
-  partitions.filter(({ replicas }) => hasFewReplicas(replicas.length, nodes.length))
+/**
+ * Returns the partitions that have one or two replicas in a cluster. Their `replicas` leave out an unfinished copy,
+ * which would not save the records.
+ */
+export const withFewReplicas = ({ nodes, partitions, moves }: ClusterHealth): ClusterHealth["partitions"] => {
+  const adding = new Map(moves?.map((move) => [nameOf(move), move.adding]))
+  return partitions
+    .filter(({ replicas }) => hasFewReplicas(replicas.length, nodes.length))
+    .map((one) => ({
+      ...one,
+      replicas: one.replicas.filter((node) => one.inSync.includes(node) || !adding.get(nameOf(one))?.includes(node))
+    }))
+}
 
 export async function status(parsed: Parsed): Promise<number> {
   const { found, open } = await withClient(parsed, (client) =>
@@ -101,7 +111,7 @@ const NO_COPY =
   'Start its node on that directory, or see "A partition that lost all replicas" in docs/failures.md.'
 
 function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
-  const { controller, nodes, topics, partitions, moves, problems, trouble, unchecked } = health
+  const { controller, nodes, topics, partitions, moves, problems, trouble, unchecked, warnings = [] } = health
   const leaderless = trouble.filter(({ leader }) => leader < 0)
   const rejecting = trouble.filter(({ rejectsWrites }) => rejectsWrites)
   const behind = trouble.filter(({ behind }) => behind.length > 0)
@@ -125,6 +135,7 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
           ...firstLines(fragile, (partition) => `${nameOf(partition)}  only on ${nodeList(partition.replicas)}`),
           fewReplicasRemedy(nodes.length)
         ]),
+    ...warnings,
     ...(unchecked.length === 0
       ? []
       : [

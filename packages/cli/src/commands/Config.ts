@@ -2,6 +2,7 @@
  * `config describe | alter` for topics, brokers and groups of any Kafka-compatible cluster.
  */
 
+import { ClientError } from "@chronik-effect/client/ClientError.ts"
 import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
@@ -120,6 +121,14 @@ function changesOf(parsed: Parsed, flag: "set" | "unset"): ReadonlyArray<ConfigA
   })
 }
 
+/** Adds the remedy to Kafka's message about a static config. */
+const explainStatic = <E>(error: E): E | ClientError => {
+  if (!(error instanceof ClientError && error.message.includes("Cannot update these configs dynamically"))) return error
+  const remedy = "Change them in each node's config file or --set flags, and restart the nodes one at a time."
+  const { kind, code, retriable, message } = error
+  return new ClientError({ kind, code, retriable, message: `${message}. ${remedy}` })
+}
+
 export async function alter(parsed: Parsed): Promise<number> {
   const resource = resourceOf(parsed)
   const changes = [...changesOf(parsed, "set"), ...changesOf(parsed, "unset")]
@@ -129,7 +138,7 @@ export async function alter(parsed: Parsed): Promise<number> {
     (client) =>
       Effect.tap(checkSizes(client, changes, warn), () =>
         alterAndWarn(client, resource, changes, effectiveResource(client, resource))
-      ),
+      ).pipe(Effect.mapError(explainStatic)),
     topicsIn(resource)
   )
   for (const change of stored) {

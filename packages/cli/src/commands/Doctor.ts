@@ -240,6 +240,7 @@ export async function doctor(parsed: Parsed): Promise<number> {
         ok(`A broker responds at ${bootstrap}.`),
         ...findings,
         ...health(cluster),
+        ...(cluster.warnings ?? []).map(warning),
         ...replicaFindings(cluster),
         ...archiveFindings(cluster),
         ...importFindings(yield* importSources(client, yield* Admin.listTopics(client))),

@@ -191,6 +191,15 @@ describe("a topic with one partition being reassigned", () => {
     expect((await cluster.run("cluster", "status")).stdout).toContain(`; waiting for ${reason}`)
   })
 
+  it("does not count an unfinished copy as a replica", async () => {
+    await using cluster = await startCluster((asked, usual) => {
+      if (asked.apiKey !== MetadataApi.key) return moving(asked)
+      return { ...usual, topics: [{ name: "t", partitions: [{ ...LED, replicaNodes: [1, 2] }] }] }
+    })
+    expect((await cluster.run("cluster", "status")).stdout).toContain("t-0  only on node 1\n")
+    expect((await cluster.run("doctor")).stdout).toContain("Topic t has only 1 replica.")
+  })
+
   it("names the partition that is reassigned", async () => {
     await using cluster = await startCluster(moving)
     const { stdout } = await cluster.run("cluster", "reassign", "t", "--partition", "0", "--replicas", "1")

@@ -80,6 +80,8 @@ export const Cluster = Rpc.make("Cluster", {
     problems: Schema.optional(Schema.Array(NodeProblem)),
     /** The nodes whose problems are not included, because the user lacks `describe-configs` on the cluster. */
     unchecked: Schema.optional(Schema.Array(Schema.Int)),
+    /** Sentences about timeouts, throttles and limits, which do not affect `healthy`. Absent if there are none. */
+    warnings: Schema.optional(Schema.Array(Schema.String)),
     /** Partitions that reject writes, followed by under-replicated partitions, at most 1,000 in total. */
     trouble: Schema.Array(PartitionProblem),
     troubleLeftOut: Schema.Int,

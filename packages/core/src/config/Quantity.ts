@@ -24,7 +24,7 @@ const timeUnitOf = (name: string): number | undefined => {
   return /[.-]hours$/.test(name) ? 3_600_000 : undefined
 }
 
-const isSize = (name: string): boolean => /bytes|buffer\.size|[.-]size$/.test(name)
+const isSize = (name: string): boolean => /bytes|buffer\.size|[.-]size$|\.throttled\.rate$/.test(name)
 
 /** Converts a quantity to the config's unit. For example, `7d` for `log.retention.ms` becomes `604800000`. */
 export function toConfigUnit(name: string, text: string): string {

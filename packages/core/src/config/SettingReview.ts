@@ -21,6 +21,7 @@ import {
   listenerView,
   parseListenerKey
 } from "./ListenerConfig.ts"
+import { heartbeatWarnings } from "./SessionTimeout.ts"
 import { JAAS_FILE, KERBEROS_KEY, verdictOf } from "./SettingRule.ts"
 
 export interface SettingProblem {
@@ -93,6 +94,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
   const broker = new BrokerConfig("standalone", values)
   for (const listener of node.listeners ?? []) checkEmptyValues(broker, listener, report)
   const warnings = (node.listeners ?? []).flatMap((listener) => checkListener(broker, listener, report))
+  if (node.hasPeers) warnings.push(...heartbeatWarnings(broker))
   return { values, harmless, warnings, problems }
 }
 

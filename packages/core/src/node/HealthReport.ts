@@ -56,6 +56,10 @@ export type HealthItem =
       readonly clusterFormat: number
       readonly members: ReadonlyArray<number>
     }
+  /** The node's `broker.session.timeout.ms`, and the time that false alarms have added to it. */
+  | { readonly item: "session"; readonly timeoutMs: number; readonly extensionMs: number }
+  /** Unlike a problem, a warning leaves the node healthy. */
+  | { readonly item: "warning"; readonly message: string }
   | ({ readonly item: "problem" } & Problem)
   | ({ readonly item: "partition"; readonly topic: string; readonly partition: number } & PartitionHealth)
 

@@ -17,6 +17,18 @@ const review = (values: Record<string, string>, files: Record<string, string> = 
     }
   })
 
+it.each([
+  ["broker.session.timeout.ms", "60", true, /timeout.ms \(60 ms\) is less than twice .* \(100 ms\)/],
+  ["broker.heartbeat.interval.ms", "2000", true, /timeout.ms \(2000 ms\) is less than twice .* \(2000 ms\)/],
+  ["broker.heartbeat.interval.ms", "1000", true, /^$/],
+  ["broker.heartbeat.interval.ms", "2000", false, /^$/]
+])("checks that a session outlasts a late heartbeat: %s=%s, peers: %s", (name, value, hasPeers, warning) => {
+  const environment = { env: {}, readText: Result.fail }
+  const { warnings, problems } = reviewSettings(new Map([[name, value]]), { listeners: [], hasPeers, environment })
+  expect(warnings.join()).toMatch(warning)
+  expect(problems).toEqual([])
+})
+
 describe("JAAS", () => {
   it("is tokenized as Kafka tokenizes it", () => {
     const options = String.raw`user_quoted="a;b /* c */ // d" user_single='it' user_bare=x-y user_spaced = "wide" "user_a@b"="mail"

@@ -1,4 +1,7 @@
 /** Builds this node's health report (`core/node/HealthReport`) from its current state, for `cluster status` and the metrics. */
+import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { rateOf, THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
+import { heartbeatWarnings } from "@chronik-effect/core/config/SessionTimeout.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type HealthItem, type PartitionHealth, partitionHealth } from "@chronik-effect/core/node/HealthReport.ts"
@@ -14,6 +17,7 @@ import { NodeHealth } from "../observe/NodeHealth.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import { Wal } from "../storage/wal/Wal.ts"
+import { CurrentExtension } from "./CurrentExtension.ts"
 import { Upgrade } from "./Upgrade.ts"
 
 const VOTERS_CHANGING: Problem = {
@@ -71,6 +75,37 @@ export const makeHealthReport: Effect.Effect<
     return items
   }
 })
+
+const throttleWarnings = (broker: BrokerConfig): ReadonlyArray<string> =>
+  [...THROTTLED_RATES.keys()].flatMap((name) => {
+    const rate = rateOf(broker.text(name))
+    if (rate === undefined) return []
+    return (
+      `${name} limits reassignments and rebuilds to ${rate} bytes per second. To remove the limit, run ` +
+      `"config alter broker --unset ${name}", with the node's ID after "broker" if it was set for one node.`
+    )
+  })
+
+const warningItem = (message: string): HealthItem => ({ item: "warning", message })
+
+/** Reports what `client/ClusterWarnings` needs. A standalone node has neither a session nor reassignments. */
+export const makeWarningReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, MetadataStore> = Effect.gen(
+  function* () {
+    const metadata = yield* MetadataStore
+    const health = yield* NodeHealth
+    const extension = yield* Effect.serviceOption(CurrentExtension)
+    return (): ReadonlyArray<HealthItem> => {
+      const limits = health.limitWarnings().map(warningItem)
+      if (Option.isNone(extension)) return limits
+      const broker = metadata.brokerConfig()
+      return [
+        ...limits,
+        ...[...heartbeatWarnings(broker), ...throttleWarnings(broker)].map(warningItem),
+        { item: "session", timeoutMs: broker.integer("broker.session.timeout.ms"), extensionMs: extension.value.ms }
+      ]
+    }
+  }
+)
 
 /** The report is empty without the storage services. */
 export const makeDiskReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, Partitions> = Effect.gen(

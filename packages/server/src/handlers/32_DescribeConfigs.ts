@@ -26,7 +26,7 @@ import {
   type DescribeConfigsResponse
 } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { Effect, HashMap, Option } from "effect"
-import { makeDiskReport, makeHealthReport, makeReleaseReport } from "../cluster/HealthReport.ts"
+import { makeDiskReport, makeHealthReport, makeReleaseReport, makeWarningReport } from "../cluster/HealthReport.ts"
 import { LogLevels } from "../config/LogLevels.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { tooManyResources } from "../metadata/ConfigChanges.ts"
@@ -56,10 +56,13 @@ export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const levels = yield* LogLevels
   const { nodeId } = yield* NodeConfig
-  const healthReport = yield* makeHealthReport
-  const archiveReport = yield* makeArchiveReport
-  const diskReport = yield* makeDiskReport
-  const releaseReport = yield* makeReleaseReport
+  const reports = yield* Effect.all([
+    makeHealthReport,
+    makeDiskReport,
+    makeArchiveReport,
+    makeReleaseReport,
+    makeWarningReport
+  ])
 
   const describe = ({ resourceType, resourceName: name, configurationKeys: keys }: Resource): Described => {
     switch (resourceType) {
@@ -71,7 +74,7 @@ export const make = Effect.gen(function* () {
           checkNodeId(name, nodeId, `expected ${nodeId} or empty string,`) ?? {
             entries:
               keys?.join() === HEALTH_KEY
-                ? [...healthReport(), ...diskReport(), ...archiveReport(), ...releaseReport()].map(healthEntry)
+                ? reports.flatMap((report) => report().map(healthEntry))
                 : brokerEntries(store.brokerConfig())
           }
         )

@@ -1,6 +1,6 @@
 /**
- * The limits that fill up as a cluster ages, and that reject clients once they are full. The log and the metric
- * `chronik_limit_usage_ratio` both read this list.
+ * The limits that fill up as a cluster ages, and that reject clients once they are full. The log, the health report
+ * and the metric `chronik_limit_usage_ratio` all read this list.
  */
 import { GROUPS_MAX, SHARE_PARTITIONS_MAX } from "@chronik-effect/core/group/GroupConfig.ts"
 import { NAMED_RESOURCES_MAX } from "@chronik-effect/core/metadata/ConfigTarget.ts"
@@ -13,6 +13,7 @@ import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type LimitUsage, Measures } from "../observe/Measures.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 
 /** The same as in the alert `ChronikLimitNear`. */
@@ -38,19 +39,21 @@ export const limitUsages = Effect.gen(function* () {
       "producers",
       producerBudget.counted,
       producerBudget.max,
-      "Reuse producers, lower producer.id.expiration.ms, or add memory."
+      "Reuse producers, add memory, or lower producer.id.expiration.ms, which makes room at the next retention check. " +
+        "Keep it above the producers' delivery.timeout.ms, or a retry can be stored twice."
     ],
     [
       "transactional_ids",
       fullest(transactions, ({ size }) => size),
       TRANSACTIONAL_IDS_MAX,
-      "Reuse ids, or lower transactional.id.expiration.ms."
+      "Reuse ids, or restart the nodes with a lower transactional.id.expiration.ms."
     ],
     [
       "groups",
       fullest(groups, (one) => one.groups.size),
       GROUPS_MAX,
-      "Delete unused groups, or lower offsets.retention.minutes."
+      "Reuse group ids and delete unused groups, or restart the nodes with a lower offsets.retention.minutes. " +
+        "Any group that is inactive for that long loses its offsets."
     ],
     ["share_groups", fullest(groups, ({ shares }) => shares.groups.size), GROUPS_MAX, "Delete unused share groups."],
     [
@@ -68,19 +71,27 @@ export const limitUsages = Effect.gen(function* () {
   return usages
 })
 
-/** Warns once an hour about each limit that is nearly full. */
+const isNearlyFull = ([, used, max]: LimitUsage): boolean => used >= max * WARNING_RATIO
+
+const warningOf = ([limit, used, max, advice]: LimitUsage): string =>
+  `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}). ` +
+  `At 100%, the node rejects requests that need more. ${advice}`
+
+/** Adds each limit that is nearly full to the health report, and logs it once an hour. */
 export const layerLimitWarnings = Layer.effectDiscard(
   Effect.gen(function* () {
     const run = Effect.runSyncWith(yield* Effect.context<Effect.Services<typeof limitUsages>>())
+    const health = yield* NodeHealth
+    health.limitWarnings = () => run(limitUsages).filter(isNearlyFull).map(warningOf)
     const quietUntil = new Map<string, number>()
     let checks = 0
     const check = (): void => {
       checks++
-      for (const [limit, used, max, advice] of run(limitUsages)) {
-        if (used < max * WARNING_RATIO || checks < (quietUntil.get(limit) ?? 0)) continue
+      for (const usage of run(limitUsages).filter(isNearlyFull)) {
+        const [limit] = usage
+        if (checks < (quietUntil.get(limit) ?? 0)) continue
         quietUntil.set(limit, checks + CHECKS_PER_WARNING)
-        const usage = `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}).`
-        run(Effect.logWarning(`${usage} At 100%, the node rejects requests that need more. ${advice}`))
+        run(Effect.logWarning(warningOf(usage)))
       }
     }
     yield* periodically(yield* Deadlines, () => CHECK_INTERVAL_MS, check)
