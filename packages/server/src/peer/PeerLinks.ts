@@ -85,6 +85,7 @@ class PeerLinks {
   readonly #notListening = new Set<number>()
   /** For each peer, the last incarnation that lost its connection to the process at the peer's address. */
   readonly #displaced = new Map<number, number | undefined>()
+  readonly #clocks: Map<number, number> | undefined
   readonly #credentials: Credentials
   readonly #sessionMs: () => number
   /** How long each inbound connection is known to have been idle. */
@@ -93,7 +94,13 @@ class PeerLinks {
   readonly #turn = new EventLoopTick()
   readonly #run: (effect: Effect.Effect<unknown>) => void
 
-  constructor(options: PeerLinksOptions, scope: Scope.Scope, run: (effect: Effect.Effect<unknown>) => void) {
+  constructor(
+    options: PeerLinksOptions,
+    scope: Scope.Scope,
+    run: (effect: Effect.Effect<unknown>) => void,
+    clocks: Map<number, number> | undefined
+  ) {
+    this.#clocks = clocks
     this.#credentials = options
     this.#sessionMs = options.sessionMs ?? (() => 0)
     this.#scope = scope
@@ -134,7 +141,15 @@ class PeerLinks {
       }
     }
     for (const peer of wanted.values()) this.#open(peer)
+    for (const { address } of left) this.forgetIfRemoved(address.node)
     this.#close(left)
+  }
+
+  /** Forgets a node that is not a peer. If its clock was fast, it would hide the jumps of this node's clock. */
+  forgetIfRemoved(node: number): void {
+    if (this.outbound.has(node)) return
+    this.#clocks?.delete(node)
+    this.#displaced.delete(node)
   }
 
   setClusterId(clusterId: string): void {
@@ -352,10 +367,10 @@ const make = (options: PeerLinksOptions) =>
   Effect.gen(function* () {
     const scope = yield* Effect.scope
     const run = Effect.runForkWith(yield* Effect.context<never>())
-    const links = new PeerLinks(options, scope, (effect) => void run(effect))
+    const clocks = yield* PeerClocks
+    const links = new PeerLinks(options, scope, (effect) => void run(effect), clocks)
     const warn = deduplicated((message) => void run(Effect.logWarning(printable(message))))
     const clock = yield* Effect.clockWith(Effect.succeed)
-    const clocks = yield* PeerClocks
     const listening = yield* listen({ host: options.host, port: options.port })
     const take = yield* serveCalls({
       raft: (from, message) => links.handler.receive(from, "raft", message),
@@ -384,7 +399,9 @@ const make = (options: PeerLinksOptions) =>
         drained: () => links.handler.drained(),
         closed: () => {
           links.accepted.delete(connection)
-          if (connection.peer !== undefined && !connection.isTunnel) links.handler.disconnected(connection.peer.node)
+          if (connection.peer === undefined) return
+          links.forgetIfRemoved(connection.peer.node)
+          if (!connection.isTunnel) links.handler.disconnected(connection.peer.node)
         },
         warn
       })

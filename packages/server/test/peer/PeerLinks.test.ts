@@ -3,6 +3,7 @@ import { connect, createServer } from "node:net"
 import { Clock, Context, Deferred, Effect, Exit, Layer, Logger, Scope } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import type { PeerLane, PeerLanes } from "../../../core/src/peer/PeerMessage.ts"
+import { PeerClocks } from "../../src/actor/WallClock.ts"
 import { Fibers } from "../../src/observe/Fibers.ts"
 import * as PeerLinks from "../../src/peer/PeerLinks.ts"
 import { type PeerHandler, type PeerIdentity, Peers } from "../../src/peer/Peers.ts"
@@ -19,6 +20,7 @@ interface NodeWishes {
   readonly secret?: string
   readonly port?: number
   readonly clusterId?: string | null
+  readonly wallMs?: number
   readonly clock?: Clock.Clock
   readonly incarnation?: number
 }
@@ -28,6 +30,7 @@ class TestNode {
   readonly came: Array<Came> = []
   readonly connected: Array<PeerIdentity> = []
   readonly disconnected: Array<number> = []
+  readonly clocks = new Map<number, number>()
   readonly gone: Array<number> = []
   readonly log: Array<string> = []
   readonly #watchers: Array<{ readonly until: () => boolean; readonly done: Deferred.Deferred<void> }> = []
@@ -56,7 +59,7 @@ class TestNode {
 
   static readonly start = async (
     node: number,
-    { secret, port = 0, clusterId = null, incarnation, clock }: NodeWishes = {}
+    { secret, port = 0, clusterId = null, incarnation, clock, wallMs }: NodeWishes = {}
   ): Promise<TestNode> => {
     const self = new TestNode()
     const logger = Logger.make(({ message }) => {
@@ -67,8 +70,8 @@ class TestNode {
       host: "127.0.0.1",
       port,
       secret: secret === undefined ? undefined : new TextEncoder().encode(secret),
-      identity: () => ({ node, directoryId: `d${node}`, clusterId, holdsMetadata: false, incarnation })
-    }).pipe(Layer.provide(Logger.layer([logger])))
+      identity: () => ({ node, directoryId: `d${node}`, clusterId, holdsMetadata: false, incarnation, wallMs })
+    }).pipe(Layer.provide(Layer.succeed(PeerClocks, self.clocks)), Layer.provide(Logger.layer([logger])))
     const built = Layer.build(layer).pipe(Scope.provide(self.#scope))
     const context = await Effect.runPromise(
       clock === undefined ? built : Effect.provideService(built, Clock.Clock, clock)
@@ -346,5 +349,21 @@ describe("peers", () => {
         await one.until(() => one.connected.length > 0)
       })
     })
+  })
+})
+
+it("keeps the clock of a peer that is down, and forgets that of a removed node", async () => {
+  const [one, two] = [await TestNode.start(1), await TestNode.start(2, { wallMs: 5 })]
+  await withNodes([one, two], async () => {
+    one.reach([2, two])
+    two.reach([1, one])
+    await two.until(() => two.connected.length > 0)
+    two.peers.send(1, "raft", { ...readIndex(1), from: readIndex(1).to, to: readIndex(1).from })
+    await one.until(() => one.came.length > 0)
+    await two.stop()
+    await one.until(() => one.gone.length > 0)
+    expect([...one.clocks.keys()]).toEqual([2])
+    one.reach()
+    expect(one.clocks.size).toBe(0)
   })
 })
