@@ -134,6 +134,13 @@ it("serves what a client mirrors into the topic, and skips malformed records", a
   const warnings = log.mock.calls.map(String).filter((line) => line.includes("is malformed"))
   expect(warnings).toHaveLength(20)
   expect(warnings.at(-1)).toContain("later records are not logged")
+
+  await broker.restart()
+  expect(await rest.call("GET /subjects")).toHaveLength(3)
+  log.mockClear()
+  await broker.produce("_schemas", { key: "not JSON either", value: "" })
+  await rest.call("GET /subjects")
+  expect(log.mock.calls.join(), "old problems do not hide a new one").toContain("is malformed")
 })
 
 it.each([

@@ -23,7 +23,7 @@ import { decodeLazily } from "@chronik-effect/schemas/registry/LazyVersion.ts"
 import { REGISTRY_BYTES_MAX } from "@chronik-effect/schemas/registry/Registration.ts"
 import { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
 import { SCOPES_MAX } from "@chronik-effect/schemas/registry/Settings.ts"
-import { Deferred, Effect, Exit, Schedule } from "effect"
+import { Clock, Deferred, Effect, Exit, Schedule } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Measures } from "../observe/Measures.ts"
@@ -35,7 +35,9 @@ const FETCH_BYTES = 512 * 1024
 const FETCH_WAIT_MS = 10_000
 const TIMEOUT_MS = 5_000
 const RETRIES = Schedule.min([Schedule.exponential("2 millis"), Schedule.spaced("100 millis")])
+/** The most warnings about records while the topic loads, and again in each hour after that. */
 const WARNINGS_MAX = 20
+const HOUR_MS = 3_600_000
 const END = { partition: 0, timestamp: LATEST, isolationLevel: 1, timeoutMs: TIMEOUT_MS }
 const START = { ...END, timestamp: EARLIEST }
 
@@ -68,6 +70,7 @@ export class SchemaLog {
   #changed = Deferred.makeUnsafe<void>()
   #warnings: Array<string> = []
   #warningsLeft = WARNINGS_MAX
+  #warningsRenewedMs = Number.NEGATIVE_INFINITY
   /** Why the last session has failed. */
   lastError = "it has no leader"
 
@@ -248,6 +251,7 @@ export class SchemaLog {
         this.#notify()
         // The broker closes an idle connection. The session then starts again.
         const fetched: Fetched = yield* Effect.raceFirst(fetchFrom(replayed.offset, FETCH_WAIT_MS), queries.closed)
+        if (replayed.isLoaded) this.#renewWarnings(yield* Clock.currentTimeMillis)
         const next = visitBatches(fetched, replayed.offset, (bytes, pos) => this.#replay(replayed, bytes, pos))
         if (typeof next !== "number") return yield* next
         if (costlyAssertions) assert(next >= replayed.offset, "no record may be replayed twice")
@@ -285,9 +289,15 @@ export class SchemaLog {
     return undefined
   }
 
+  #renewWarnings(nowMs: number): void {
+    if (Math.abs(nowMs - this.#warningsRenewedMs) < HOUR_MS) return
+    this.#warningsRenewedMs = nowMs
+    this.#warningsLeft = WARNINGS_MAX
+  }
+
   #warn(offset: number, problem: string): void {
     if (this.#warningsLeft === 0) return
-    const more = --this.#warningsLeft === 0 ? " Problems with later records are not logged." : ""
+    const more = --this.#warningsLeft === 0 ? " Problems with later records are not logged for up to an hour." : ""
     this.#warnings.push(printable(`The record at offset ${offset} of ${SCHEMAS_TOPIC} ${problem}.${more}`))
   }
 }
