@@ -276,7 +276,10 @@ const rewriteGroup = Effect.fnUntraced(function* (
   if (store.listener.heldByAll() < Math.min(rules.heldByAll, file.endOffset)) return false
   assert(file.baseOffset === group[0]!.baseOffset && file.entry.isClosed, "a cleaned file must replace its group")
   if (!store.offer({ _tag: "ReplaceFiles", file: file.entry }, pass.generation, file)) return false
-  file.markWritten(0, Math.min(...group.map(({ writeMark }) => writeMark)))
+  file.markWritten(
+    0,
+    group.reduce((least, { writeMark }) => Math.min(least, writeMark), Number.POSITIVE_INFINITY)
+  )
   file.saveIndexes()
   pass.bytesWritten += file.size
   pass.filesReplaced += group.length

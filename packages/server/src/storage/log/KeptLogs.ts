@@ -87,7 +87,8 @@ export class KeptLogs {
     }
     orWarn(() => {
       const names = disk.list(path).filter((name) => name.endsWith(LOG_SUFFIX) && baseOffsetIn(name) >= 0)
-      const reached = Math.max(...names.map(baseOffsetIn).filter((base) => base <= copy.logEndOffset))
+      const bases = names.map(baseOffsetIn).filter((base) => base <= copy.logEndOffset)
+      const reached = bases.reduce((most, base) => Math.max(most, base), -1)
       for (const name of names.filter((one) => baseOffsetIn(one) < reached)) {
         orWarn(() => {
           if (!this.#hasBatchBeyond(path, name, copy.logEndOffset)) garbage.remove(disk.join(path, name))
