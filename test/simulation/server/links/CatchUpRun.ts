@@ -17,7 +17,7 @@ import type { Kernel } from "../../kernel/Kernel.ts"
 import type { Options } from "../../kernel/Options.ts"
 import { operatorOptions } from "../operators/OperatorRun.ts"
 import { PATIENCE_MS, Site } from "../operators/Site.ts"
-import { KAFKA_PORT } from "../ServerNode.ts"
+import { KAFKA_PORT, WAL } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
 import { addressOf } from "../SimTcpNetwork.ts"
@@ -29,6 +29,8 @@ const USE_MIN = 0.8
 /** How long a small write may wait, besides the large batches in front of it. */
 const WRITE_MS_MAX = 2_500
 const WRITE_EVERY_MS = 100
+/** With the simulator's usual sizes, the WAL would be slower than the link. */
+const LARGE_WAL = { ...WAL, chunkBytes: 1024 * 1024, blockBytesMax: 512 * 1024 }
 
 const CAUSES = ["restart", "empty disk", "reassignment", "burst"] as const
 const EVENTS = ["new write", "blocked write", "transfer", "nothing"] as const
@@ -40,8 +42,8 @@ export const catchUpOptions = (options: Options): Options => ({
 })
 
 const drawPlan = (random: Prng) => {
-  const bytesPerMs = random.pick([500, 1_000, 2_000, 4_000])
-  const batchMs = random.pick([10, 10, 40, 40, 200, 3_500])
+  const bytesPerMs = random.pick([250, 500, 1_000, 3_000])
+  const batchMs = random.pick([20, 50, 50, 200, 3_500])
   const partitions = Math.min(random.pick([1, 4, 24]), Math.floor(BACKLOG_MS / batchMs))
   const event = random.pick(EVENTS)
   // Only a replica that still counts can replace node 2 in a quorum, and other writes would be blocked too.
@@ -81,6 +83,7 @@ export class CatchUpRun {
     const { kernel, cluster } = site
     const { bytesPerMs, batches, partitions, cause, event } = this.#plan
     for (const state of [cause, event]) kernel.cover(`catchUp.${state}`)
+    for (const node of cluster.nodes) node.sizes = { wal: LARGE_WAL }
     cluster.start()
     this.#until("start-hangs", "the nodes serve", () => cluster.serves)
     site.ask("the topics", (kafka) => this.#createTopics(kafka))
