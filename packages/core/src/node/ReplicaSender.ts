@@ -55,6 +55,7 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     none: new Set(),
     new: new Set(),
     blocking: new Set(),
+    recent: new Set(),
     old: new Set()
   }
   /** The replicas that are reading their request from disk. Each keeps its place in the window. */
@@ -118,8 +119,7 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     const { inbox } = this
     const queues = this.#queues
     const hasMail = inbox.changed.size > 0 || inbox.requests.length > 0 || inbox.hasResponses
-    const isQueued =
-      queues.none.size + queues.new.size + queues.blocking.size + queues.old.size + this.#reading.size > 0
+    const isQueued = queues.none.size + queues.new.size + this.#reading.size > 0 || this.#nextCatchUp !== undefined
     const hasWork = hasMail || isQueued || inbox.offer.entries.length > 0
     if (!hasWork || !this.#options.isReachable()) return Number.POSITIVE_INFINITY
     if (hasMail || this.#mayCatchUp) return nowMs
@@ -140,8 +140,15 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     return this.#queues.new.size > 0 && this.#window.takesNew(this.#readingBytes)
   }
 
+  get #nextCatchUp(): Backlog | undefined {
+    const { blocking, recent, old } = this.#queues
+    if (blocking.size > 0) return "blocking"
+    if (recent.size > 0) return "recent"
+    return old.size > 0 ? "old" : undefined
+  }
+
   get #mayCatchUp(): boolean {
-    return this.#queues.blocking.size + this.#queues.old.size > 0 && this.#window.takesCatchUp(this.#readingBytes)
+    return this.#nextCatchUp !== undefined && this.#window.takesCatchUp(this.#readingBytes)
   }
 
   get #readingBytes(): number {
@@ -172,7 +179,7 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     while (this.#queues.none.size > 0 && this.#probes < PROBES_MAX) this.#askNext(nowMs, "none")
     for (; isOwed || this.#maySendNew; isOwed = false) this.#askNext(nowMs, "new")
     for (const hosted of read) this.#ask(nowMs, hosted, hosted.replica.backlogOf(nowMs, this.peer) !== "new")
-    while (this.#mayCatchUp) this.#askNext(nowMs, this.#queues.blocking.size > 0 ? "blocking" : "old")
+    while (this.#mayCatchUp) this.#askNext(nowMs, this.#nextCatchUp!)
     this.#pacing.endRequest(nowMs)
     return hasProposed
   }
@@ -272,8 +279,9 @@ export class ReplicaSender<D, S extends ReplicaShell<D>> implements PeerChannel<
     const queue = this.#queues[backlog]
     const hosted = queue.values().next().value!
     queue.delete(hosted)
-    // The response to an earlier probe may have arrived meanwhile.
-    if (backlog === "none" && hosted.replica.backlogOf(nowMs, this.peer) !== "none") this.#enqueue(nowMs, hosted)
+    // Meanwhile, the response to a probe may have arrived, or the other replicas may have committed the records.
+    const current = backlog === "none" || backlog === "new" ? hosted.replica.backlogOf(nowMs, this.peer) : backlog
+    if (current !== backlog && current !== "none") this.#enqueue(nowMs, hosted)
     else this.#ask(nowMs, hosted, backlog !== "new")
   }
 

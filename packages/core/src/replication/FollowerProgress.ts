@@ -24,14 +24,15 @@ type Watermarks = { readonly highWatermark: number; readonly logStartOffset: num
  * wiped.
  */
 const DOUBLINGS_MAX = 3
-/** How long records count as new after the follower was last sent all of them. It covers the queue of a thin link. */
-const NEW_MS = 5_000
+/** How long records count as recent after the follower was last sent all of them. It covers the queue of a thin link. */
+const RECENT_MS = 5_000
 
 /**
- * What a follower's next request holds: no records, new records, or old ones with which it catches up. Old records are
- * `blocking` if a commit or a leadership transfer waits for that follower.
+ * What a follower's next request holds, in the order of urgency. `new` records are those that a commit may wait for. The
+ * others are catch-up: `blocking` if a commit or a leadership transfer waits for the follower, `recent` if it has only
+ * just fallen behind, and otherwise `old`.
  */
-export type Backlog = "none" | "new" | "blocking" | "old"
+export type Backlog = "none" | "new" | "blocking" | "recent" | "old"
 
 /**
  * The most epoch starts in one request, and again in flight before it. A follower of an earlier release keeps only
@@ -142,11 +143,11 @@ export class FollowerProgress {
     return nowMs >= this.watermarksDueMs(log, options)
   }
 
-  /** Records are new if a commit may wait for them, or if the follower has only just fallen behind. */
-  backlog(nowMs: number, logEndOffset: number, { highWatermark }: Watermarks, options: ReplicaOptions): Backlog {
+  /** Returns the backlog, on the assumption that the other replicas can commit without this one. */
+  backlog(nowMs: number, logEndOffset: number, { highWatermark }: Watermarks): Backlog {
     if (this.mode === "probe" || this.next.offset >= logEndOffset) return "none"
-    const isRecent = nowMs - this.lastSentAllMs <= NEW_MS || nowMs - this.lastCaughtUpMs <= 2 * options.caughtUpMs
-    return isRecent || this.next.offset >= highWatermark ? "new" : "old"
+    if (this.next.offset >= highWatermark) return "new"
+    return nowMs - Math.max(this.lastSentAllMs, this.lastCaughtUpMs) <= RECENT_MS ? "recent" : "old"
   }
 
   /**

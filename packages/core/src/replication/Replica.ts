@@ -270,8 +270,9 @@ export class Replica<D> {
   }
   backlogOf(nowMs: number, node: number): Backlog {
     const follower = this.#leader?.progress(node)
-    const backlog = follower?.backlog(nowMs, this.logEndOffset, this.watermarks, this.#context.options) ?? "none"
-    return backlog === "old" && this.needs(nowMs, node) ? "blocking" : backlog
+    const backlog = follower?.backlog(nowMs, this.logEndOffset, this.watermarks) ?? "none"
+    if (backlog === "none" || backlog === "new" || !this.needs(nowMs, node)) return backlog
+    return backlog === "recent" ? "new" : "blocking"
   }
   /** Returns whether this leader has sent the log up to `end` to `node`, and expects an acknowledgement. */
   isAwaited(node: number, end: OffsetAndEpoch): boolean {

@@ -144,6 +144,14 @@ it("producers that exceed the link neither stop a catch-up nor build a long queu
   expect(world.queueMsMax).toBeLessThan(2 * NEW_WINDOWS * QUEUE_MS)
 })
 
+it("a burst that the others have committed stays within one window, so that other writes need not wait for it", () => {
+  const world = new World()
+  world.miss(8_000)
+  world.nowMs = 100
+  world.catchUp()
+  expect(world.queueMsMax).toBeLessThan(3 * QUEUE_MS)
+})
+
 it("a partition that cannot commit without the peer catches up first", () => {
   const world = new World({ ...PLAIN, batchBytes: 1_000_000, partitions: 60 })
   const [leader] = world.nodes

@@ -8,6 +8,7 @@ import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { WINDOW_BYTES_MIN } from "@chronik-effect/core/node/SendWindow.ts"
 import { importBatches } from "@chronik-effect/server/client/restore/Importer.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Cause, Context, Effect, Exit } from "effect"
@@ -26,8 +27,8 @@ import { addressOf } from "../SimTcpNetwork.ts"
 const BACKLOG_MS = 8_000
 const BYTES_RATIO_MAX = 1.1
 const USE_MIN = 0.8
-/** How long a small write may wait, besides the large batches in front of it. */
-const WRITE_MS_MAX = 2_500
+/** How long a small write may wait, besides the smallest windows or large batches in front of it. */
+const WRITE_MS_MAX = 2_000
 const WRITE_EVERY_MS = 100
 /** With the simulator's usual sizes, the WAL would be slower than the link. */
 const LARGE_WAL = { ...WAL, chunkBytes: 1024 * 1024, blockBytesMax: 512 * 1024 }
@@ -52,9 +53,10 @@ const drawPlan = (random: Prng) => {
     bytesPerMs,
     batchMs,
     partitions,
+    leaders: isBlocked ? 1 : random.pick([1, 2, 2]),
     batches: Math.ceil(BACKLOG_MS / batchMs / partitions),
     roundTripMs: random.pick([1, 10, 40]),
-    syncMs: random.pick([1, 1, 20, 80]),
+    syncMs: random.pick([1, 5, 80, 120]),
     /** The part of the link that new records take. */
     load: isBlocked ? 0 : random.pick([0, 0, 0.2, 0.4]),
     cause: isBlocked ? "restart" : random.pick(CAUSES),
@@ -63,7 +65,6 @@ const drawPlan = (random: Prng) => {
 }
 
 const indexes = (length: number): ReadonlyArray<number> => Array.from({ length }, (_, index) => index)
-const replicasOf = (partition: number): ReadonlyArray<number> => (partition % 2 === 0 ? [1, 2, 3] : [2, 1, 3])
 
 export class CatchUpRun {
   readonly #site: Site
@@ -112,7 +113,9 @@ export class CatchUpRun {
   /** "old" gets the backlog, "behind" the blocked write, and "led" the transfer. */
   readonly #createTopics = Effect.fnUntraced({ self: this }, function* (this: CatchUpRun, kafka: KafkaClient) {
     const { partitions, cause } = this.#plan
-    const assignments = indexes(partitions).map((index) => replicasOf(index).slice(0, cause === "reassignment" ? 2 : 3))
+    const assignments = indexes(partitions).map((index) =>
+      this.#replicasOf(index).slice(0, cause === "reassignment" ? 2 : 3)
+    )
     yield* createTopic(kafka, { name: "old", assignments, configs: new Map([["import.source", "past"]]) })
     const { topicId } = yield* kafka.retry(() => kafka.topic("old"))
     const gap = { offset: 0, endOffset: this.#firstOffset }
@@ -143,7 +146,7 @@ export class CatchUpRun {
     if (!three.up) three.start()
     if (cause === "reassignment")
       site.ask("the move", (kafka) =>
-        Effect.forEach(indexes(partitions), (index) => reassign(kafka, "old", [index], replicasOf(index)))
+        Effect.forEach(indexes(partitions), (index) => reassign(kafka, "old", [index], this.#replicasOf(index)))
       )
     return link
   }
@@ -188,7 +191,8 @@ export class CatchUpRun {
     const startMs = kernel.nowMs()
     this.#site.ask("a write", (kafka) => this.#write(kafka, topic, 0, 1, 100), `${addressOf(1)}:${KAFKA_PORT}`)
     const tookMs = Math.round(kernel.nowMs() - startMs)
-    const limitMs = trips * (WRITE_MS_MAX + 2 * this.#plan.batchMs)
+    const { batchMs, bytesPerMs, leaders } = this.#plan
+    const limitMs = trips * (WRITE_MS_MAX + 2 * leaders * Math.max(batchMs, WINDOW_BYTES_MIN / bytesPerMs))
     this.#must("write-waits", `a write takes at most ${limitMs} ms, not ${tookMs}`, tookMs <= limitMs)
   }
 
@@ -198,6 +202,10 @@ export class CatchUpRun {
     return Effect.flatMap(makeProducer(kafka, { idempotent: false }), (producer) =>
       Effect.forEach(indexes(batches), () => producer.send(topic, partition, records))
     )
+  }
+
+  #replicasOf(partition: number): ReadonlyArray<number> {
+    return partition % this.#plan.leaders === 0 ? [1, 2, 3] : [2, 1, 3]
   }
 
   #endAt(node: number, topic: string, partition: number): number {
