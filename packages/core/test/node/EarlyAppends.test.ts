@@ -14,6 +14,16 @@ describe("a new partition", () => {
     exchange(nodes)
     expect(leader.hosted().shell.highWatermark).toBe(1)
   })
+
+  it("passes an early probe through admission, which must see every request", () => {
+    const admitted: Array<string> = []
+    const follower = new Node(2, { admission: { admits: () => true, receive: ({ _tag }) => void admitted.push(_tag) } })
+    const leader = new Node(1)
+    leader.createTopic()
+    exchange([leader, follower])
+    follower.createTopic()
+    expect(admitted).toEqual(["Frame"])
+  })
 })
 
 describe("a replayed topic creation", () => {

@@ -1,10 +1,12 @@
 /** Three nodes' replicas over logs in memory. A test moves their messages, syncs their disks and sets their clock. */
+
 import { assert } from "../../src/base/Assert.ts"
 import type { Command } from "../../src/metadata/Command.ts"
 import { emptyImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import type { HostedReplica, ReplicaShell } from "../../src/node/HostedReplica.ts"
 import { HostedReplicas } from "../../src/node/HostedReplicas.ts"
+import type { Admission } from "../../src/node/IncomingProposals.ts"
 import type { Batch } from "../../src/replication/AppendRequest.ts"
 import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 import type { ReplicaWrite } from "../../src/replication/Output.ts"
@@ -60,7 +62,7 @@ export class Node {
   /** The number of proposed batches whose memory is not released yet. */
   leases = 0
 
-  constructor(node: number) {
+  constructor(node: number, ports: { admission?: Admission<string> } = {}) {
     const host = {
       ...{ node, directoryId: `d${node}`, incarnation: 1, nowMs: () => this.nowMs },
       ...{ send: () => {}, cover: () => {} }
@@ -82,7 +84,8 @@ export class Node {
           else sent?.()
         },
         acceptsProposals: (peer) => !this.olderPeers.has(peer),
-        minInSync: () => 2
+        minInSync: () => 2,
+        ...ports
       },
       emptyImage("c")
     )
