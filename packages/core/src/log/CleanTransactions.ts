@@ -18,6 +18,8 @@ export class CleanTransactions {
   readonly #fromStart: boolean
   /** Producers with retained records in a transaction that is open at the current position of the scan. */
   readonly #withRetainedBatches = new Set<number>()
+  /** By producer: the latest expired marker that this pass has kept for its epochs. */
+  readonly #keptMarkers = new Map<number, TransactionMarker & { readonly offset: number }>()
 
   /**
    * `cleanedTo` is the offset below which the manifest lists the log as clean. `fromStart` is whether the pass
@@ -44,10 +46,16 @@ export class CleanTransactions {
   }
 
   /**
-   * Returns whether an expired marker can be removed. The marker is kept if no other batch has its producer's current
-   * epoch.
+   * Returns whether an expired marker can be removed. If only markers have their producer's current epoch, the first
+   * one of each coordinator epoch is kept. A producer that commits offsets can write millions in one epoch.
    */
-  canRemove({ producerId, producerEpoch }: TransactionMarker, offset: number): boolean {
-    return offset < this.#cleanedTo && !this.#producers.isOnlyMarked(producerId, producerEpoch)
+  canRemove(marker: TransactionMarker, offset: number): boolean {
+    const { producerId, producerEpoch, coordinatorEpoch } = marker
+    if (offset >= this.#cleanedTo) return false
+    if (!this.#producers.isOnlyMarked(producerId, producerEpoch)) return true
+    const kept = this.#keptMarkers.get(producerId)
+    if (kept?.producerEpoch === producerEpoch && kept.coordinatorEpoch === coordinatorEpoch) return kept.offset < offset
+    this.#keptMarkers.set(producerId, { ...marker, offset })
+    return false
   }
 }

@@ -194,6 +194,26 @@ test("a start from an old snapshot knows which transactions have ended, though t
   expect([...log.committed()]).toEqual([["a", "2"]])
 })
 
+test("a producer that only commits offsets keeps one marker per coordinator epoch", () => {
+  const log = new Log()
+  const producer = { producerId: 1, producerEpoch: 3 }
+  for (let i = 0; i < 100; i++) {
+    const record = { key: utf8("a"), value: utf8(`${i}`), timestamp: log.now }
+    log.append(buildBatch([record], { ...producer, baseSequence: -1, transactional: true }))
+    log.append(
+      buildMarkerBatch({ ...producer, committed: false, coordinatorEpoch: i < 50 ? 1 : 2, timestamp: log.now })
+    )
+  }
+  for (let pass = 0; pass < 3; pass++) {
+    log.now += RETENTION_MS
+    log.clean(true)
+    log.notedTo = log.cleanedTo
+  }
+  expect(log.batches.map((batch) => RecordBatch.baseOffset(batch, 0))).toEqual([1, 101])
+  const fresh = log.reread()
+  expect([fresh.epochOf(1), fresh.transactions.marks.coordinatorEpochOf(1)]).toEqual([3, 2])
+})
+
 test("of a thousand transactions, only the batches that keys and producers need remain", () => {
   const log = new Log()
   for (let i = 0; i < 1_000; i++) {

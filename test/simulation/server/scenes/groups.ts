@@ -3,15 +3,18 @@
 import { createTopic } from "@chronik-effect/client/Admin.ts"
 import { brokerError } from "@chronik-effect/client/ClientError.ts"
 import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
+import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
 import type { Connection } from "@chronik-effect/client/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
+import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { Effect } from "effect"
 import { committedOffset, committedOffsetAt } from "../clients/CommittedReads.ts"
 import type { Play, Scene } from "./Scene.ts"
 import { Volumes } from "./Volumes.ts"
+import { Writer } from "./Writer.ts"
 
 const GROUP = "g"
 const TOPIC = "t"
@@ -151,6 +154,34 @@ const newNodeAhead = (scene: Scene): void => {
   scene.must("the offset stays", scene.finish("a read", Effect.flatMap(scene.connection(3), committedAt)) === 1)
 }
 
+/** With transactions v1, a producer keeps its epoch, and its offset commits have no sequence that would record it. */
+const oldMarkers = (scene: Scene): void => {
+  const volumes = new Volumes(scene, [1])
+  const writer = new Writer("w", 1)
+  scene.ask("the producer starts", (kafka) => writer.initialize(kafka))
+  scene.ask("the first commit", (kafka) => commit(kafka, 0))
+  const changes = Object.entries({
+    "segment.ms": "1000",
+    "delete.retention.ms": "1000",
+    "min.cleanable.dirty.ratio": "0.01"
+  }).map(([name, value]) => ({ _tag: "Set", name, value }) as const)
+  scene.ask("the configs", (kafka) => alterConfigs(kafka, { kind: "topic", name: OFFSETS }, changes))
+  for (let offset = 1; offset <= 60; offset++) {
+    scene.ask("a transaction", (kafka) =>
+      Effect.andThen(writer.commitOffset(kafka, GROUP, TOPIC, offset), writer.end(kafka, offset % 5 !== 0))
+    )
+    scene.pass(500)
+  }
+  const describing = Effect.flatMap(scene.connection(1), (connection) =>
+    connection.request(DescribeLogDirsApi, { topics: [{ topic: OFFSETS, partitions: [0] }] })
+  )
+  const bytes = scene.finish("the size", describing).results[0]!.topics[0]!.partitions[0]!.partitionSize
+  scene.must(`the log has only recent markers, not ${bytes} bytes`, bytes < 3_000)
+  volumes.swap(1, volumes.stop(1))
+  volumes.mustServe(1)
+  scene.must("the last commit stays", scene.ask("the offset", (kafka) => committedOffset(kafka, GROUP, TOPIC)) === 59)
+}
+
 export const GROUP_SCENES: ReadonlyArray<Play> = [
   { name: "a coordinator that was paused returns no stale offsets", nodes: 3, play: sleeper },
   { name: "an isolated coordinator returns no stale offsets", nodes: 3, play: cutOff },
@@ -167,5 +198,11 @@ export const GROUP_SCENES: ReadonlyArray<Play> = [
     nodes: 3,
     broker: { "offsets.retention.check.interval.ms": "500" },
     play: newNodeAhead
+  },
+  {
+    name: "the markers of a long-lived producer do not pile up in the offsets topic",
+    nodes: 1,
+    broker: { "offsets.topic.num.partitions": "1", "log.cleaner.backoff.ms": "1000" },
+    play: oldMarkers
   }
 ]
