@@ -59,7 +59,7 @@ export class RaftDriver {
         entries: [...found.entries],
         bootstrap: found.snapshot === undefined ? bootstrap : EMPTY_CONFIGURATION
       },
-      { read: (index, offset, maxBytes) => this.#readSnapshot(index, offset, maxBytes) },
+      { read: (index) => this.#readSnapshot(index) },
       host.random.fork(),
       host.nowMs()
     )
@@ -150,9 +150,9 @@ export class RaftDriver {
     })
   }
 
-  #readSnapshot(index: number, offset: number, maxBytes: number): Uint8Array | undefined {
+  #readSnapshot(index: number): Uint8Array | undefined {
     if (this.#snapshot?.index !== index) return undefined
-    return this.#snapshot.payload.subarray(offset, offset + maxBytes)
+    return this.#snapshot.payload
   }
 
   #tell(): void {

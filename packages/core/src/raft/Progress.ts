@@ -16,6 +16,7 @@ export interface SnapshotSend {
   readonly index: number
   readonly term: number
   readonly configuration: Configuration
+  readonly payload: Uint8Array
   readonly totalBytes: number
   /** Invariant: 0 <= acknowledgedBytes <= nextOffset <= totalBytes. */
   acknowledgedBytes: number

@@ -73,9 +73,6 @@ export interface Recovered {
  * them with `snapshotSaved`.
  */
 export interface SnapshotSource {
-  /**
-   * Reads bytes `[offset, offset + maxBytes)` of the payload of the snapshot at `index`. Returns undefined if that
-   * snapshot was deleted.
-   */
-  readonly read: (index: number, offset: number, maxBytes: number) => Uint8Array | undefined
+  /** Returns the payload of the snapshot at `index`, which must never change, or undefined if it was deleted. */
+  readonly read: (index: number) => Uint8Array | undefined
 }

@@ -2,9 +2,9 @@
  * The leader side of a snapshot transfer: sends the latest durable snapshot in ordered chunks, with a bounded number in
  * flight.
  *
- * If a chunk is lost, the transfer rewinds to the receiver's offset. If the snapshot is deleted, the transfer restarts
- * with a newer snapshot. This module takes no snapshots; `snapshotWanted` tells the caller when a peer needs a newer
- * one.
+ * If a chunk is lost, the transfer rewinds to the receiver's offset. A transfer keeps its snapshot while the entries
+ * after it are cached, because a busy leader can save snapshots faster than a thin link carries them. This module takes
+ * no snapshots; `snapshotWanted` tells the caller when a peer needs a newer one.
  */
 import { assert } from "../base/Assert.ts"
 import type { Leadership } from "./Leadership.ts"
@@ -44,13 +44,12 @@ export function sendChunks(p: Participant, leadership: Leadership, peer: Progres
   while (!transfer.complete) {
     const size = Math.min(p.options.snapshotChunkBytes, transfer.totalBytes - transfer.nextOffset)
     if (peer.inflightBytes > 0 && peer.inflightBytes + size > p.options.inflightBytesMax) break
-    const bytes = p.snapshots.read(transfer.index, transfer.nextOffset, size)
-    if (bytes === undefined) {
-      // The snapshot was deleted. The next tick starts over with the latest snapshot.
+    if (transfer.index < p.log.snapshot.index && !p.log.canServeFrom(transfer.index + 1)) {
+      // The peer could not continue from this snapshot. The next tick starts over with the latest snapshot.
       peer.transfer = undefined
       break
     }
-    sendChunk(p, leadership, peer, transfer, bytes)
+    sendChunk(p, leadership, peer, transfer, transfer.payload.subarray(transfer.nextOffset, transfer.nextOffset + size))
     sent = true
   }
   return sent
@@ -59,10 +58,14 @@ export function sendChunks(p: Participant, leadership: Leadership, peer: Progres
 function startTransfer(p: Participant, peer: Progress): SnapshotSend | undefined {
   if (!isLatestUseful(p, peer)) return undefined
   const { index, term, configuration, totalBytes } = p.log.snapshot
+  const payload = p.snapshots.read(index)
+  if (payload === undefined) return undefined
+  assert(payload.length === totalBytes, "a snapshot source must return the whole snapshot")
   return {
     index,
     term,
     configuration,
+    payload,
     totalBytes,
     acknowledgedBytes: 0,
     nextOffset: 0,
@@ -82,11 +85,7 @@ function sendChunk(
   bytes: Uint8Array
 ): void {
   const offset = transfer.nextOffset
-  assert(bytes.length > 0 || transfer.totalBytes === 0, "a snapshot source must not return an empty chunk")
-  assert(
-    offset + bytes.length <= transfer.totalBytes,
-    "a snapshot source must not return bytes beyond the snapshot's end"
-  )
+  assert(bytes.length > 0 || transfer.totalBytes === 0, "only an empty snapshot may have an empty chunk")
   transfer.nextOffset = offset + bytes.length
   transfer.complete = transfer.nextOffset === transfer.totalBytes
   transfer.sentRound = leadership.round

@@ -121,8 +121,7 @@ export class World {
       { ...defaultRaftOptions(node.member), ...this.options },
       { hardState, snapshot, entries, bootstrap },
       {
-        read: (index, offset, maxBytes) =>
-          node.snapshot?.index === index ? node.snapshot.payload.subarray(offset, offset + maxBytes) : undefined
+        read: (index) => (node.snapshot?.index === index ? node.snapshot.payload : undefined)
       },
       this.random.fork(),
       node.nowMs

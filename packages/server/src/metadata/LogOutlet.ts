@@ -117,9 +117,9 @@ export class Outlet implements LogSink {
     })
   }
 
-  /** Reads a part of the newest snapshot, as Raft's `SnapshotSource`. */
-  read(index: number, at: number, maxBytes: number): Uint8Array | undefined {
+  /** Reads the newest snapshot, as Raft's `SnapshotSource`. */
+  read(index: number): Uint8Array | undefined {
     if (this.#snapshot?.endOffset !== index + 1) return undefined
-    return this.#snapshot.payload.subarray(at, at + maxBytes)
+    return this.#snapshot.payload
   }
 }

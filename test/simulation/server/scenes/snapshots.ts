@@ -11,6 +11,7 @@ import { Context, Effect } from "effect"
 import { whyNotConverged } from "../ServerConvergence.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import type { Play, Scene } from "./Scene.ts"
+import { SHIPPED } from "./slowHosts.ts"
 
 const run = ({ cluster }: Scene, { process }: ServerNode, effect: Effect.Effect<unknown, unknown>): void =>
   void process!.call(() => cluster.network.run(process!, effect))
@@ -155,6 +156,31 @@ const overtaken = (scene: Scene): void => {
   scene.until("the cluster converges", () => whyNotConverged(cluster.nodes) === undefined)
 }
 
+/** A busy leader saves a snapshot for each WAL segment with metadata, which can be more often than it can send one. */
+const outrun = (scene: Scene): void => {
+  const { cluster } = scene
+  const away = cluster.node(scene.othersThan(scene.controller)[0]!)
+  away.crash("killed")
+  const configs = new Map([
+    ["leader.replication.throttled.replicas", Array.from({ length: 2_000 }, (_, i) => `${i}:1`).join()]
+  ])
+  const assignments = [[scene.controller]]
+  for (let i = 0; i < 80; i++)
+    scene.ask("a large entry", (kafka) => createTopic(kafka, { name: `large-${i}`, assignments, configs }))
+  goOnWithout(scene, away)
+  const leader = cluster.node(scene.controller)
+  const store = Context.get(leader.services!, MetadataStore)
+  const link = cluster.network.limit([leader.node], away.node, 250)
+  away.start()
+  for (let i = 0; i < 12 && !cluster.serves; i++) {
+    run(scene, leader, store.propose({ _tag: "AllocateProducerIds", nodeId: leader.node, count: 1 }))
+    scene.pass(900)
+    saveSnapshot(scene, leader)
+  }
+  scene.must(`the node is ready after ${link.bytes} bytes`, cluster.serves)
+  scene.must(`one snapshot is sent, not ${link.bytes} bytes`, link.bytes > 1e6 && link.bytes < 1.2e6)
+}
+
 export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
   {
     name: "a node without space for the leader's snapshot waits for space",
@@ -175,5 +201,11 @@ export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
   },
   { name: "a segment does not wait for metadata that another leader has replaced", nodes: 3, play: replaced },
   { name: "a segment stays until what replaces its metadata is durable", nodes: 3, play: replacedInMemory },
-  { name: "a node's own snapshot may be overtaken by the leader's", nodes: 3, play: overtaken }
+  { name: "a node's own snapshot may be overtaken by the leader's", nodes: 3, play: overtaken },
+  {
+    name: "a snapshot transfer ends although the leader saves newer snapshots",
+    nodes: 3,
+    broker: SHIPPED,
+    play: outrun
+  }
 ]
