@@ -93,6 +93,7 @@ export class Controller {
     this.#replicationIncrease = new ReplicationIncrease(this.#work, isLeaving)
     this.#balance = new LeaderBalancer(this.#work, {
       isDraining,
+      isFlapping: (nodeId) => this.#liveness.isFlapping(nodeId),
       mustMoveLeader: (tracked) => this.#reassignment.mustMoveLeader(tracked)
     })
     this.#reports = new Reports(this.#work, this.#elections, this.#balance)

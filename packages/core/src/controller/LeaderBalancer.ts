@@ -6,7 +6,7 @@
  *
  * At most `transfersMax` transfers run at once. Urgent transfers (drains, removals, operator requests) go first.
  * Preferred replicas get their leadership back periodically; the timer runs only while some partition has another
- * leader.
+ * leader. That skips a flapping node, and backs off after failed attempts, because each of them pauses appends.
  */
 import { countedReplicas } from "../metadata/Replicas.ts"
 import { isUnhealthy } from "../metadata/UnhealthyNodes.ts"
@@ -15,9 +15,13 @@ import { failureOf } from "./Failures.ts"
 import type { TrackedPartition, Transfer } from "./PartitionTable.ts"
 import { Revisit } from "./Revisit.ts"
 
+/** The most periodic checks from one attempt to the next. */
+const CHECKS_MAX = 64
+
 /** The queries that the balancer needs from the rest of the controller. */
 export interface LeaderBalancerPort {
   readonly isDraining: (nodeId: number) => boolean
+  readonly isFlapping: (nodeId: number) => boolean
   readonly mustMoveLeader: (tracked: TrackedPartition) => boolean
 }
 
@@ -31,6 +35,8 @@ export class LeaderBalancer {
   /** Partitions whose transfer was just aborted. */
   readonly #retry: Revisit<TrackedPartition>
   readonly #notOnPreferred: Revisit<TrackedPartition>
+  /** The number of periodic checks in a row at which the preferred replica could have taken over. */
+  readonly #checks = new Map<TrackedPartition, number>()
 
   constructor(work: ControllerContext, port: LeaderBalancerPort) {
     this.#work = work
@@ -43,17 +49,20 @@ export class LeaderBalancer {
   clear(): void {
     this.#inProgress.clear()
     this.#waiting.clear()
+    this.#checks.clear()
     for (const revisit of [this.#overdue, this.#retry, this.#notOnPreferred]) revisit.clear()
   }
 
   forget(tracked: TrackedPartition): void {
     for (const revisit of [this.#overdue, this.#retry, this.#notOnPreferred]) revisit.delete(tracked)
+    this.#checks.delete(tracked)
     this.#waiting.delete(tracked)
     this.#end(tracked)
   }
 
   /** Ends any transfer that was requested from the previous leader, because the leader epoch has changed. */
   onEpochChanged(tracked: TrackedPartition): void {
+    this.#checks.delete(tracked)
     this.#end(tracked)
   }
 
@@ -66,9 +75,10 @@ export class LeaderBalancer {
       return
     }
     if (this.#work.options.balanceIntervalMs === 0) return
-    if (this.#preferredTarget(tracked) === undefined || tracked.image.target.length > 0)
+    if (this.#preferredTarget(tracked) === undefined || tracked.image.target.length > 0) {
       this.#notOnPreferred.delete(tracked)
-    else if (!this.#notOnPreferred.has(tracked)) this.#notOnPreferred.add(this.#work.nowMs, tracked)
+      this.#checks.delete(tracked)
+    } else if (!this.#notOnPreferred.has(tracked)) this.#notOnPreferred.add(this.#work.nowMs, tracked)
   }
 
   #urgentTarget(tracked: TrackedPartition): number | undefined {
@@ -175,8 +185,16 @@ export class LeaderBalancer {
     for (const tracked of this.#overdue.takeDue(nowMs)) this.#abort(tracked)
     for (const tracked of this.#retry.takeDue(nowMs)) this.#work.dirty.add(tracked)
     for (const tracked of this.#notOnPreferred.takeDue(nowMs)) {
-      if (!this.requestPreferred(tracked)) this.#work.dirty.add(tracked)
+      if (!this.#countCheck(tracked) || !this.requestPreferred(tracked)) this.#work.dirty.add(tracked)
     }
+  }
+
+  /** Returns whether this periodic check makes an attempt: the first, second, fourth, eighth and so on do. */
+  #countCheck(tracked: TrackedPartition): boolean {
+    if (this.#port.isFlapping(tracked.image.replicas[0]!)) return false
+    const checks = (this.#checks.get(tracked) ?? 0) + 1
+    this.#checks.set(tracked, checks)
+    return Number.isInteger(Math.log2(checks)) || checks % CHECKS_MAX === 0
   }
 
   nextDeadline(): number {

@@ -23,12 +23,18 @@ import { type DiskProblem, diskProblemOf, registrationWithDiskProblem } from "..
 import type { ControllerContext } from "./ControllerContext.ts"
 import type { HeartbeatResponse, NodeHeartbeat } from "./Messages.ts"
 
+/** A node flaps if it returns from two outages within this many session timeouts. */
+const FLAPPING_SESSIONS = 150
+
 interface Session {
   /** The broker as last seen in the image. */
   broker: BrokerImage
   timer: SilenceTimer
   /** When the next heartbeat is due. Infinity before the first one, which may be late for other reasons. */
   heartbeatDueMs: number
+  /** When the process last returned from a silence that no extension covers. */
+  returnedAtMs?: number
+  flapsUntilMs?: number
   /** Whether the node has asked to shut down. */
   stopping: boolean
   /** Whether an operator has asked to move all leadership off the node. */
@@ -104,6 +110,7 @@ export class Liveness {
       return { _tag: "Refused", reason: "not-registered" }
     }
     this.#work.extension.onHeartbeat(nowMs, nowMs - session.heartbeatDueMs)
+    if (broker.fenced) this.#recordReturn(nowMs, session)
     session.heartbeatDueMs = nowMs + this.#work.options.heartbeatMs
     session.timer = this.#timerFrom(nowMs)
     const stoppingBefore = session.stopping
@@ -114,6 +121,19 @@ export class Liveness {
       this.#recordDiskState(session, heartbeat.disk)
     if (broker.fenced && !session.stopping && isCaughtUp) this.#setFenced(session, false)
     return undefined
+  }
+
+  /** A flapping node must stay up for twice the time between its last two returns, so that it shows a real change. */
+  #recordReturn(nowMs: number, session: Session): void {
+    const { sessionMs, extensionMsMax } = this.#work.options
+    if (nowMs - session.heartbeatDueMs < sessionMs + extensionMsMax) return
+    const periodMs = nowMs - (session.returnedAtMs ?? Number.NEGATIVE_INFINITY)
+    if (periodMs <= FLAPPING_SESSIONS * sessionMs) session.flapsUntilMs = nowMs + 2 * periodMs
+    session.returnedAtMs = nowMs
+  }
+
+  isFlapping(nodeId: number): boolean {
+    return this.#work.nowMs < (this.#sessions.get(nodeId)?.flapsUntilMs ?? Number.NEGATIVE_INFINITY)
   }
 
   heard(heardMs: ReadonlyMap<number, number>): void {
