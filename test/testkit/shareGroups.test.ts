@@ -48,6 +48,16 @@ async function withJobs(options?: BrokerOptions) {
 }
 
 describe("views", () => {
+  test("the configs of a deleted group can be found and removed", async () => {
+    const { cli } = await withJobs()
+    const name = "share.delivery.count.limit"
+    await cli(`config alter group workers --set ${name}=4`)
+    expect((await cli("group delete workers")).code).toBe(0)
+    expect(rowsOf((await cli("config describe group")).stdout).slice(1)).toEqual([["workers", name, "4"]])
+    await cli(`config alter group workers --unset ${name}`)
+    expect((await cli("config describe group --json")).stdout).toBe("[]\n")
+  })
+
   test("the kit, the admin API and the metrics show the same counts", async () => {
     const { broker, admin, group, member } = await withJobs({ adminPort: 0, remoteControl: true })
     const worker = await member()

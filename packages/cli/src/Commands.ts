@@ -78,6 +78,7 @@ const config: Command = {
     {
       name: "describe",
       doc: "Show the configs that are set on a topic, broker or group",
+      notes: ["Without a group ID, it shows the configs of all groups, including deleted ones."],
       arguments: RESOURCE_ARGUMENTS,
       flags: [{ name: "all", doc: "Show all effective values, including defaults" }, JSON_OUTPUT, ...CLUSTER],
       examples: [["Show every effective config of broker 1", "chronik-effect config describe broker 1 --all"]],

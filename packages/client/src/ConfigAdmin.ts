@@ -1,12 +1,14 @@
 /**
  * Client calls that describe and incrementally alter the configs of topics, brokers and groups.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DescribeConfigsApi,
   type DescribeConfigsResponse
 } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { ListConfigResourcesApi } from "@chronik-effect/core/protocol/messages/74_ListConfigResources.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, notRetriable } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
@@ -56,6 +58,19 @@ export const describeConfigs = (
   resource: ConfigResource
 ): Effect.Effect<ReadonlyArray<DescribedConfig>, ClientError> =>
   atOwner(client, resource, (connection) => describeConfigsAt(connection, resource))
+
+/** Returns the sorted names of the groups that have configs of their own, whether or not the groups exist. */
+export const configuredGroups = (client: KafkaClient): Effect.Effect<ReadonlyArray<string>, ClientError> =>
+  client.atController(
+    Effect.fnUntraced(function* (connection) {
+      const what = "Listing the configs of groups"
+      if (connection.versionOf(ListConfigResourcesApi) === 0)
+        return yield* brokerError(ErrorCode.UNSUPPORTED_VERSION, what, "Kafka can do this from 4.1 on. Name a group.")
+      const response = yield* connection.request(ListConfigResourcesApi, { resourceTypes: [RESOURCE_TYPES.group] })
+      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, what)
+      return response.configResources.map(({ resourceName }) => resourceName).sort()
+    })
+  )
 
 /** Like `describeConfigs`, as one broker knows them. */
 export const describeConfigsAt = (

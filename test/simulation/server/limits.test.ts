@@ -1,4 +1,6 @@
+import { clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
 import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import { deleteGroup, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
 import { limitUsages } from "@chronik-effect/server/handlers/LimitUsage.ts"
 import { type Context, Effect } from "effect"
 import { expect, it } from "vitest"
@@ -16,7 +18,13 @@ it("a node counts what fills its limits, and warns from 80% on, but not every mi
     scene.ask("the config", (kafka) => alterConfigs(kafka, { kind: "group", name: "s" }, [change]))
     const { services, warnings } = scene.cluster.node(1)
     const used = Effect.runSyncWith(services as Context.Context<unknown>)(limitUsages).filter(([, count]) => count > 0)
-    expect(Object.fromEntries(used)).toEqual({ producers: 2, transactional_ids: 1, groups: 1, group_configs: 1 })
+    expect(Object.fromEntries(used)).toEqual({
+      memory: expect.any(Number),
+      producers: 2,
+      transactional_ids: 1,
+      groups: 1,
+      group_configs: 1
+    })
 
     const budget = scene.partition(1, TOPIC)!.store.context.producerBudget
     const warningsAt = (ratio: number) => {
@@ -28,6 +36,32 @@ it("a node counts what fills its limits, and warns from 80% on, but not every mi
     expect(warningsAt(0.79)).toEqual([])
     expect(warningsAt(0.8)).toEqual([expect.stringMatching(/"producers" is 80% full.*producer.id.expiration.ms/)])
     expect(warningsAt(0.81)).toEqual([])
+    expect(scene.ask("the health", clusterHealth).warnings).toEqual([
+      expect.stringContaining('"producers" is 81% full')
+    ])
   }
   playScene({ name: "limits", nodes: 1, play })
+})
+
+it("the estimate of memory follows a group's offsets, also across a restart", () => {
+  const play = (scene: Scene): void => {
+    const volumes = new Volumes(scene, [1])
+    const bytes = (): number =>
+      Object.fromEntries(Effect.runSyncWith(scene.cluster.node(1).services as Context.Context<unknown>)(limitUsages))
+        .memory
+    const afterCommit = (metadata: string): number => {
+      scene.ask("the commit", (kafka) =>
+        setGroupOffsets(kafka, "g", [{ topic: TOPIC, partition: 0, offset: 0, metadata }])
+      )
+      return bytes()
+    }
+    const small = afterCommit("")
+    expect(afterCommit("x".repeat(4_000))).toBe(small + 4_000)
+    volumes.swap(1, volumes.stop(1))
+    volumes.mustServe(1)
+    expect(afterCommit("")).toBe(small)
+    scene.ask("the deletion", (kafka) => deleteGroup(kafka, "g"))
+    expect(bytes()).toBe(0)
+  }
+  playScene({ name: "memory", nodes: 1, play })
 })

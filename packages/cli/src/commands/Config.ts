@@ -73,7 +73,26 @@ const effectiveResource = (client: KafkaClient, resource: ConfigAdmin.ConfigReso
       )
     : Effect.succeed(resource)
 
+/** Configs outlive their group, so `group list` cannot show which groups have some. */
+async function describeGroups(parsed: Parsed): Promise<number> {
+  const configsOf = (client: KafkaClient, group: string) =>
+    Effect.map(ConfigAdmin.describeConfigs(client, { kind: "group", name: group }), (all) =>
+      all.filter((one) => isSetHere(one, OWN_SOURCES.group)).map(({ name, value }) => ({ group, name, value }))
+    )
+  const found = await withClient(parsed, (client) =>
+    Effect.flatMap(ConfigAdmin.configuredGroups(client), (groups) =>
+      Effect.forEach(groups, (group) => configsOf(client, group), { concurrency: 16 })
+    )
+  )
+  const rows = found.flat().map(({ group, name, value }) => [group, name, value ?? ""])
+  if (isSet(parsed, "json")) print(JSON.stringify(found.flat()))
+  else if (rows.length === 0) print("No configs are set for any group.")
+  else print(renderTable([{ title: "GROUP" }, { title: "CONFIG" }, { title: "VALUE" }], rows))
+  return 0
+}
+
 export async function describe(parsed: Parsed): Promise<number> {
+  if (parsed.arguments.join() === "group" && !isSet(parsed, "all")) return describeGroups(parsed)
   const requested = resourceOf(parsed)
   const [resource, all] = await withClient(
     parsed,

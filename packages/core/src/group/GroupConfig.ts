@@ -54,3 +54,6 @@ export const SHARE_SUBSCRIPTIONS_MAX = 100_000
 
 /** The maximum length of a share group's id, which is repeated in the key of each partition's state. */
 export const SHARE_GROUP_ID_LENGTH_MAX = 1_024
+
+export const GROUPS_ADVICE =
+  'Find unused groups with "chronik-effect group list", and remove them with "chronik-effect group delete".'

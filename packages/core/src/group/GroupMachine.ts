@@ -73,6 +73,9 @@ import { removeDeletedTopics } from "./share/StoredState.ts"
 type MemberCommand = JoinCommand | SyncCommand | HeartbeatCommand | LeaveCommand
 type GroupDecision = Decision<GroupRecord, GroupResult>
 
+const GROUP_BYTES = 2_000
+const SHARE_PARTITION_BYTES = 300
+
 export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecord, GroupResult> {
   readonly #config: GroupConfig
   readonly #context: ClassicContext
@@ -99,6 +102,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   /** All classic and consumer groups, in creation order. */
   get groups(): ReadonlyMap<string, GroupEntry> {
     return this.#groups
+  }
+
+  /** An estimate of the memory that the groups keep after their members have left. */
+  get memoryBytes(): number {
+    const { groups, partitions } = this.shares
+    const offsetBytes = this.#consumers.table.offsetMemory.bytes + partitions * SHARE_PARTITION_BYTES
+    return (this.#groups.size + groups.size) * GROUP_BYTES + offsetBytes
   }
 
   /** Returns undefined if the group does not exist or uses the consumer protocol. */

@@ -14,7 +14,7 @@ import { ConsumerGroup } from "./consumer/ConsumerGroup.ts"
 import type { ConsumerRecord } from "./consumer/ConsumerRecord.ts"
 import type { MemberTimers } from "./consumer/MemberTimers.ts"
 import type { GroupMetadata, GroupMetadataRecord } from "./GroupRecord.ts"
-import { OffsetTable } from "./offsets/OffsetTable.ts"
+import { type OffsetMemory, OffsetTable } from "./offsets/OffsetTable.ts"
 
 export type Group = ClassicGroup | ConsumerGroup
 
@@ -39,6 +39,7 @@ const NOTHING = (): void => {}
 export class GroupTable {
   /** The entries, in creation order. */
   readonly entries = new Map<string, GroupEntry>()
+  readonly offsetMemory: OffsetMemory = { bytes: 0 }
   readonly #classic: ClassicContext
   readonly #timers: MemberTimers
   #orphans: Array<Orphan> = []
@@ -53,7 +54,7 @@ export class GroupTable {
   }
 
   create(groupId: string): GroupEntry {
-    const entry = { group: new ClassicGroup(groupId), offsets: new OffsetTable() }
+    const entry = { group: new ClassicGroup(groupId), offsets: new OffsetTable(this.offsetMemory) }
     this.entries.set(groupId, entry)
     return entry
   }

@@ -34,6 +34,10 @@ import { visibleConfigs } from "./WantedReplicas.ts"
 
 /** The maximum number of groups with their own configs. The same limit applies to client metrics subscriptions. */
 export const NAMED_RESOURCES_MAX = 10_000
+export const GROUP_CONFIGS_ADVICE: string =
+  'Deleting a group keeps its configs. List them with "chronik-effect config describe group", and remove all configs ' +
+  'of an unused group with "chronik-effect config alter group GROUP --unset NAME".'
+export const SUBSCRIPTIONS_ADVICE = 'Remove unused subscriptions with "kafka-client-metrics.sh --delete".'
 /**
  * The maximum number of keys for one broker or for the cluster default. The limit is needed because unknown keys are
  * stored too.
@@ -126,7 +130,8 @@ const groupTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
     : Result.succeed({
         ...namedTarget(ConfigResource.GROUP, name, image.groupConfigs, GROUP_CONFIGS),
         problem: (values) =>
-          checkResourceCount(name, image.groupConfigs) ?? invalidConfig(groupConfigsProblem(values, broker))
+          checkResourceCount(name, image.groupConfigs, GROUP_CONFIGS_ADVICE) ??
+          invalidConfig(groupConfigsProblem(values, broker))
       })
 
 const clientMetricsTarget = (name: string, image: MetadataImage): Decision<ConfigTarget> =>
@@ -135,7 +140,7 @@ const clientMetricsTarget = (name: string, image: MetadataImage): Decision<Confi
     : Result.succeed({
         ...namedTarget(ConfigResource.CLIENT_METRICS, name, image.clientMetrics, CLIENT_METRICS_CONFIGS),
         problem: (values) => {
-          const problem = checkResourceCount(name, image.clientMetrics) ?? checkLengths(values)
+          const problem = checkResourceCount(name, image.clientMetrics, SUBSCRIPTIONS_ADVICE) ?? checkLengths(values)
           if (problem !== undefined) return problem
           const found = clientMetricsProblem(values)
           if (found === undefined) return undefined
@@ -160,14 +165,12 @@ const namedTarget = (
   noList: notAList
 })
 
-const checkResourceCount = (name: string, existing: Named): Rejection | undefined =>
+const checkResourceCount = (name: string, existing: Named, advice: string): Rejection | undefined =>
   HashMap.has(existing, name) || HashMap.size(existing) < NAMED_RESOURCES_MAX
     ? undefined
     : {
         errorCode: ErrorCode.POLICY_VIOLATION,
-        message:
-          `The limit of ${NAMED_RESOURCES_MAX} resources of this type with their own configs has been reached. ` +
-          "Remove some first."
+        message: `The limit of ${NAMED_RESOURCES_MAX} resources of this type with their own configs has been reached. ${advice}`
       }
 
 // --- brokers

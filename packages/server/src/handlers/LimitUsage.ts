@@ -2,8 +2,13 @@
  * The limits that fill up as a cluster ages, and that reject clients once they are full. The log, the health report
  * and the metric `chronik_limit_usage_ratio` all read this list.
  */
-import { GROUPS_MAX, SHARE_PARTITIONS_MAX } from "@chronik-effect/core/group/GroupConfig.ts"
-import { NAMED_RESOURCES_MAX } from "@chronik-effect/core/metadata/ConfigTarget.ts"
+
+import { GROUPS_ADVICE, GROUPS_MAX, SHARE_PARTITIONS_MAX } from "@chronik-effect/core/group/GroupConfig.ts"
+import {
+  GROUP_CONFIGS_ADVICE,
+  NAMED_RESOURCES_MAX,
+  SUBSCRIPTIONS_ADVICE
+} from "@chronik-effect/core/metadata/ConfigTarget.ts"
 import { ACLS_MAX } from "@chronik-effect/core/security/Acl.ts"
 import { hasExpired, TOKENS_MAX } from "@chronik-effect/core/security/Credentials.ts"
 import { TRANSACTIONAL_IDS_MAX } from "@chronik-effect/core/transaction/TransactionMachine.ts"
@@ -11,6 +16,8 @@ import { Clock, Effect, HashMap, Layer } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { GroupCoordinator, periodically } from "../coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
+import { heapBytesMax } from "../io/Host.ts"
+import { MEMORY } from "../io/MemoryBudgets.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type LimitUsage, Measures } from "../observe/Measures.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
@@ -20,6 +27,7 @@ import { PartitionStores } from "../storage/log/PartitionStores.ts"
 const WARNING_RATIO = 0.8
 const CHECK_INTERVAL_MS = 60_000
 const CHECKS_PER_WARNING = 60
+const TRANSACTIONAL_ID_BYTES = 600
 
 /** A coordinator's limits apply to each of its partitions. */
 const fullest = <M>(
@@ -34,7 +42,18 @@ export const limitUsages = Effect.gen(function* () {
   const image = (yield* MetadataStore).image()
   const nowMs = yield* Clock.currentTimeMillis
   const tokens = HashMap.reduce(image.delegationTokens, 0, (sum, token) => sum + Number(!hasExpired(token, nowMs)))
+  const registry = (yield* Measures).registryLimits()
+  const stateBytes =
+    groups.reduce((sum, { machine }) => sum + (machine?.memoryBytes ?? 0), 0) +
+    transactions.reduce((sum, { machine }) => sum + (machine?.size ?? 0) * TRANSACTIONAL_ID_BYTES, 0) +
+    (registry.find(([limit]) => limit === "schema_bytes")?.[1] ?? 0)
   const usages: ReadonlyArray<LimitUsage> = [
+    [
+      "memory",
+      stateBytes,
+      Math.min(MEMORY.storedStateBytes, heapBytesMax() / 2),
+      `It counts the bytes of groups, transactional ids and schemas. Add memory, or reuse ids. ${GROUPS_ADVICE}`
+    ],
     [
       "producers",
       producerBudget.counted,
@@ -55,18 +74,13 @@ export const limitUsages = Effect.gen(function* () {
       "Reuse group ids and delete unused groups, or restart the nodes with a lower offsets.retention.minutes. " +
         "Any group that is inactive for that long loses its offsets."
     ],
-    ["share_groups", fullest(groups, ({ shares }) => shares.groups.size), GROUPS_MAX, "Delete unused share groups."],
-    [
-      "share_partitions",
-      fullest(groups, ({ shares }) => shares.partitions),
-      SHARE_PARTITIONS_MAX,
-      "Delete unused share groups."
-    ],
-    ["group_configs", HashMap.size(image.groupConfigs), NAMED_RESOURCES_MAX, "Remove the configs of unused groups."],
-    ["client_metrics", HashMap.size(image.clientMetrics), NAMED_RESOURCES_MAX, "Remove unused subscriptions."],
+    ["share_groups", fullest(groups, ({ shares }) => shares.groups.size), GROUPS_MAX, GROUPS_ADVICE],
+    ["share_partitions", fullest(groups, ({ shares }) => shares.partitions), SHARE_PARTITIONS_MAX, GROUPS_ADVICE],
+    ["group_configs", HashMap.size(image.groupConfigs), NAMED_RESOURCES_MAX, GROUP_CONFIGS_ADVICE],
+    ["client_metrics", HashMap.size(image.clientMetrics), NAMED_RESOURCES_MAX, SUBSCRIPTIONS_ADVICE],
     ["acls", HashMap.size(image.acls), ACLS_MAX, "Delete unused ACLs, or use prefixed ones."],
     ["delegation_tokens", tokens, TOKENS_MAX, "Expire unused tokens."],
-    ...(yield* Measures).registryLimits()
+    ...registry
   ]
   return usages
 })
@@ -75,7 +89,7 @@ const isNearlyFull = ([, used, max]: LimitUsage): boolean => used >= max * WARNI
 
 const warningOf = ([limit, used, max, advice]: LimitUsage): string =>
   `The limit "${limit}" is ${Math.floor((100 * used) / max)}% full (${used} of ${max}). ` +
-  `At 100%, the node rejects requests that need more. ${advice}`
+  `At 100%, the node ${limit === "memory" ? "can run out of memory" : "rejects requests that need more"}. ${advice}`
 
 /** Adds each limit that is nearly full to the health report, and logs it once an hour. */
 export const layerLimitWarnings = Layer.effectDiscard(

@@ -20,6 +20,12 @@ export const memoryBytes = (): number => {
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
 }
 
+/** Returns the size of the JavaScript heap at which the process exits. Bun has no such limit. */
+export const heapBytesMax = (): number =>
+  "Bun" in globalThis
+    ? Number.POSITIVE_INFINITY
+    : process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit
+
 export const coreCount = (): number => availableParallelism()
 
 export const hostName = (): string => hostname()

@@ -2,7 +2,7 @@
  * Divides the process's memory among everything that clients can make grow.
  *
  * With `PLENTY_BYTES` or more, the budgets have their full size. With less, they shrink. The budgets are limits and not
- * reservations: no load fills all of them at once. The runtime, the metadata and the schemas have no budget, and one
+ * reservations: no load fills all of them at once. The runtime and the metadata have no budget, and one
  * request or batch may always exceed its budget. `docs/reference/limits.md` has the figures.
  */
 import { memoryBytes } from "./Host.ts"
@@ -38,6 +38,8 @@ export const divideMemory = (totalBytes: number) => {
     tickResponseBytes: isPlenty ? Number.POSITIVE_INFINITY : share(1024),
     /** Records of share groups that wait for a commit, and the same again for those read ahead from disk. */
     shareBytes: isPlenty ? share(16) : share(32),
+    /** Groups, offsets, transactional ids and schemas. Nothing enforces this budget, but an alert watches it. */
+    storedStateBytes: share(4),
 
     // ---- The admin port and the schema registry
     /** Unsent responses, per port. */

@@ -11,7 +11,7 @@ import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { GROUPS_MAX, MEMBERS_MAX } from "../GroupConfig.ts"
+import { GROUPS_ADVICE, GROUPS_MAX, MEMBERS_MAX } from "../GroupConfig.ts"
 import { type ConsumerContext, consumerGroup, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { type MemberMetadata, MemberState } from "./ConsumerRecord.ts"
@@ -117,7 +117,7 @@ const checkHeartbeat = (
     if (context.table.entries.size < GROUPS_MAX) return undefined
     return consumerHeartbeatError(
       ErrorCode.COORDINATOR_NOT_AVAILABLE,
-      "The coordinator has reached its maximum number of groups."
+      `The coordinator has reached its maximum number of groups. ${GROUPS_ADVICE}`
     )
   }
   if (group.type === "classic") {

@@ -31,12 +31,28 @@ interface Unstable {
   countsFrom: number
 }
 
+/** The estimated memory of the offsets in several tables. */
+export interface OffsetMemory {
+  bytes: number
+}
+
+const TOPIC_BYTES = 250
+const OFFSET_BYTES = 130
+
+const bytesOf = (offset: CommittedOffset | null | undefined): number =>
+  offset == null ? 0 : OFFSET_BYTES + offset.metadata.length
+
 export class OffsetTable {
   readonly #topics = new Map<string, Map<number, CommittedOffset>>()
   /** producerId → the pending offsets of its open transaction, by key. */
   readonly #open = new Map<number, Map<string, PendingOffset>>()
   readonly #unstable = new Map<string, Unstable>()
+  readonly #memory: OffsetMemory
   #replayed = 0
+
+  constructor(memory: OffsetMemory) {
+    this.#memory = memory
+  }
 
   get size(): number {
     let size = 0
@@ -68,10 +84,12 @@ export class OffsetTable {
 
   #put(topic: string, partition: number, value: CommittedOffset | null): void {
     const partitions = this.#topics.get(topic)
+    this.#memory.bytes -= bytesOf(partitions?.get(partition)) + this.#topics.size * TOPIC_BYTES
     if (value !== null) {
       if (partitions === undefined) this.#topics.set(topic, new Map([[partition, value]]))
       else partitions.set(partition, value)
     } else if (partitions?.delete(partition) && partitions.size === 0) this.#topics.delete(topic)
+    this.#memory.bytes += bytesOf(value) + this.#topics.size * TOPIC_BYTES
   }
 
   #discardPending(at: string): void {

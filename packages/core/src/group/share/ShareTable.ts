@@ -12,7 +12,7 @@ import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import type { ConsumerEnvironment } from "../consumer/ConsumerEnvironment.ts"
 import type { Journal } from "../consumer/Journal.ts"
 import { type MemberTimerEvent, MemberTimers } from "../consumer/MemberTimers.ts"
-import { GROUPS_MAX, SHARE_GROUP_ID_LENGTH_MAX, SHARE_PARTITIONS_MAX } from "../GroupConfig.ts"
+import { GROUPS_ADVICE, GROUPS_MAX, SHARE_GROUP_ID_LENGTH_MAX, SHARE_PARTITIONS_MAX } from "../GroupConfig.ts"
 import type { Problem } from "./ShareCommands.ts"
 import { ShareGroup } from "./ShareGroup.ts"
 import type { ShareRecord } from "./ShareRecord.ts"
@@ -66,7 +66,7 @@ export class ShareTable {
       return [ErrorCode.INVALID_GROUP_ID, `A share group's id can have up to ${SHARE_GROUP_ID_LENGTH_MAX} characters.`]
     }
     if (this.groups.size < GROUPS_MAX) return undefined
-    return [ErrorCode.COORDINATOR_NOT_AVAILABLE, `The coordinator has ${GROUPS_MAX} share groups. Delete unused ones.`]
+    return [ErrorCode.COORDINATOR_NOT_AVAILABLE, `The coordinator has ${GROUPS_MAX} share groups. ${GROUPS_ADVICE}`]
   }
 
   /** Returns a problem if there is no room for the state of `count` more partitions. */
@@ -74,8 +74,8 @@ export class ShareTable {
     if (count === 0 || this.#partitions + count <= SHARE_PARTITIONS_MAX) return undefined
     return [
       ErrorCode.GROUP_MAX_SIZE_REACHED,
-      `The share groups of one coordinator can use up to ${SHARE_PARTITIONS_MAX} partitions. Delete unused share ` +
-        "groups or their offsets, or subscribe to fewer topics."
+      `The share groups of one coordinator can use up to ${SHARE_PARTITIONS_MAX} partitions, and never expire. ` +
+        `${GROUPS_ADVICE} Or subscribe to fewer topics.`
     ]
   }
 
