@@ -31,7 +31,7 @@ const USE_MIN = 0.8
 const WRITE_MS_MAX = 2_000
 const WRITE_EVERY_MS = 100
 /** With the simulator's usual sizes, the WAL would be slower than the link. */
-const LARGE_WAL = { ...WAL, chunkBytes: 1024 * 1024, blockBytesMax: 512 * 1024 }
+const LARGE_WAL = { ...WAL, chunkBytes: 2048 * 1024, blockBytesMax: 512 * 1024 }
 
 const CAUSES = ["restart", "empty disk", "reassignment", "burst"] as const
 const EVENTS = ["new write", "blocked write", "transfer", "nothing"] as const
@@ -43,7 +43,7 @@ export const catchUpOptions = (options: Options): Options => ({
 })
 
 const drawPlan = (random: Prng) => {
-  const bytesPerMs = random.pick([250, 500, 1_000, 3_000])
+  const bytesPerMs = random.pick([250, 1_000, 2_000, 3_000])
   const batchMs = random.pick([20, 50, 50, 200, 3_500])
   const partitions = Math.min(random.pick([1, 4, 24]), Math.floor(BACKLOG_MS / batchMs))
   const event = random.pick(EVENTS)
