@@ -33,7 +33,7 @@
 
 import { assert, costlyAssertions } from "../base/Assert.ts"
 import { readInt16, readInt32, readInt64, writeInt32 } from "../base/Bytes.ts"
-import { sorting, type Work } from "../base/Work.ts"
+import type { Work } from "../base/Work.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { readMarker } from "../record/ControlRecord.ts"
 import { CONTROL_FLAG, TRANSACTIONAL_FLAG } from "../record/RecordBatch.ts"
@@ -403,33 +403,7 @@ export class ProducerState {
     this.transactions.clear()
   }
 
-  /** Yields the unexpired producers for DescribeProducers, in no particular order. */
-  *active(nowMillis: number, tables: ReadonlyArray<ProducerTable> = this.tables): Iterable<ActiveProducer> {
-    for (const producer of this.entries(tables)) {
-      const isOpen = this.transactions.firstOffsetOf(producer.producerId) >= 0
-      if (isOpen || nowMillis - producer.lastAppendMillis < this.expirationMs) yield producer
-    }
-  }
-
-  /** Returns up to `max` unexpired producers: those with an open transaction, and then the most recent ones. */
-  *mostActive(nowMillis: number, max: number): Work<ReadonlyArray<ActiveProducer>> {
-    const isOpen = ({ producerId }: ActiveProducer) => Number(this.transactions.firstOffsetOf(producerId) >= 0)
-    const compare = (a: ActiveProducer, b: ActiveProducer) =>
-      isOpen(b) - isOpen(a) || b.lastAppendMillis - a.lastAppendMillis
-    let kept: Array<ActiveProducer> = []
-    let last: ActiveProducer | undefined
-    const tables = [...this.tables]
-    for (const table of tables) {
-      for (const one of this.active(nowMillis, [table]))
-        if (last === undefined || compare(one, last) < 0) kept.push(one)
-      yield
-      if (kept.length <= (table === tables.at(-1) ? max : 2 * max)) continue
-      kept = (yield* sorting(kept, compare)).slice(0, max)
-      last = kept.at(-1)
-    }
-    return kept
-  }
-
+  /** Yields the producers in no particular order, including expired ones that are not removed yet. */
   *entries(tables: ReadonlyArray<ProducerTable> = this.tables): Iterable<ActiveProducer> {
     for (const table of tables) {
       for (const row of table.rows()) {

@@ -1,5 +1,6 @@
 import { writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { atOnce } from "@chronik-effect/core/base/Work.ts"
+import { mostActive } from "@chronik-effect/core/log/ActiveProducers.ts"
 import { EXPIRED, PRODUCERS_PER_TABLE, ProducerBudget, ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { sequenceAfter } from "@chronik-effect/core/log/ProducerTable.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -320,7 +321,7 @@ it("expects sequence 0 after a marker with a new epoch, and a replay does not lo
 it("expires a producer and its marks, counting from its last append", () => {
   const state = appendedTo(new ProducerState(() => 100), [[0, 0, 1]])
   state.appended(markerOf(0), 0, 1, 50)
-  expect([149, 150].map((now) => [...state.active(now)].length)).toEqual([1, 0])
+  expect([149, 150].map((now) => atOnce(mostActive(state, now, 9)).length)).toEqual([1, 0])
   state.expire(150)
   expect([state.memoryBytes, state.transactions.coordinatorEpochOf(PRODUCER), state.isEmpty]).toEqual([0, -1, false])
 })
@@ -395,7 +396,7 @@ describe("estimated ages", () => {
     const fields = { producerId: PRODUCER, producerEpoch: 0, baseSequence: 0, transactional: true }
     state.appended(buildBatch([{ timestamp: 1 }], fields), 0, 0, 5_000, true)
     state.adoptAges(state.askAges(1), [EXPIRED], 5_000)
-    expect([...state.active(5_000)]).toMatchObject([{ producerId: PRODUCER }])
+    expect(atOnce(mostActive(state, 5_000, 9))).toMatchObject([{ producerId: PRODUCER }])
   })
 })
 
@@ -404,5 +405,5 @@ it("a limited list has the open transactions and the most recent producers", () 
   const fields = { producerId: 0, producerEpoch: 0, baseSequence: 0, transactional: true }
   state.appended(buildBatch([{ timestamp: 1 }], fields), 0, 0, 0)
   for (let id = 1; id <= 5_000; id++) state.appended(batch(0, 0, 1, id), 0, id, id)
-  expect(atOnce(state.mostActive(5_000, 3)).map(({ producerId }) => producerId)).toEqual([0, 5_000, 4_999])
+  expect(atOnce(mostActive(state, 5_000, 3)).map(({ producerId }) => producerId)).toEqual([0, 5_000, 4_999])
 })

@@ -9,6 +9,7 @@
  */
 import { inSlices } from "@chronik-effect/client/io/Slices.ts"
 import { sorting, type Work } from "@chronik-effect/core/base/Work.ts"
+import { mostActive } from "@chronik-effect/core/log/ActiveProducers.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -48,7 +49,7 @@ export const make = Effect.gen(function* () {
       return rejected(partition, message)
     }
     const { transactions } = partition.store.producers
-    const active = yield* partition.store.producers.mostActive(context.nowMillis(), PRODUCERS_MAX)
+    const active = yield* mostActive(partition.store.producers, context.nowMillis(), PRODUCERS_MAX)
     const described = yield* sorting(active, (a, b) => a.producerId - b.producerId)
     const activeProducers = described.map((producer) => ({
       producerId: producer.producerId,
