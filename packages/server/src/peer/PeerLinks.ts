@@ -430,7 +430,6 @@ const make = (options: PeerLinksOptions) =>
 
 const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
   send: (to, lane, message, sent, parent) => links.send(to, lane, message, sent, parent),
-  unsentBytes: (to) => links.outbound.get(to)?.replicas.unsentBytes ?? 0,
   isConnected: (to) => {
     const peer = links.outbound.get(to)
     return peer?.calls.open === true && peer.replicas.open

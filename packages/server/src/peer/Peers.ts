@@ -120,8 +120,6 @@ export class Peers extends Context.Service<
       sent?: () => void,
       parent?: Tracer.AnySpan
     ) => void
-    /** Returns the bytes of `replica` messages that the peer has not read yet. */
-    readonly unsentBytes: (to: number) => number
     readonly isConnected: (to: number) => boolean
     /**
      * Returns the peer's `PEER_REVISION`: 0 for an older release, and unless both outbound connections are open. It
