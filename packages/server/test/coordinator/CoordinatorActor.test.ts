@@ -4,13 +4,14 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { rejectedResult, type TransactionCommand } from "@chronik-effect/core/transaction/Commands.ts"
 import { TransactionMachine } from "@chronik-effect/core/transaction/TransactionMachine.ts"
 import { decodeTransactionRecord, encodeTransactionRecord } from "@chronik-effect/core/transaction/TransactionRecord.ts"
-import { describe, expect, vi } from "@effect/vitest"
+import { describe, expect, onTestFinished, vi } from "@effect/vitest"
 import { Effect, Fiber, Logger } from "effect"
 import { TestClock } from "effect/testing"
+import { installCountedSlices } from "../../../../test/support/CountedSlices.ts"
 import type { CoordinatorKind } from "../../src/coordinator/CoordinatorKind.ts"
 import { MAILBOX_MAX, type ShardMessage } from "../../src/coordinator/CoordinatorShard.ts"
 import { restartsOf } from "../actor/restarts.ts"
-import { turns } from "../replication/PartitionHarness.ts"
+import { turns, until } from "../replication/PartitionHarness.ts"
 import { MemoryLog } from "./MemoryLog.ts"
 import {
   commit,
@@ -236,5 +237,23 @@ virtual("a full mailbox rejects requests, but loses neither an internal command 
     expect(yield* Fiber.join(last)).toMatchObject({ errorCodes: [ErrorCode.NONE] })
     // The deletion ran after the last commit, as it was sent.
     expect(yield* offsetOf(shard, "h")).toBe(-1)
+  })
+)
+
+virtual("a sweep of a discarded state machine does not expire an offset that is committed after the restart", () =>
+  Effect.gen(function* () {
+    const log = new MemoryLog()
+    const shard = yield* Effect.provide(open(log), Logger.layer([]))
+    for (let index = 0; index < 100; index++) yield* shard.ask(commit(1, { groupId: `g${index}` }))
+    yield* TestClock.adjust("8 days")
+    onTestFinished(installCountedSlices(2))
+    log.dies = true
+    shard.tell({ _tag: "ExpireOffsets" })
+    yield* until("the sweep's first write", () => !log.dies)
+    yield* turns(5)
+    yield* TestClock.adjust(100)
+    yield* shard.ask(commit(2, { groupId: "g99" }))
+    yield* until("no sweep is left", () => !shard.isSweeping)
+    expect([log.loads, yield* offsetOf(shard, "g99")]).toEqual([2, 2])
   })
 )

@@ -16,7 +16,7 @@ import { recoveredReplica } from "@chronik-effect/server/replication/ReplicaWrit
 import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
 import { Effect, Logger, Queue } from "effect"
 import { TestClock } from "effect/testing"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { append, makeBatch, openStream, SETTINGS, start, type World } from "../storage/log/PartitionStoreWorld.ts"
 import { turns, until } from "./PartitionHarness.ts"
@@ -125,6 +125,22 @@ describe("a replica's log", () => {
         })
       )
     ))
+
+  it.each([13, 20])("reports a write with gaps only with its last WAL record, which ends at %i", (endOffset) =>
+    run(
+      Effect.scoped(
+        Effect.gen(function* () {
+          const world = yield* start(new SimulatedDisk(3).service)
+          const { store, write } = yield* replicaOn(world)
+          const [appends, marks] = [vi.spyOn(store, "append"), vi.spyOn(store, "mark")]
+          write({ _tag: "Batches", batches: [batchAt(0, 2), batchAt(5, 1), batchAt(10, 3)], endOffset })
+          const sequences = [...appends.mock.calls, ...marks.mock.calls].map((call) => call.at(-1))
+          expect([store.logEndOffset, sequences.pop(), new Set(sequences)]).toEqual([endOffset, 1, new Set([0])])
+          yield* world.close
+        })
+      )
+    )
+  )
 
   it("gets the original bytes if they wait for space while the connection's memory is reused", () =>
     run(

@@ -1,0 +1,23 @@
+import { expect, it } from "vitest"
+import type { TransactionCommand } from "../../src/transaction/Commands.ts"
+import { TransactionMachine } from "../../src/transaction/TransactionMachine.ts"
+
+const EXPIRATION_MS = 1_000
+
+it("a transactional id does not expire during a transaction, or while its record is being written", () => {
+  const config = { timeoutMsMax: () => 60_000, expirationMs: () => EXPIRATION_MS, cleanupIntervalMs: () => 1 }
+  const machine = new TransactionMachine(config, () => 7)
+  const initialize = (transactionalId: string) =>
+    ({ _tag: "Initialize", transactionalId, timeoutMs: 60_000, expected: undefined }) as const
+  const partitions = new Map([["t", [0]]])
+  const committed: ReadonlyArray<TransactionCommand> = [
+    initialize("idle"),
+    initialize("open"),
+    { _tag: "Enrol", transactionalId: "open", producerId: 7, producerEpoch: 0, partitions, clientVersion: 0 }
+  ]
+  for (const command of committed) for (const record of machine.decide(1, command, 0).records) machine.replay(record, 0)
+  machine.decide(2, initialize("unwritten"), 0)
+  const expiredAt = (now: number) => machine.decide(3, { _tag: "Forget" }, now).records
+  expect(expiredAt(EXPIRATION_MS - 1)).toEqual([])
+  expect(expiredAt(EXPIRATION_MS)).toEqual([{ transactionalId: "idle", value: null }])
+})

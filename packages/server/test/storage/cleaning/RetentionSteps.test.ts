@@ -1,0 +1,67 @@
+/** Retention deletes in steps. Each of them must spare the same records as a single step would. */
+import { monotonicMsOf, PeerClocks } from "@chronik-effect/server/actor/WallClock.ts"
+import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { SEGMENTS_PER_STEP } from "@chronik-effect/server/storage/cleaning/Retention.ts"
+import { expect, it } from "@effect/vitest"
+import { Clock, Effect, Logger } from "effect"
+import { TestClock } from "effect/testing"
+import { until } from "../../../../../test/support/Until.ts"
+import { appendWaiting, makeBatch, openStream, SETTINGS, start, type World } from "../log/PartitionStoreWorld.ts"
+
+const DAY_MS = 86_400_000
+const NOW_MS = 100 * DAY_MS
+
+const startNode = Effect.acquireRelease(
+  Effect.flatMap(TestClock.setTime(NOW_MS), () => start(DiskMemory.make())),
+  (world) => world.close
+)
+
+/** Opens a log with a week's retention, and with one file for each of these ages in days. */
+const logOf = Effect.fnUntraced(function* (world: World, logId: number, ages: ReadonlyArray<number>) {
+  const batches = ages.map((days) => makeBatch({ records: 1, bytes: 10, timestamp: NOW_MS - days * DAY_MS }))
+  const settings = { ...SETTINGS, segmentBytes: batches[0]!.length, retentionMs: 7 * DAY_MS }
+  const store = openStream(world, logId, settings)
+  world.flusher.start()
+  for (const batch of batches) yield* appendWaiting(world, store, batch)
+  yield* Effect.andThen(world.wal.awaitDurable, world.flusher.flushNow(store))
+  expect(store.segments.files).toHaveLength(ages.length)
+  return { store, settings }
+})
+
+it.effect("a step does not delete the segments that it has not examined", () =>
+  Effect.gen(function* () {
+    const world = yield* startNode
+    const { store } = yield* logOf(world, 1, [...Array(SEGMENTS_PER_STEP + 1).fill(8), 6, 6])
+    yield* world.retention.round
+    expect(store.logStartOffset).toBe(SEGMENTS_PER_STEP + 1)
+  })
+)
+
+it.effect("a retention that is shortened between two steps can still be undone", () =>
+  Effect.gen(function* () {
+    const world = yield* startNode
+    const { store, settings } = yield* logOf(world, 1, [8, 6])
+    const next = yield* logOf(world, 2, [8])
+    store.listen({
+      startAt: (offset) => {
+        store.startAt(offset)
+        settings.retentionMs = 7
+        world.retention.postpone(store.identity.topicId)
+      }
+    })
+    yield* TestClock.adjust("5 minutes")
+    yield* until("the round reaches the next log", () => next.store.logStartOffset === 1)
+    expect(store.logStartOffset).toBe(1)
+  })
+)
+
+it.effect("no step counts the time by which the clock is ahead of the other nodes", () =>
+  Effect.gen(function* () {
+    const peers = new Map<number, number>()
+    const world = yield* Effect.provideService(startNode, PeerClocks, peers)
+    peers.set(2, NOW_MS - 30 * DAY_MS - monotonicMsOf(yield* Clock.Clock))
+    const { store } = yield* logOf(world, 1, [38, 36])
+    yield* Effect.provide(world.retention.round, Logger.layer([]))
+    expect(store.logStartOffset).toBe(1)
+  })
+)
