@@ -15,7 +15,6 @@
 import * as net from "node:net"
 import { idleDescriptor, writeTo } from "@chronik-effect/client/io/DirectWrite.ts"
 import { Context, Data, Effect, type Scope } from "effect"
-import { acceptNext } from "./AcceptMore.ts"
 import { portHolder } from "./PortHolder.ts"
 
 export interface ListenOptions {
@@ -83,12 +82,12 @@ export interface Listening {
   readonly port: number
   /**
    * Delivers connections, starting with those that arrived since the port was bound. Call it once. `onFailure` reports
-   * a failed accept. `burst` is called in each tick in which connections wait, and returns how many to accept.
+   * a failed accept. A port that accepts only one connection per tick also calls `onTickUsed` for each.
    */
   readonly accept: (
     onSocket: (socket: NetSocket) => void,
     onFailure: (message: string) => void,
-    burst?: () => number
+    onTickUsed?: () => void
   ) => void
   /** Refuses new connections. Existing connections stay open. */
   readonly stopAccepting: () => void
@@ -170,17 +169,16 @@ function makeAcceptQueue(server: net.Server, options: ListenOptions) {
   }
   // A failed accept (out of descriptors) affects only that client. The port stays open.
   let onFailure = (_message: string): void => {}
-  let burst = (): number => 1
-  server.on("connection", (first) => {
-    let left = burst()
-    for (let socket: net.Socket | undefined = first; socket; socket = --left > 0 ? acceptNext(server) : undefined)
-      onSocket(new AcceptedSocket(socket, options.receive ?? "onread"))
+  let onTickUsed: (() => void) | undefined
+  server.on("connection", (socket) => {
+    onTickUsed?.()
+    onSocket(new AcceptedSocket(socket, options.receive ?? "onread"))
   })
   const port: Listening = {
     host: options.host,
     port: options.port,
-    accept: (socketHandler, failureHandler, burstSize = burst) => {
-      burst = burstSize
+    accept: (socketHandler, failureHandler, tickHandler) => {
+      onTickUsed = tickHandler
       onSocket = socketHandler
       onFailure = failureHandler
       for (const socket of pendingSockets.splice(0)) socketHandler(socket)

@@ -3,7 +3,7 @@
  *
  * On a SASL listener, a connection's requests go to the function that `accept` returns. That function handles the SASL
  * requests, and passes other requests on once the client has authenticated. Until then the connection has a small frame
- * limit and a deadline. If too many connections are unauthenticated, the oldest is closed.
+ * limit and a deadline (`PendingLogins`).
  */
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context, type Effect } from "effect"

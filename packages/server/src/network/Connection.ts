@@ -6,7 +6,7 @@
  * Malformed input, or an exception from `handle`, closes only this connection.
  *
  * **Backpressure:** reading pauses while too many requests are in flight, the client has too many unread response
- * bytes, or the node is over its limit on receive memory.
+ * bytes, the node is over its limit on receive memory, or new connections have their turn (`AcceptRounds`).
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { anonymous, type Principal } from "@chronik-effect/core/security/Principal.ts"
@@ -53,6 +53,8 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   receive: (request: Request) => void
   frameBytesMax: number
   bareTokens = false
+  /** A login does not wait for new connections, because unfinished logins would then pile up. */
+  isLoggingIn = false
   onClosed: (() => void) | undefined = undefined
   /** Called when the TLS handshake is complete. */
   onSecured: FeedEvents["onSecured"] & {} = () => {}
@@ -142,6 +144,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     this.inFlight++
     this.traffic.requestsInFlight++
     this.traffic.stats.requests++
+    if (!this.isLoggingIn) this.traffic.rounds.served(this)
     try {
       this.receive(request)
     } catch (cause) {
@@ -274,6 +277,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   /** Marks the connection as authenticated and lifts the limits for unauthenticated clients. */
   readonly markAuthenticated = (principal: Principal): void => {
     this.principal = principal
+    this.isLoggingIn = false
     this.frameBytesMax = this.traffic.limits.requestBytesMax
     this.handler.admitted(this)
   }
@@ -298,7 +302,8 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
 
   /** Marks the connection as paused if it must stop reading, and returns true in that case. */
   private pauseIfNeeded(): boolean {
-    const needed = this.traffic.mustWait(this) || this.input.hasBacklog || !this.mayHandle()
+    const needed =
+      this.traffic.mustWait(this) || this.input.hasBacklog || !this.mayHandle() || this.traffic.rounds.mustWait(this)
     if (needed && !this.paused) {
       this.paused = true
       this.traffic.stats.connectionsPaused++

@@ -22,12 +22,13 @@ import type { ListenError, NetSocket } from "../io/Net.ts"
 import { openPipe } from "../io/Pipe.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
-import { makeAcceptBurst } from "./AcceptBurst.ts"
+import { ACCEPT_COST } from "./AcceptRounds.ts"
 import { type Authenticator, CurrentAuthenticator } from "./Authenticator.ts"
 import type { Certificates } from "./Certificates.ts"
 import { Connection, type ConnectionHandler } from "./Connection.ts"
 import { ConnectionRate, type ConnectionRates, NO_RATES, type Timers } from "./ConnectionRate.ts"
 import { KafkaPort, type KafkaPortOptions } from "./KafkaPort.ts"
+import { type LoginLimits, PendingLogins } from "./PendingLogins.ts"
 import { RequestHandler } from "./RequestHandler.ts"
 import { makeSecure, onEventLoop, type Secure } from "./TlsOffload.ts"
 import { Traffic, type TrafficLimits, type TrafficStats } from "./Traffic.ts"
@@ -59,9 +60,9 @@ export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleS
   readonly connectionsMaxIdleMs?: number
   /** How long a client may hold the node's receive memory without sending anything before it is disconnected. */
   readonly stuckMs?: number
-  /** How long a new connection has to authenticate. */
+  /** How long a new connection has to authenticate, if few others are doing so. */
   readonly authenticationTimeoutMs?: number
-  /** The maximum number of unauthenticated connections. Beyond it, the oldest is closed. */
+  /** The maximum number of unauthenticated connections. */
   readonly unauthenticatedMax?: number
   /** `num.tls.threads`. */
   readonly tlsThreads?: number
@@ -172,8 +173,8 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
   )
   yield* sweeping(connections, warnings, sweepMs)
   for (const listener of port.listeners) {
-    const burst = makeAcceptBurst(traffic.stats, listener.certificates && (() => connections.unauthenticated.size))
-    listener.socket.accept((accepted) => connections.arrive(accepted, listener), connections.acceptFailed, burst)
+    const onTickUsed = (): void => traffic.rounds.accepted(ACCEPT_COST[listener.certificates ? "tls" : "plain"])
+    listener.socket.accept((accepted) => connections.arrive(accepted, listener), connections.acceptFailed, onTickUsed)
   }
   return KafkaListener.of({
     host: port.host,
@@ -208,10 +209,7 @@ interface Origin {
   readonly certificates?: Certificates | undefined
 }
 
-interface UnauthenticatedLimits {
-  readonly most: number
-  readonly sweeps: number
-}
+const needsLogin = (protocol: SecurityProtocol = "PLAINTEXT"): boolean => protocol !== "PLAINTEXT"
 
 /** The open connections, from accept until their sockets have closed. */
 class Connections implements ConnectionHandler {
@@ -236,9 +234,7 @@ class Connections implements ConnectionHandler {
   private onEmpty: (() => void) | undefined = undefined
 
   private readonly authenticator: Authenticator | undefined
-  /** The unauthenticated connections, oldest first, each with its age in sweeps. */
-  readonly unauthenticated: Map<Connection, number> = new Map()
-  private readonly unauthenticatedLimits: UnauthenticatedLimits
+  private readonly logins: PendingLogins
 
   constructor(
     traffic: Traffic,
@@ -247,10 +243,10 @@ class Connections implements ConnectionHandler {
     rate: ConnectionRate,
     secure: Secure,
     authenticator: Authenticator | undefined,
-    unauthenticatedLimits: UnauthenticatedLimits
+    loginLimits: LoginLimits
   ) {
     this.authenticator = authenticator
-    this.unauthenticatedLimits = unauthenticatedLimits
+    this.logins = new PendingLogins(loginLimits)
     this.traffic = traffic
     this.handle = handler.handle
     this.notify = handler.closed
@@ -292,7 +288,7 @@ class Connections implements ConnectionHandler {
     const shown = origin.certificates === undefined ? socket : this.secure(origin.certificates.server, socket)
     const connection = new Connection(++this.lastId, shown, origin.name, this.traffic, this)
     if (origin.principal !== undefined) connection.principal = origin.principal
-    else if (origin.protocol !== undefined && origin.protocol !== "PLAINTEXT") this.authenticate(connection, origin)
+    else if (needsLogin(origin.protocol)) this.authenticate(connection, origin)
     this.all.add(connection)
     this.byAddress.set(socket.remoteAddress, (this.byAddress.get(socket.remoteAddress) ?? 0) + 1)
     this.byListener.set(origin.name, (this.byListener.get(origin.name) ?? 0) + 1)
@@ -302,7 +298,8 @@ class Connections implements ConnectionHandler {
 
   /** Starts authenticating a connection, by SASL or by its client certificate. */
   private authenticate(connection: Connection, { protocol, certificates }: Origin): void {
-    const { authenticator, unauthenticated, traffic } = this
+    const { authenticator, traffic } = this
+    connection.isLoggingIn = true
     connection.frameBytesMax = Math.min(traffic.limits.unauthenticatedBytesMax, traffic.limits.requestBytesMax)
     if (protocol !== undefined && usesSasl(protocol)) {
       connection.receive =
@@ -318,30 +315,26 @@ class Connections implements ConnectionHandler {
         else connection.markAuthenticated(principal)
       }
     }
-    unauthenticated.set(connection, 0)
-    if (unauthenticated.size <= this.unauthenticatedLimits.most) return
-    const [first] = unauthenticated.keys()
-    first!.close("there are too many unauthenticated connections, and this was the oldest")
+    this.logins.add(connection)
   }
 
-  readonly admitted: ConnectionHandler["admitted"] = (connection) => void this.unauthenticated.delete(connection)
+  readonly admitted: ConnectionHandler["admitted"] = (connection) => this.logins.succeeded(connection)
 
   /** Runs the periodic idle and authentication timeouts. */
   sweep(): void {
     for (const connection of this.all) connection.sweep()
-    for (const [connection, sweeps] of this.unauthenticated) {
-      if (sweeps < this.unauthenticatedLimits.sweeps) this.unauthenticated.set(connection, sweeps + 1)
-      else connection.close("the client did not authenticate in time")
-    }
+    this.logins.sweep()
   }
 
   /**
    * Returns the reason why a new connection is rejected, or undefined if it is allowed. An empty string rejects it
    * without logging.
    */
-  private rejectionFor(address: string, { name: listener, principal }: Origin): string | undefined {
+  private rejectionFor(address: string, { name: listener, principal, protocol }: Origin): string | undefined {
     const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors, isClosed } = this.limits()
     if (isClosed === true && principal === undefined) return ""
+    if (needsLogin(protocol) && this.logins.isFull)
+      return "too many clients are authenticating at once. The client can try again."
     const open = this.all.size + this.delayedCloses.size + this.rate.waiting
     if (open >= connectionsMax) return `the limit max.connections=${connectionsMax} is reached.`
     const override = overrides?.size ? overrides.get(canonicalHost(address)) : undefined
@@ -395,7 +388,7 @@ class Connections implements ConnectionHandler {
   readonly closed: ConnectionHandler["closed"] = (connection) => {
     if (this.all.delete(connection as Connection)) this.forget(connection)
     this.undrained.delete(connection)
-    this.unauthenticated.delete(connection as Connection)
+    this.logins.forget(connection)
     try {
       this.notify(connection)
     } catch (cause) {

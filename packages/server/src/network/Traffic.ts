@@ -16,6 +16,7 @@
 import { EventLoopTick } from "../io/EventLoopTick.ts"
 import { SLAB_BYTES, Slabs } from "../io/Slabs.ts"
 import { Recorder } from "../observe/Recorder.ts"
+import { AcceptRounds } from "./AcceptRounds.ts"
 
 export interface TrafficLimits {
   /** `socket.request.max.bytes`. A larger frame closes its connection. */
@@ -88,6 +89,7 @@ export interface Participant {
 export class Traffic {
   readonly slabs = new Slabs()
   readonly turn = new EventLoopTick()
+  readonly rounds: AcceptRounds = new AcceptRounds(this.turn.afterNextPoll)
   readonly stats = new TrafficStats()
   readonly limits: TrafficLimits
   /** Logs a warning, rate-limited by kind. */
