@@ -21,6 +21,11 @@ const ON_DEMAND = {
 export function checkImports(chunks: ReadonlyArray<OutputChunk>): void {
   const own = new Set([...chunks.map((chunk) => chunk.fileName), "../admin/command.cjs"])
   for (const chunk of chunks) {
+    if (/\bSchema_exports\b/.test(chunk.code))
+      throw new Error(
+        `${chunk.fileName} has all of Effect's Schema module, which is slow to load, because a source file uses it ` +
+          'as an object. Import the names from "effect/Schema" instead of destructuring it.'
+      )
     for (const name of [...chunk.imports, ...chunk.dynamicImports]) {
       const known =
         own.has(name) || name.startsWith("node:") || builtinModules.includes(name) || NATIVE_EXTRAS.includes(name)

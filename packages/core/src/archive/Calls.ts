@@ -1,9 +1,17 @@
 /** What the archiver and the nodes exchange in a round. `peer/RequestRpcs.ts` makes calls of it. */
-import * as Schema from "effect/Schema"
+import {
+  Finite,
+  Boolean as Flag,
+  Int,
+  Array as List,
+  Literals,
+  NullOr,
+  optionalKey,
+  Struct,
+  String as Text
+} from "effect/Schema"
 import { Extent, OpenTransaction } from "./Format.ts"
 import { ArchiveWarning } from "./Status.ts"
-
-const { Array: List, Boolean: Flag, Finite, Int, Literals, NullOr, optionalKey, String: Text, Struct } = Schema
 
 /** One log in a cut, as its leader reports it. */
 export const LogCut = Struct({

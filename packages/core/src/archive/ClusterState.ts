@@ -3,6 +3,17 @@
  * tokens are left out, because a restore would make revoked tokens valid again.
  */
 import * as Schema from "effect/Schema"
+import {
+  Finite,
+  Boolean as Flag,
+  Int,
+  Array as List,
+  Literals,
+  NullOr,
+  Struct,
+  String as Text,
+  Tuple
+} from "effect/Schema"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { BROKER_CONFIGS } from "../config/BrokerConfigDefinitions.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "../config/RestoredTier.ts"
@@ -10,7 +21,6 @@ import { topicConfigValue } from "../config/TopicConfig.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "../metadata/WantedReplicas.ts"
 
-const { Array: List, Boolean: Flag, Finite, Int, Literals, NullOr, String: Text, Struct, Tuple } = Schema
 const Configs = Schema.Record(Text, Text)
 export type Configs = typeof Configs.Type
 const NamedConfigs = List(Struct({ name: Text, configs: Configs }))

@@ -1,9 +1,8 @@
 /** The documents in an archive (docs/internals/archive.md). Each is stored as gzipped JSON, with the format number. */
 import * as Schema from "effect/Schema"
+import { Boolean as Flag, Int, Array as List, optionalKey, Struct, String as Text } from "effect/Schema"
 import { FORMATS, newestOf } from "../metadata/Formats.ts"
 import { ClusterState } from "./ClusterState.ts"
-
-const { Array: List, Boolean: Flag, Int, optionalKey, String: Text, Struct } = Schema
 
 /** The newest format that this release reads. It writes the one that the cluster uses (`formatInUse`). */
 export const ARCHIVE_FORMAT: number = newestOf(FORMATS).archive

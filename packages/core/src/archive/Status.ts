@@ -1,7 +1,5 @@
 /** How current a cluster's archive is. */
-import * as Schema from "effect/Schema"
-
-const { Array: List, Finite, NullOr, optionalKey, String: Text, Struct } = Schema
+import { Finite, Array as List, NullOr, optionalKey, Struct, String as Text } from "effect/Schema"
 
 /**
  * A lasting fault that does not stop new points. The kinds are `tier` (the only copy of records is missing), `points`

@@ -6,6 +6,16 @@
  */
 
 import * as Schema from "effect/Schema"
+import {
+  Uint8Array as Bytes,
+  Boolean as Flag,
+  Int,
+  Array as List,
+  NullOr,
+  Struct,
+  String as Text,
+  Union
+} from "effect/Schema"
 import * as SchemaTransformation from "effect/SchemaTransformation"
 import type { HeartbeatResponse, PartitionReport, PromiseResponse } from "../controller/Messages.ts"
 import type { Command } from "../metadata/Command.ts"
@@ -17,8 +27,6 @@ import type { Entry } from "../raft/Entry.ts"
 import type { Message } from "../raft/Message.ts"
 import type { Requester } from "../security/Authorizer.ts"
 import type { ControlMessage } from "./PeerMessage.ts"
-
-const { Array: List, Boolean: Flag, Int, NullOr, String: Text, Struct, Uint8Array: Bytes, Union } = Schema
 
 const Member = Struct({ node: Int, directoryId: Text })
 const Configuration = Struct({ voters: List(Member), learners: List(Member) })

@@ -3,10 +3,9 @@
  * the schema survives the codec, and that the codec decodes nothing else.
  */
 import * as Schema from "effect/Schema"
+import { Uint8Array as Bytes, Boolean as Flag, Int, Array as List, Struct, TaggedStruct } from "effect/Schema"
 import type { PeerLanes } from "./PeerMessage.ts"
 import type { Same } from "./PeerSchemas.ts"
-
-const { Array: List, Boolean: Flag, Int, Struct, TaggedStruct, Uint8Array: Bytes } = Schema
 
 const Int32 = Int.check(Schema.isBetween({ minimum: -(2 ** 31), maximum: 2 ** 31 - 1 }))
 /** 16 bytes in base64url. */

@@ -2,12 +2,11 @@
 
 import { Rpc, RpcGroup } from "effect/rpc"
 import * as Schema from "effect/Schema"
+import { Finite, Boolean as Flag, Int, Array as List, NullOr, Struct, String as Text, Union } from "effect/Schema"
 import { ApiNameAsked } from "../admin/KafkaNames.ts"
 import * as Admin from "../admin/TraceRpcs.ts"
 import { CutStep, LogCut, RoundReport, Upload, Uploaded } from "../archive/Calls.ts"
 import { Address, KafkaError, ShareCallSchema, ShareReplySchema, TransactionRequestSchema } from "./PeerSchemas.ts"
-
-const { Array: List, Boolean: Flag, Finite, Int, NullOr, String: Text, Struct, Union } = Schema
 
 /** A call got no result from its handler. Every call can fail with this error. */
 export class PeerUnavailable extends Schema.TaggedError<PeerUnavailable>()("PeerUnavailable", {

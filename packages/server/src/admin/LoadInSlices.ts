@@ -2,8 +2,10 @@
 import { nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import { Effect } from "effect"
 
-/** Each part builds on those before it. */
+/** Each part builds on those before it. A part of Effect names one export, so that the bundle omits the unused ones. */
 const PARTS: ReadonlyArray<() => Promise<unknown>> = [
+  () => import("effect/Stream").then(({ empty }) => empty),
+  () => import("effect/SchemaAST").then(({ isAST }) => isAST),
   () => import("@chronik-effect/core/admin/AdminErrors.ts"),
   () => import("@chronik-effect/core/admin/TraceRpcs.ts"),
   () => import("@chronik-effect/core/admin/AdminRpcs.ts"),

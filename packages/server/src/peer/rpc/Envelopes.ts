@@ -5,9 +5,8 @@
  */
 import { Schema } from "effect"
 import { SchemaBinary } from "effect/encoding"
+import { Uint8Array as Bytes, Int, optionalKey, TaggedStruct } from "effect/Schema"
 import { afterCallback } from "../../io/EventLoopTick.ts"
-
-const { Int, optionalKey, TaggedStruct, Uint8Array: Bytes } = Schema
 
 /** A frame is sent early once it has this many bytes of payloads. */
 const BATCH_BYTES_MAX = 128 * 1024
