@@ -14,8 +14,10 @@
  * waits for `log.cleaner.backoff.ms`. Broker configs are read in each round.
  */
 
-import { planCleaning } from "@chronik-effect/core/log/CleanPlan.ts"
+import { forEachInSlices } from "@chronik-effect/client/io/Slices.ts"
+import { type CleanableFile, planCleaning } from "@chronik-effect/core/log/CleanPlan.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
+import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Duration, Effect, Layer, Queue, Semaphore } from "effect"
@@ -30,7 +32,7 @@ import { PartitionStores } from "../log/PartitionStores.ts"
 import type { StoreContext } from "../log/StoreContext.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { isShortage, type StorageError } from "../segment/StorageError.ts"
-import { ageClockMillis, segmentOnAgeClock, withoutJumps } from "./Ages.ts"
+import { ageClockMillis, onAgeClock } from "./Ages.ts"
 import { type DuePass, runCleanPass } from "./CleanPass.ts"
 import type { Throttle } from "./CleanReader.ts"
 
@@ -132,7 +134,11 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
       const endOffset = offsetToFlush(cleaner, store)
       if (endOffset !== undefined) yield* flusher.flushNow(store, endOffset)
     }
-    const due = candidates().flatMap((store) => duePassOf(cleaner, store) ?? [])
+    const due: Array<DuePass> = []
+    yield* forEachInSlices(candidates(), (store) => {
+      const pass = store.deleted || !store.identity.settings().compacts ? undefined : duePassOf(cleaner, store)
+      if (pass !== undefined) due.push(pass)
+    })
     due.sort((a, b) => b.plan.dirtyRatio - a.plan.dirtyRatio)
     let passes = 0
     for (const one of due) if (yield* clean(cleaner, one)) passes++
@@ -180,12 +186,7 @@ const duePassOf = (cleaner: Cleaner, store: PartitionStore): DuePass | undefined
   if (isClean && ageClockMillis(context) < tombstonesDueMillis(cleaner, store)) return undefined
   // Leave out the last file if the flusher is appending to it.
   const usable = store.isFlushing && files.at(-1)?.isClosed === false ? files.slice(0, -1) : files
-  const plan = planOf(
-    cleaner,
-    store,
-    usable.map((file) => ({ ...file, bytes: file.size })),
-    segments.endOffset
-  )
+  const plan = planOf(cleaner, store, usable, segments.endOffset)
   if (plan === undefined) return undefined
   if (plan.filesEndOffset >= segments.endOffset) store.closeFile()
   return { store, plan, generation: manifest.generation }
@@ -194,7 +195,7 @@ const duePassOf = (cleaner: Cleaner, store: PartitionStore): DuePass | undefined
 const planOf = (
   cleaner: Cleaner,
   store: PartitionStore,
-  segments: Parameters<typeof planCleaning>[0],
+  segments: ReadonlyArray<FileEntry | CleanableFile>,
   endOffset: number
 ) => {
   const { listener, rolls, manifest } = store
@@ -206,7 +207,17 @@ const planOf = (
     deleteHorizonMillis: tombstonesDueMillis(cleaner, store) + jumps.jumpedMs,
     endOffset: Math.min(listener.highWatermark(), listener.lastStableOffset(), rolls.activeBaseOffset(), limit)
   }
-  const aged = segments.map((segment) => withoutJumps(segmentOnAgeClock(store, segment), jumps))
+  // Spreading each segment would take several times as long.
+  const aged = segments.map((segment): CleanableFile => {
+    const newest = onAgeClock(store, segment.endOffset - 1, segment.maxTimestamp)
+    return {
+      baseOffset: segment.baseOffset,
+      endOffset: segment.endOffset,
+      bytes: "size" in segment ? segment.size : segment.bytes,
+      firstTimestamp: onAgeClock(store, segment.baseOffset, segment.firstTimestamp),
+      maxTimestamp: newest + jumps.excludedMs(newest)
+    }
+  })
   return planCleaning(aged, state, store.identity.settings(), ageClockMillis(store.context))
 }
 
@@ -219,7 +230,10 @@ const tombstonesDueMillis = ({ horizons }: Cleaner, { listener, manifest, segmen
   const replicatedOffset = listener.heldByAll()
   if (replicatedOffset >= cleanedOffset || deleteHorizonMillis === Number.POSITIVE_INFINITY) return deleteHorizonMillis
   const files = segments.files.filter((file) => file.endOffset <= replicatedOffset)
-  return Math.min(...files.map((file) => horizons.get(file) ?? deleteHorizonMillis))
+  return files.reduce(
+    (first, file) => Math.min(first, horizons.get(file) ?? deleteHorizonMillis),
+    Number.POSITIVE_INFINITY
+  )
 }
 
 /** Runs one pass and returns whether it made progress. A failure affects only this partition. */

@@ -179,22 +179,33 @@ const plannedStart = (
   )
 
 /** Returns the offset below which a tiered log need not be on disk. A wrong clock loses nothing here. */
-export const offloadOffsetOf = (store: PartitionStore): number => {
+export const offloadOffsetOf = (store: PartitionStore, filesMax: number = SEGMENTS_PER_STEP): number => {
   const { localRetentionMs: retentionMs, localRetentionBytes: retentionBytes, importSource } = store.identity.settings()
   const endOffset = Math.min(store.listener.lastStableOffset(), store.logEndOffset)
   const limits = { retentionMs, retentionBytes }
   // An import's fillers have no timestamps, and must not keep the old records behind them on disk.
   // Neither must a timestamp in the future.
-  const segments = retentionSegments(store, store.rolls.segments(), ({ maxTimestamp, changedMillis }) => ({
-    maxTimestamp: Math.min(maxTimestamp, changedMillis),
-    changedMillis: importSource === "" ? changedMillis : 0
-  }))
-  return planRetention(segments, store.logStartOffset, endOffset, limits, ageClockMillis(store.context))
+  const segments = retentionSegments(
+    store,
+    store.rolls.oldest(store.logStartOffset, filesMax),
+    ({ maxTimestamp, changedMillis }) => ({
+      maxTimestamp: Math.min(maxTimestamp, changedMillis),
+      changedMillis: importSource === "" ? changedMillis : 0
+    })
+  )
+  const offset = planRetention(segments, store.logStartOffset, endOffset, limits, ageClockMillis(store.context))
+  // A filler takes its age from the next segment, which may be one that was not examined.
+  const firstKept = segments.find(
+    (one) => one.endOffset > offset && (one.bytes !== HEADER_BYTES || one === segments.at(-1))
+  )
+  const isUndecided = firstKept?.endOffset === Number.POSITIVE_INFINITY
+  return isUndecided ? offloadOffsetOf(store, 10 * filesMax) : offset
 }
 
 /** Returns the size of the segments that the local retention lets go, but that the tier does not have yet. */
 export const backlogBytesOf = (store: PartitionStore, tierEnd: number = store.logStartOffset): number => {
   const end = offloadOffsetOf(store)
+  if (end <= tierEnd) return 0
   const due = store.rolls.segments().filter(({ endOffset }) => endOffset > tierEnd && endOffset <= end)
   return due.reduce((sum, { bytes }) => sum + bytes, 0)
 }

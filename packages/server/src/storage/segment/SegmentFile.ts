@@ -152,7 +152,7 @@ export class SegmentFile {
 
   markRemoved(): void {
     this.#isRemoved = true
-    this.context.indexes.forget(this)
+    if (this.#index !== undefined) this.context.indexes.forget(this)
   }
 
   /** Records that the bytes from `position` on were written and verified. They count as cached like those at `mark`. */

@@ -16,6 +16,9 @@ export interface SegmentsContext extends SegmentContext, StrayContext {
   readonly nextFileId: () => number
 }
 
+const bytesOf = (files: ReadonlyArray<Pick<FileEntry, "size">>): number =>
+  files.reduce((bytes, { size }) => bytes + size, 0)
+
 export class Segments {
   readonly context: SegmentsContext
   /** The name and path of the log's directory, which is created with its first file. */
@@ -23,6 +26,7 @@ export class Segments {
   readonly directory: string
   #files: ReadonlyArray<SegmentFile>
   #entries: ReadonlyArray<FileEntry>
+  #bytes: number
   #unnamedFrom: number
   #isDirectoryDurable = false
 
@@ -33,6 +37,7 @@ export class Segments {
     this.directory = context.disk.join(context.directory, name)
     this.#files = entries.map((entry) => new SegmentFile(context, this.directory, entry))
     this.#entries = entries
+    this.#bytes = bytesOf(entries)
     this.#unnamedFrom = unnamedFrom
   }
 
@@ -45,7 +50,7 @@ export class Segments {
     return this.#files.length === 0 ? -1 : this.#files[this.#files.length - 1]!.endOffset
   }
   get bytes(): number {
-    return this.#files.reduce((bytes, file) => bytes + file.size, 0)
+    return this.#bytes
   }
 
   /** Returns the file that holds `offset`, or else the next file. `offset` must be below `endOffset`. */
@@ -68,10 +73,13 @@ export class Segments {
     const unchanged = unchangedCount(this.#entries, entries)
     let next = unchanged
     const rest = entries.slice(unchanged).map((entry) => {
-      while (next < old.length && old[next]!.baseOffset < entry.baseOffset) removed.push(old[next++]!)
+      while (next < old.length && this.#entries[next] !== entry && old[next]!.baseOffset < entry.baseOffset)
+        removed.push(old[next++]!)
+      if (this.#entries[next] === entry) return old[next++]!
       const file = isSameFile(old[next]?.entry, entry) ? old[next++] : added
       assert(file !== undefined && isSameFile(file.entry, entry), "a listed file must have been created first")
       if (costlyAssertions) assert(!file.isRemoved, "a removed file must not be listed again")
+      this.#bytes += entry.size - (file === old[next - 1] ? this.#entries[next - 1]!.size : 0)
       if (file.entry !== entry) file.follow(entry)
       return file
     })
@@ -79,6 +87,8 @@ export class Segments {
     this.#entries = entries
     for (; next < old.length; next++) removed.push(old[next]!)
     for (const file of removed) file.markRemoved()
+    this.#bytes = entries.length === 0 ? 0 : this.#bytes - bytesOf(removed)
+    if (costlyAssertions) assert(this.#bytes === bytesOf(entries), "a log's size must be the sum of its files")
     return removed
   }
 

@@ -15,7 +15,7 @@ const BYTES = batch().length
 const KEPT = 100
 
 const logOf = Effect.fnUntraced(
-  function* (segments: number) {
+  function* (segments: number, localSegments: number = KEPT) {
     const [disk, fibers] = [DiskMemory.make(), new FiberRegistry()]
     const world = yield* Effect.provideService(start(disk), Fibers, fibers)
     yield* Effect.addFinalizer(() => world.close)
@@ -23,6 +23,8 @@ const logOf = Effect.fnUntraced(
       ...SETTINGS,
       segmentBytes: BYTES,
       retentionMs: -1,
+      localRetentionMs: -1,
+      localRetentionBytes: localSegments * BYTES,
       retentionBytes: KEPT * BYTES
     })
     world.flusher.start()
@@ -44,6 +46,19 @@ it.live("one round of retention deletes in steps, and keeps exactly retention.by
       Effect.provideService(PartitionStores, stores)
     )
     expect(startAt.mock.calls.flat()).toEqual([step, 2 * step, 2 * step + 30])
+  })
+)
+
+it.live.each([
+  { due: 10, examined: Retention.SEGMENTS_PER_STEP + 1 },
+  { due: 550, examined: 600 }
+])("planning the offload of $due segments examines $examined", ({ due, examined }) =>
+  Effect.gen(function* () {
+    const { store } = yield* logOf(600, 600 - due)
+    const oldest = vi.spyOn(store.rolls, "oldest")
+    expect(Retention.offloadOffsetOf(store)).toBe(due)
+    expect(oldest.mock.results.at(-1)?.value).toHaveLength(examined)
+    expect([Retention.backlogBytesOf(store), store.sizeBytes]).toEqual([due * BYTES, 600 * BYTES])
   })
 )
 
