@@ -16,6 +16,7 @@ import { isTooLong, VALUE_BYTES_MAX } from "@chronik-effect/core/config/ConfigDe
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
+import { decodingList, hasLongList } from "@chronik-effect/core/protocol/LongLists.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { ApiVersionsApi, type ApiVersionsResponse } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
@@ -32,6 +33,7 @@ import type { ClientLogin } from "./ClientLogin.ts"
 import { ConnectionWatch } from "./ConnectionWatch.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
 import { type ClientSocket, type ClientTls, type Connect, type ConnectFailed, connectSocket } from "./io/NetClient.ts"
+import { inSlices } from "./io/Slices.ts"
 import { logIn, type Reauthentication } from "./Reauthentication.ts"
 
 export interface ConnectionOptions {
@@ -263,9 +265,7 @@ export class Connection {
     start: number,
     end: number
   ): Effect.Effect<Res, ClientError> {
-    try {
-      return Effect.succeed(decodeResponse(api, version, bytes, start, end).value)
-    } catch (error) {
+    const malformed = (error: unknown): Effect.Effect<never, ClientError> => {
       if (!(error instanceof ProtocolError)) throw error
       const failure = clientError(
         "protocol",
@@ -273,6 +273,17 @@ export class Connection {
       )
       this.close(failure)
       return Effect.fail(failure)
+    }
+    // The frame is copied, because its memory may be reused between two slices.
+    if (hasLongList(api))
+      return Effect.catchDefect(
+        inSlices(decodingList(api, version, Buffer.from(bytes.subarray(start, end)))),
+        malformed
+      )
+    try {
+      return Effect.succeed(decodeResponse(api, version, bytes, start, end).value)
+    } catch (error) {
+      return malformed(error)
     }
   }
 

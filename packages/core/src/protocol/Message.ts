@@ -13,13 +13,16 @@ import type { Codec } from "./Codec.ts"
 import { canCompile, compiledCodec } from "./Compiler.ts"
 import { includes, type Message } from "./Descriptor.ts"
 import { interpretedCodec } from "./Interpreter.ts"
-import { planOf } from "./Plan.ts"
+import { type PlanStruct, planOf } from "./Plan.ts"
 
 export type { Codec } from "./Codec.ts"
 export type { Message, Partially, TypeOf } from "./Descriptor.ts"
 
 /** The codec cache. Its size is bounded: one entry per message, one element per version. */
 const codecs = new Map<Message<unknown>, Array<Codec<unknown> | undefined>>()
+
+export const codecOfPlan = <A>(plan: PlanStruct): Codec<A> =>
+  canCompile ? compiledCodec(plan) : interpretedCodec(plan)
 
 export const codecOf = <A>(message: Message<A>, version: number): Codec<A> => {
   let versions = codecs.get(message)
@@ -30,8 +33,7 @@ export const codecOf = <A>(message: Message<A>, version: number): Codec<A> => {
   const known = versions[version]
   if (known !== undefined) return known as Codec<A>
   assert(includes(message.versions, version), `${message.name} has no version ${version}`)
-  const plan = planOf(message, version)
-  const codec = canCompile ? compiledCodec<A>(plan) : interpretedCodec<A>(plan)
+  const codec = codecOfPlan<A>(planOf(message, version))
   versions[version] = codec as Codec<unknown>
   return codec
 }

@@ -1,4 +1,5 @@
 /** Admin handlers for this node's fibers and metrics. */
+import { inSlices } from "@chronik-effect/client/io/Slices.ts"
 import { Effect } from "effect"
 import { Fibers } from "../observe/Fibers.ts"
 import type { Sample } from "../observe/MetricPage.ts"
@@ -28,7 +29,7 @@ export const nodeHandlers = Effect.gen(function* () {
     }: {
       readonly search?: string | undefined
       readonly limit?: number | undefined
-    }) => Effect.sync(() => fibers.list({ search, limit: Math.max(0, limit) })),
+    }) => Effect.suspend(() => inSlices(fibers.listing({ search, limit: Math.max(0, limit) }))),
     Metrics: ({ search = "" }: { readonly search?: string | undefined }) =>
       Effect.map(Effect.provideContext(metricsMatching(search), context), (page) => ({
         atMs: clock.currentTimeMillisUnsafe(),

@@ -14,7 +14,9 @@
  *
  * A handler's fiber runs under the request's server span. The `hot` handlers have no live span (see `RequestSpans`).
  */
+import { inSlices } from "@chronik-effect/client/io/Slices.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
+import { encodingList, hasLongList } from "@chronik-effect/core/protocol/LongLists.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
@@ -148,8 +150,14 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
   // As in Kafka, the body of an ApiVersions request with an unknown version is ignored.
   const known = handler.api.serves(request.apiVersion)
   const body: unknown = known ? codecOf(handler.api.request, version).decode(bodyOf(request)) : {}
-  const respond = (response: object): Effect.Effect<void> => {
-    request.respond(encodeResponseFrame(handler.api, version, request.correlationId, response))
+  const respond = (response: object): Effect.Effect<void> =>
+    hasLongList(handler.api)
+      ? Effect.flatMap(inSlices(encodingList(handler.api, version, request.correlationId, response)), (frame) =>
+          send(response, frame)
+        )
+      : send(response, encodeResponseFrame(handler.api, version, request.correlationId, response))
+  const send = (response: object, frame: ReadonlyArray<Uint8Array>): Effect.Effect<void> => {
+    request.respond(frame)
     const errorCode = firstErrorIn(response)
     const now = monotonicMicros()
     const { calledMicros, returnedMicros, dependency } = stages

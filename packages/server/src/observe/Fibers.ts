@@ -14,6 +14,7 @@
  * cause of an offline partition stays visible. A listing returns at most the requested number of fibers, most urgent
  * first, and counts the rest.
  */
+import { atOnce, sorting, visiting, type Work } from "@chronik-effect/core/base/Work.ts"
 import { Cause, Context, Deferred, Effect, Fiber, Latch, Queue, Semaphore, type Supervisor } from "effect"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 
@@ -306,6 +307,11 @@ const urgency = (entry: FiberEntry, activity: FiberActivity, nowMicros: number):
   return lastInputMicros > 0 && nowMicros - lastInputMicros < RECENT_MICROS ? 6 : 7
 }
 
+interface FiberQuery {
+  readonly limit: number
+  readonly search?: string | undefined
+}
+
 export class FiberRegistry {
   readonly #live = new Set<FiberEntry>()
   #givenUp: Array<FiberEntry> = []
@@ -358,32 +364,43 @@ export class FiberRegistry {
     return [...parts.values()].sort((a, b) => (a.part < b.part ? -1 : 1))
   }
 
+  list(options: FiberQuery): FibersView {
+    return atOnce(this.listing(options))
+  }
+
   /**
    * Lists fibers. `search` is a case-insensitive substring of the name. Among fibers of equal urgency, the components
    * take turns, so that thousands of partitions do not crowd out the rest.
    */
-  list(options: { readonly limit: number; readonly search?: string | undefined }): FibersView {
+  *listing(options: FiberQuery): Work<FibersView> {
     const search = options.search?.toLowerCase() ?? ""
-    const nowMicros = monotonicMicros()
     const turns = new Map<string, Array<number>>()
-    const ordered = [...this.#givenUp, ...this.#live]
-      .filter((entry) => entry.options.name.toLowerCase().includes(search))
-      .map((entry) => {
-        const { activity } = entry.activity(nowMicros)
-        const rank = urgency(entry, activity, nowMicros)
-        const taken = turns.get(entry.part) ?? []
-        turns.set(entry.part, taken)
-        taken[rank] = (taken[rank] ?? 0) + 1
-        return { entry, activity, rank, turn: taken[rank] }
-      })
-      .sort((a, b) => a.rank - b.rank || a.turn - b.turn || a.entry.id - b.entry.id)
-    const rest = ordered.slice(options.limit)
+    const found: Array<{ entry: FiberEntry; activity: FiberActivity; rank: number; turn: number }> = []
+    yield* visiting([...this.#givenUp, ...this.#live], (entry) => {
+      if (!entry.options.name.toLowerCase().includes(search) || !this.#isListed(entry)) return
+      const nowMicros = monotonicMicros()
+      const { activity } = entry.activity(nowMicros)
+      const rank = urgency(entry, activity, nowMicros)
+      const taken = turns.get(entry.part) ?? []
+      turns.set(entry.part, taken)
+      taken[rank] = (taken[rank] ?? 0) + 1
+      found.push({ entry, activity, rank, turn: taken[rank] })
+    })
+    const ordered = yield* sorting(found, (a, b) => a.rank - b.rank || a.turn - b.turn || a.entry.id - b.entry.id)
+    const rest = ordered.splice(options.limit)
+    const fibers: Array<FiberView> = []
+    yield* visiting(ordered, ({ entry }) => this.#isListed(entry) && fibers.push(entry.view(monotonicMicros())))
     return {
       parts: this.parts(),
-      fibers: ordered.slice(0, options.limit).map(({ entry }) => entry.view(nowMicros)),
+      fibers,
       leftOut: rest.length,
       leftOutIdle: rest.filter(({ activity }) => activity === "idle").length
     }
+  }
+
+  /** A fiber can end between two steps of a listing. */
+  #isListed(entry: FiberEntry): boolean {
+    return this.#live.has(entry) || entry.status === "given up"
   }
 }
 
