@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- ticks [--only calls|expiry|failover] [--profile] [--entry PROGRAM]`: the longest event-loop tick
+ * `npm run bench -- ticks [--only calls|expiry|failover|wide] [--profile] [--entry PROGRAM]`: the longest event-loop tick
  * during each operation on nodes that are a year old (`test/endurance`). It counts CPU time, so the host may be busy.
  */
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
@@ -10,9 +10,10 @@ import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { listTransactions } from "@chronik-effect/client/TransactionAdmin.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { Effect, type Scope } from "effect"
-import type { Nodes } from "../durability/cluster/Nodes.ts"
+import { Nodes } from "../durability/cluster/Nodes.ts"
 import { YEAR } from "../endurance/OldHistory.ts"
 import { makeOldNodes } from "../endurance/OldNodes.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
@@ -82,6 +83,12 @@ const pathOf = (...names: ReadonlyArray<string>): string => join(nodes.processes
 const segmentFolders = (): ReadonlyArray<string> =>
   readdirSync(pathOf("topics")).filter((name) => name.startsWith("segments-"))
 const groupsLoaded = (): Promise<void> => until(async () => (await kafka(listGroups)).length === YEAR.groups)
+
+const allPartitions = (client: KafkaClient) =>
+  Effect.map(
+    client.atAny((at) => at.request(MetadataApi, { topics: null })),
+    ({ topics }) => topics.flatMap(({ partitions }) => partitions)
+  )
 
 /** Writes until the flusher has released a WAL segment, which takes a checkpoint and a metadata snapshot. */
 const fillWal = Effect.fnUntraced(function* (client: KafkaClient) {
@@ -162,6 +169,27 @@ const failover = async (): Promise<void> => {
   await measure("Failover", () => nodes.processes[leader - 1]!.end().then(groupsLoaded))
 }
 
+/** Runs on a new cluster, whose 10,000 partitions have one replica on each node. */
+const wide = async (): Promise<void> => {
+  const create = (topic: string, partitions: number) => http("/api/CreateTopic", { topic, partitions })
+  for (let i = 0; i < 89; i++) await create(`narrow-${i}`, 100)
+  await takeReports()
+  await measure("Creating 100 partitions", () => create("narrow", 100))
+  await measure("Creating 1,000 partitions", () => create("wide", 1_000))
+  await measure("Metadata of 10,000 partitions", () => kafka(allPartitions))
+  await measure("Scrape of 10,000 partitions", () => http("/metrics"))
+  for (const name of ["Fibers", "Cluster"])
+    await measure(`${name} with 10,000 partitions`, () => http(`/api/${name}`, {}))
+  await measure("A new default for 10,000 partitions", () =>
+    http("/api/AlterConfigs", { kind: "broker", name: "", set: { "message.max.bytes": "2000000" } })
+  )
+  await measure("Failover with 10,000 partitions", async () => {
+    await nodes.processes[2]!.end()
+    await until(async () => (await kafka(allPartitions)).every(({ leaderId }) => leaderId === 1 || leaderId === 2))
+  })
+  await measure("Deleting 1,000 partitions", () => http("/api/DeleteTopic", { topic: "wide" }))
+}
+
 const EXPIRING = [
   "log.retention.check.interval.ms=1000",
   "offsets.retention.minutes=1",
@@ -170,13 +198,14 @@ const EXPIRING = [
   "transaction.remove.expired.transaction.cleanup.interval.ms=30000"
 ]
 
-const parts = [calls, expiry, failover].filter(({ name }) => (values.only ?? name) === name)
-if (parts.length === 0) throw new Error("--only takes calls, expiry or failover.")
+const parts = [calls, expiry, failover, wide].filter(({ name }) => (values.only ?? name) === name)
+if (parts.length === 0) throw new Error("--only takes calls, expiry, failover or wide.")
 printRow("Longest tick, in ms of CPU time", ["in all", "without GC", "GC alone", "seconds"])
 for (const part of parts) {
   const settings = ["log.segment.delete.delay.ms=0", ...(part === expiry ? EXPIRING : [])]
   const args = ["--admin-key-file", join(reports, "key"), ...settings.flatMap((setting) => ["--set", setting])]
-  nodes = (await makeOldNodes(YEAR, { count: part === failover ? 3 : 1, args, entry: values.entry })).nodes
+  const options = { count: part === calls || part === expiry ? 1 : 3, args, entry: values.entry, links: false } as const
+  nodes = part === wide ? await Nodes.make(options) : (await makeOldNodes(YEAR, options)).nodes
   const probe = { NODE_OPTIONS: `--import ${new URL("./TickProbe.ts", import.meta.url).href}`, TICK_REPORTS: reports }
   Object.assign(process.env, probe, values.profile && { TICK_PROFILE: "1" })
   try {
