@@ -15,9 +15,11 @@ import type { Partition } from "./Partition.ts"
 
 const PRODUCERS_PER_CALL = 8_192
 const LOGS_PER_CALL = 512
-/** The batches that are copied in this time share one call. It is also the delay before a retry. */
+/** The batches that are copied in this time share one call. It is also the delay before the first retry. */
 const GATHER_MS = 250
 const TIMEOUT_MS = 10_000
+/** The delay doubles this often, to about a minute. The node then logs a warning. */
+const DOUBLINGS_MAX = 8
 
 type Question = PayloadOf<"ProducerAges">["logs"][number]
 type FindPartition = (topicId: string, partition: number) => Partition | undefined
@@ -27,6 +29,10 @@ interface Copy {
   readonly log: Partition
   readonly leader: number
   readonly endOffset: number
+  /** The questions in a row that got no answer. */
+  failures: number
+  /** The rounds until the next question. An append request ends the wait. */
+  waitRounds: number
 }
 
 const questionOf = ({ topicId, partition, store }: Partition, producersMax: number): Question => {
@@ -48,13 +54,25 @@ export const answerOf = (
   return producerIds.map((producerId) => producers.ageOf(producerId, nowMillis))
 }
 
+const backOff = (unanswered: ReadonlyArray<Copy>, reason: string): Effect.Effect<void> => {
+  for (const copy of unanswered) copy.waitRounds = 2 ** Math.min(copy.failures++, DOUBLINGS_MAX) - 1
+  const [first, ...others] = unanswered.filter(({ failures }) => failures === DOUBLINGS_MAX)
+  if (first === undefined) return Effect.void
+  const { topic, partition } = first.log.store.identity
+  const logs = `${topic}-${partition}${others.length > 0 ? ` and ${others.length} more` : ""}`
+  return Effect.logWarning(
+    `Cannot get the ages of the producers in ${logs} from node ${first.leader} (${reason}). This node keeps asking. ` +
+      "Meanwhile, expired producers take memory here for up to producer.id.expiration.ms."
+  )
+}
+
 /** Makes one call. Returns whether the next one should follow at once. */
 const askLeader = Effect.fnUntraced(function* (call: Call, copies: Map<Partition, Copy>, leader: number) {
   const asked: Array<Copy> = []
   const logs: Array<Question> = []
   let room = PRODUCERS_PER_CALL
   for (const copy of copies.values()) {
-    if (copy.leader !== leader || copy.log.store.producers.estimates === 0) continue
+    if (copy.leader !== leader || copy.log.store.producers.estimates === 0 || copy.waitRounds-- > 0) continue
     logs.push(questionOf(copy.log, room))
     room -= logs.at(-1)!.producerIds.length
     if (asked.push(copy) === LOGS_PER_CALL || room === 0) break
@@ -67,10 +85,14 @@ const askLeader = Effect.fnUntraced(function* (call: Call, copies: Map<Partition
     // The next leader, or this one after its upgrade, starts with an append request, which adds the log again.
     const isOlder = result.failure._tag === "PeerUnavailable" && result.failure.reason === "unsupported"
     if (isOlder) for (const copy of asked) if (copies.get(copy.log) === copy) copies.delete(copy.log)
+    if (!isOlder) yield* backOff(asked, result.failure._tag === "TimeoutError" ? "no response" : result.failure.message)
     return false
   }
   for (const [i, { log }] of asked.entries())
     log.actor.signal({ _tag: "ProducerAges", producerIds: logs[i]!.producerIds, agesMs: result.success[i] ?? [] })
+  for (const [i, copy] of asked.entries()) if (result.success[i] !== null) copy.failures = 0
+  const unanswered = asked.filter((_, i) => result.success[i] === null)
+  yield* backOff(unanswered, "it does not lead, or its log differs")
   return (room === 0 || logs.length === LOGS_PER_CALL) && !result.success.includes(null)
 })
 
@@ -116,7 +138,8 @@ export const startProducerAges = Effect.fnUntraced(function* (find: FindPartitio
     const { size, estimates } = log.store.producers
     if (size === 0) doubted.add(log)
     if (previous.offset >= highWatermark && estimates === 0 && doubted.has(log) && !copies.has(log)) return
-    copies.set(log, { log, leader: from.node, endOffset: highWatermark })
+    const failures = copies.get(log)?.failures ?? 0
+    copies.set(log, { log, leader: from.node, endOffset: highWatermark, failures, waitRounds: 0 })
     Queue.offerUnsafe(wakeUps, undefined)
   }
 })

@@ -93,6 +93,27 @@ const interruptedCopy = (scene: Scene): void => {
   mustKnowOnlyLive(scene, 2)
 }
 
+const unansweredCopy = (scene: Scene): void => {
+  begin(scene, [1, 2, 3])
+  scene.part(2, [1, 3])
+  scene.pass(10_000)
+  write(scene, [LIVE])
+  const { producers } = scene.partition(2, TOPIC)!.store
+  const askAges = producers.askAges.bind(producers)
+  let questions = 0
+  producers.askAges = (max) => {
+    if (questions++ === 0) scene.part(2, [1, 3])
+    return askAges(max)
+  }
+  scene.part(2, [1, 3], false)
+  scene.until("it asks", () => questions > 0, 10_000)
+  scene.pass(120_000)
+  scene.must(`it asks at most 10 times, not ${questions}`, questions <= 10)
+  scene.must("it warns", [...scene.cluster.node(2).warnings].join().includes("ages of the producers in t-0"))
+  scene.part(2, [1, 3], false)
+  scene.until("it gets the ages", () => producers.estimates === 0, 10_000)
+}
+
 const restart = (scene: Scene): void => {
   const volumes = begin(scene, [1])
   age(scene)
@@ -138,6 +159,7 @@ export const AGE_SCENES: ReadonlyArray<Play> = [
   { name: "producers keep their ages on a replaced disk", nodes: 3, play: copy("empty") },
   { name: "producers keep their ages on a follower that was down", nodes: 3, play: copy("kept") },
   { name: "producers keep their ages if a copy is interrupted", nodes: 3, play: interruptedCopy },
+  { name: "a follower that gets no ages asks less often, and warns", nodes: 3, play: unansweredCopy, broker: {} },
   { name: "producers keep their ages across a crash", nodes: 1, play: restart },
   { name: "producers keep their ages across a truncation", nodes: 3, play: truncation }
-].map((play) => ({ ...play, broker, startsNodes: true }))
+].map((play) => ({ broker, ...play, startsNodes: true }))
