@@ -79,7 +79,7 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   page.labelled(
     "chronik_limit_usage_ratio",
     "gauge",
-    "Used share of each limit that fills up over time. At 1, the node rejects requests that need more.",
+    "Used share of each limit that fills up over time. At 1, the node rejects requests that need more, or can run out of memory.",
     (yield* limitUsages).map(([limit, used, max]) => [{ limit }, used / max] as const)
   )
   yield* certificateMetrics(page, liveStores)
