@@ -18,7 +18,7 @@ import type { KafkaClient } from "./KafkaClient.ts"
 export type StartAt =
   | { readonly _tag: "Time"; readonly timestampMs: number }
   | { readonly _tag: "Offset"; readonly offset: number }
-  /** A number of records before the end. */
+  /** A number of offsets before the end. */
   | { readonly _tag: "Last"; readonly count: number }
 
 /** Returns the offset to start at, clamped to the offsets that are readable at the isolation level. */

@@ -2,6 +2,7 @@
 
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import { noRecordsError } from "@chronik-effect/client/Fetch.ts"
+import { startOfLast } from "@chronik-effect/client/LastRecords.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "@chronik-effect/client/TopicReader.ts"
 import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
@@ -158,7 +159,10 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
         concurrency: CONCURRENCY
       })
     const ends = follow ? undefined : new Map(yield* each((one) => Admin.lastStableOffset(client, topic, one)))
-    const reader = new TopicReader(client, topic, new Map(yield* each((one) => firstOffset(client, topic, one, start))))
+    const starts = yield* each((one) =>
+      start._tag === "Last" ? startOfLast(client, topic, one, start.count) : firstOffset(client, topic, one, start)
+    )
+    const reader = new TopicReader(client, topic, new Map(starts))
     const search = request.search?.toLowerCase() ?? ""
     const endOf = (partition: number) => ends?.get(partition) ?? Number.POSITIVE_INFINITY
     const isOpen = (partition: number) => reader.positions.get(partition)! < endOf(partition)
