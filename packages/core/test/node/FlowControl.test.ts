@@ -1,7 +1,7 @@
 /** A seeded simulation of one replicator, a link with a rate and a delay, and a follower's disk. */
 import { expect, it } from "vitest"
 import { Prng } from "../../src/base/Prng.ts"
-import { NEW_WINDOWS, QUEUE_MS, WINDOW_BYTES_MIN } from "../../src/node/SendWindow.ts"
+import { NEW_WINDOWS, QUEUE_MS, SendWindow, WINDOW_BYTES_MIN } from "../../src/node/SendWindow.ts"
 import { exchange, type Message, Node } from "./MemoryNodes.ts"
 
 const STEP_MS = 5
@@ -142,6 +142,14 @@ it("producers that exceed the link neither stop a catch-up nor build a long queu
   const tookMs = world.catchUp(() => world.nodes[0].append(PLAIN.partitions, PLAIN.batchBytes))
   expect(tookMs).toBeLessThan(10_000)
   expect(world.queueMsMax).toBeLessThan(2 * NEW_WINDOWS * QUEUE_MS)
+})
+
+it("a window that is full of new records still takes one catch-up request at a time", () => {
+  const window = new SendWindow<string>(() => "awaited", Number.POSITIVE_INFINITY, 500)
+  window.sent(0, "new", NEW_WINDOWS * WINDOW_BYTES_MIN, false)
+  expect([window.takesNew(0), window.takesCatchUp(0), window.takesCatchUp(1)]).toEqual([false, true, false])
+  window.sent(0, "old", 1, true)
+  expect(window.takesCatchUp(0)).toBe(false)
 })
 
 it("a burst that the others have committed stays within one window, so that other writes need not wait for it", () => {

@@ -3,12 +3,12 @@
 import { mkdtempDisposableSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { PRODUCERS_PER_TABLE } from "@chronik-effect/core/log/ProducerState.ts"
+import { BATCHES_REMEMBERED, PRODUCERS_PER_TABLE } from "@chronik-effect/core/log/ProducerState.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { disk } from "@chronik-effect/server/io/DiskNode.ts"
 import { answerOf } from "@chronik-effect/server/replication/ProducerAges.ts"
 import { expireAllProducers } from "@chronik-effect/server/storage/cleaning/Retention.ts"
-import { rebuildProducers } from "@chronik-effect/server/storage/log/ProducerRecovery.ts"
+import { rebuildProducers, rewindProducers } from "@chronik-effect/server/storage/log/ProducerRecovery.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
@@ -72,6 +72,36 @@ it.effect("only a leader that has all of the follower's log tells the ages of pr
     expect(answerOf({ leads: false, store }, question)).toBeNull()
     expect(answerOf({ leads: true, store }, { ...question, endOffset: 2 })).toBeNull()
     expect(answerOf({ leads: true, store }, { ...question, lastEpoch: lastEpoch + 1 })).toBeNull()
+    yield* world.close
+  })
+)
+
+it.effect("a replay after a deep truncation expires no producer, even one that the snapshot lacks", () =>
+  Effect.gen(function* () {
+    // A starting node may not know yet that the expiration time is now longer than this.
+    yield* TestClock.setTime(30 * HOUR_MS)
+    const world = yield* start(DiskMemory.make())
+    const store = openStream(world, 1)
+    for (const id of [7, 8]) yield* appendWaiting(world, store, batchOf(id))
+    // The snapshot began at offset 1, and remembers only truncated batches of producer 7.
+    store.producers.clear()
+    for (let i = 0; i <= BATCHES_REMEMBERED; i++) store.producers.appended(batchOf(7), 0, 2 * i, HOUR_MS)
+    expect(rewindProducers(store, 2, 1)).toBeUndefined()
+    expect([7, 8].map((id) => store.producers.ageOf(id, 30 * HOUR_MS))).toEqual([29 * HOUR_MS, 0])
+    yield* world.close
+  })
+)
+
+it.effect("a file that starts without a timestamp rolls by its first one", () =>
+  Effect.gen(function* () {
+    const world = yield* start(DiskMemory.make())
+    const store = openStream(world, 1, { ...SETTINGS, segmentMs: 100 })
+    world.flusher.start()
+    for (const timestamp of [-1, 0, 100, 101]) {
+      yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 1, timestamp }))
+      yield* Effect.andThen(world.wal.awaitDurable, world.flusher.flushNow(store, store.logEndOffset))
+    }
+    expect(store.segments.files.map(({ entry }) => entry)).toMatchObject([{ firstTimestamp: 0 }, { baseOffset: 3 }])
     yield* world.close
   })
 )
