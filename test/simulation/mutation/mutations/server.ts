@@ -23,6 +23,7 @@ import { STATUS_MUTATIONS } from "./status.ts"
 import { STORAGE_MUTATIONS } from "./storage.ts"
 import { THIN_LINK_MUTATIONS } from "./thinLinks.ts"
 import { TIER_MUTATIONS } from "./tiers.ts"
+import { TIMED_MUTATIONS } from "./timed.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 import { UPGRADE_MUTATIONS } from "./upgrades.ts"
 
@@ -313,6 +314,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...OPERATOR_MUTATIONS,
   ...SHARE_MUTATIONS,
   ...SLICE_MUTATIONS,
+  ...TIMED_MUTATIONS,
   ...SLOW_HOST_MUTATIONS,
   ...PAUSE_MUTATIONS,
   ...THIN_LINK_MUTATIONS,

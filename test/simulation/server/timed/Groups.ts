@@ -1,22 +1,26 @@
 /** Clients whose requests arrive between the slices of a group coordinator's sweeps and scans. */
 import { createTopic, deleteTopic } from "@chronik-effect/client/Admin.ts"
-import { groupOffsets, listGroups, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { connect } from "@chronik-effect/client/Connection.ts"
+import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { OFFSETS_TOPIC } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import { uniform } from "../../kernel/Draw.ts"
-import type { Site } from "../operators/Site.ts"
-import type { ServerNode } from "../ServerNode.ts"
+import { PATIENCE_MS, type Site } from "../operators/Site.ts"
+import { KAFKA_PORT, type ServerNode } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
+import { addressOf } from "../SimTcpNetwork.ts"
 
 const TOPIC = { name: "recreated", partitions: 1, replicationFactor: 3 }
 const GROUPS = Array.from({ length: 60 }, (_, i) => `idle-${i}`)
 const AT_ONCE = { concurrency: "unbounded" } as const
 /** Too short for a false alarm. */
-const CUT_MS = 50
+const CUT_MS = 20
+const SCANS = 10
 
 export class Groups {
   readonly #site: Site
@@ -47,33 +51,40 @@ export class Groups {
     )
   }
 
-  /** Lists the groups while a member creates one. The coordinator is cut off meanwhile, so it cannot commit that. */
+  /** Lists the groups while a member creates one, several times, because a scan is short. */
   scan(): void {
-    const { network, nodes } = this.#site.cluster
-    this.#withGroups((kafka) =>
-      Effect.gen({ self: this }, function* (this: Groups) {
-        const { node } = this.#coordinator
-        const groupId = `new-${this.#requests++}`
-        let isCut = true
-        for (const other of nodes) network.cut(node, other.node)
-        const mend = Effect.sync(() => {
-          isCut = false
-          for (const other of nodes) network.mend(node, other.node)
-        })
-        const list = Effect.map(listGroups(kafka), (groups) => {
-          const ids = groups.map((group) => group.groupId)
-          const wrong = GROUPS.find((id) => ids.filter((other) => other === id).length !== 1)
-          if (wrong !== undefined) this.#site.fail(new Violation("scan-incomplete", `${wrong} is not listed once`))
-          if (isCut && ids.includes(groupId)) this.#site.fail(new Violation("scan-uncommitted", `${groupId} is listed`))
-        })
-        const member = { groupId, memberId: "m", memberEpoch: 0, rebalanceTimeoutMs: 1_000, topicPartitions: [] }
-        const join = kafka.atCoordinator(groupId, (connection) =>
-          connection.request(ConsumerGroupHeartbeatApi, { ...member, subscribedTopicNames: [TOPIC.name] })
-        )
-        yield* Effect.all([list, join, Effect.delay(mend, CUT_MS)], AT_ONCE)
-      })
-    )
+    this.#withGroups(() => Effect.replicateEffect(Effect.scoped(this.#scanOnce()), SCANS, { discard: true }))
   }
+
+  /** The coordinator is cut off meanwhile, so it cannot commit the new group. */
+  readonly #scanOnce = Effect.fnUntraced(function* (this: Groups) {
+    const { network, nodes } = this.#site.cluster
+    const { node } = this.#coordinator
+    const open = connect({ host: addressOf(node), port: KAFKA_PORT, clientId: "groups", timeoutMs: PATIENCE_MS })
+    const [lister, member] = [yield* open, yield* open]
+    const groupId = `new-${this.#requests++}`
+    let isCut = true
+    for (const other of nodes) network.cut(node, other.node)
+    const mend = Effect.sync(() => {
+      isCut = false
+      for (const other of nodes) network.mend(node, other.node)
+    })
+    const list = Effect.map(lister.request(ListGroupsApi, {}), ({ groups }) => {
+      const ids = groups.map((group) => group.groupId)
+      const wrong = GROUPS.find((id) => ids.filter((other) => other === id).length !== 1)
+      if (wrong !== undefined) this.#site.fail(new Violation("scan-incomplete", `${wrong} is not listed once`))
+      if (isCut && ids.includes(groupId)) this.#site.fail(new Violation("scan-uncommitted", `${groupId} is listed`))
+    })
+    const join = member.request(ConsumerGroupHeartbeatApi, {
+      groupId,
+      memberId: "m",
+      memberEpoch: 0,
+      rebalanceTimeoutMs: 1_000,
+      subscribedTopicNames: [TOPIC.name],
+      topicPartitions: []
+    })
+    yield* Effect.all([list, join, Effect.delay(mend, CUT_MS)], AT_ONCE)
+  })
 
   get #coordinator(): ServerNode {
     const { cluster } = this.#site

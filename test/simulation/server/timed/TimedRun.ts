@@ -33,8 +33,8 @@ export const timedOptions = (options: Options): Options => ({
   clockDrift: 0,
   replicationFactor: 3,
   minInSync: 2,
-  nodeHeartbeatMs: 100,
-  nodeSessionMs: 6 * options.nodeSessionMs
+  nodeHeartbeatMs: options.nodeSessionMs / 2,
+  nodeSessionMs: 5 * options.nodeSessionMs
 })
 
 const brokerOf = ({ nodeHeartbeatMs, nodeSessionMs }: Options): ReadonlyMap<string, string> =>
