@@ -26,6 +26,10 @@ type Watermarks = { readonly highWatermark: number; readonly logStartOffset: num
 const DOUBLINGS_MAX = 3
 /** How long records count as recent after the follower was last sent all of them. It covers the queue of a thin link. */
 const RECENT_MS = 5_000
+/** After this many slow rounds in a row, a follower is as close as it can get (Raft dissertation 4.2.1). */
+const SLOW_ROUNDS_MAX = 10
+/** A follower lags by up to two rounds, which must stay well below the lag at which it leaves the in-sync set. */
+const slowRoundMsMax = ({ lagTimeMaxMs }: ReplicaOptions): number => lagTimeMaxMs / 6
 
 /**
  * What a follower's next request holds, in the order of urgency. `new` records are those that a commit may wait for. The
@@ -100,6 +104,11 @@ export class FollowerProgress {
    * response.
    */
   lastCaughtUpMs: number
+  /**
+   * A round ends when the follower has what the leader had at its start. This counts the consecutive rounds that took
+   * longer than `caughtUpMs`, as all do under load if the follower is far away or has a slow disk.
+   */
+  slowRounds = 0
   lastResponseMs: number
   /** When the follower had last been sent the whole log, on the current connection. */
   lastSentAllMs = Number.NEGATIVE_INFINITY
@@ -303,7 +312,7 @@ export class FollowerProgress {
    * steady load a follower never has the whole log, so this uses the last time at which the leader's log was no longer
    * than the follower's is now.
    */
-  updateCaughtUp(nowMs: number, holdsEpochStart: boolean, logEnd: number): void {
+  updateCaughtUp(nowMs: number, holdsEpochStart: boolean, logEnd: number, options: ReplicaOptions): void {
     const offset = this.match?.offset ?? -1
     if (!holdsEpochStart) return
     if (offset >= logEnd) this.lastCaughtUpMs = nowMs
@@ -311,6 +320,14 @@ export class FollowerProgress {
     else this.lastCaughtUpMs = Math.max(this.lastCaughtUpMs, this.#sampledMs)
     this.#sampledMs = nowMs
     this.#sampledLogEnd = logEnd
+    const roundMs = nowMs - this.lastCaughtUpMs
+    this.slowRounds = roundMs > options.caughtUpMs && roundMs <= slowRoundMsMax(options) ? this.slowRounds + 1 : 0
+  }
+
+  /** Returns whether the follower lags only by the records in flight. */
+  keepsUp(nowMs: number, options: ReplicaOptions): boolean {
+    const lagMsMax = this.slowRounds >= SLOW_ROUNDS_MAX ? slowRoundMsMax(options) : options.caughtUpMs
+    return nowMs - this.lastCaughtUpMs <= lagMsMax
   }
 
   #clearInflight(): void {

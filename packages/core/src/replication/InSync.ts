@@ -48,6 +48,7 @@ export class InSyncSet<D> {
    * catch up before it is in sync.
    */
   onNodeRecovered(nowMs: number, assignment: Assignment, followers: Followers, follower: FollowerProgress): void {
+    follower.slowRounds = 0
     if (this.#leavesAt(follower, this.#context.log.end.offset) === Number.POSITIVE_INFINITY) return
     follower.inSync = false
     this.#stale = true
@@ -69,7 +70,7 @@ export class InSyncSet<D> {
       if (!follower.counted || follower.inSync) continue
       const offset = offsetOf(follower)
       if (offset < 0) continue
-      follower.inSync = offset >= end || nowMs - follower.lastCaughtUpMs <= this.#context.options.caughtUpMs
+      follower.inSync = offset >= end || follower.keepsUp(nowMs, this.#context.options)
       this.#stale ||= follower.inSync
     }
     this.#markLagging(nowMs, followers)

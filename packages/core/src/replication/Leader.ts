@@ -259,7 +259,7 @@ export class Leader<D> {
       "a position verified against this leader must be in its log"
     )
     follower.acknowledged(nowMs, verified, highWatermark, options)
-    follower.updateCaughtUp(nowMs, this.#offsetOf(follower) !== NOT_HELD, log.end.offset)
+    follower.updateCaughtUp(nowMs, this.#offsetOf(follower) !== NOT_HELD, log.end.offset, this.#context.options)
     this.#advance(nowMs)
     this.#wakeAll(nowMs)
   }
@@ -496,12 +496,12 @@ export class Leader<D> {
 
   #reportCaughtUpLearners(nowMs: number): void {
     const end = this.#context.log.end.offset
-    const { caughtUpOffsets, caughtUpMs } = this.#context.options
+    const { options } = this.#context
     for (const follower of this.#followers) {
       if (follower.counted) continue
       const offset = this.#offsetOf(follower)
       // Also accept a short lag in time, because under load a learner always lags by the data in flight.
-      const isClose = end - offset <= caughtUpOffsets || nowMs - follower.lastCaughtUpMs <= caughtUpMs
+      const isClose = end - offset <= options.caughtUpOffsets || follower.keepsUp(nowMs, options)
       const isCaughtUp = offset >= follower.sessionStartOffset && isClose
       if (isCaughtUp && !follower.caughtUp) {
         const { configVersion } = this.#assignment
