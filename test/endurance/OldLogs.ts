@@ -17,6 +17,8 @@ export interface OldLog {
   readonly records: ReadonlyArray<OldRecord>
   /** The end offset of each epoch from 0 on. */
   readonly epochEnds: ReadonlyArray<number>
+  /** The epoch into which an earlier release has merged all older ones. They end where it ends. */
+  readonly mergedInto?: number
 }
 
 /** `gap` is the number of unused offsets before the record. */
@@ -71,6 +73,16 @@ export const epochsLog = (nowMs: number, epochs: number, hasRecord: (epoch: numb
     {},
     range(epochs).flatMap((i): Array<Step> => (hasRecord(i) ? [numbered(i), "election"] : ["election"]))
   )
+
+/** Releases up to format 14 keep only 1,024 epochs. The gap's second filler starts a segment that records continue. */
+export const mergedLog = (nowMs: number): OldLog => {
+  const mergedInto = 200
+  const steps = range(mergedInto + 1_022).flatMap(
+    (i): Array<Step> => (i % 150 === 0 ? [{ key: `key-${i}`, gap: i === 300 ? 3e9 : 0 }, "election"] : ["election"])
+  )
+  const log = logOf(nowMs, "merged", 0, {}, steps)
+  return { ...log, mergedInto, epochEnds: log.epochEnds.map((end) => Math.max(end, log.epochEnds[mergedInto]!)) }
+}
 
 export const segmentsLog = (nowMs: number, partition: number, segments: number): OldLog =>
   logOf(nowMs, "segments", partition, { "segment.ms": "60000" }, range(segments).map(numbered))

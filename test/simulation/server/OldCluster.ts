@@ -13,10 +13,10 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
-import { Effect, type Scope } from "effect"
+import { Context, Effect, type Scope } from "effect"
 import { differenceFrom } from "../../endurance/OldChecks.ts"
 import { elect, writeLeftovers } from "../../endurance/OldHistory.ts"
-import { batchOf, compactedLog, epochsLog, type OldLog } from "../../endurance/OldLogs.ts"
+import { batchOf, compactedLog, epochsLog, mergedLog, type OldLog } from "../../endurance/OldLogs.ts"
 import { Violation } from "../check/Checker.ts"
 import type { ClientWorld } from "./clients/ClientWorld.ts"
 import { whyNotConverged } from "./ServerConvergence.ts"
@@ -26,7 +26,8 @@ import type { SimProcess } from "./SimProcess.ts"
 const WRITTEN_MS = 1_600_000_000_000
 const OLD_LOGS: ReadonlyArray<OldLog> = [
   compactedLog(WRITTEN_MS),
-  epochsLog(WRITTEN_MS, 1_500, (epoch) => epoch % 50 < 2)
+  epochsLog(WRITTEN_MS, 1_500, (epoch) => epoch % 50 < 2),
+  mergedLog(WRITTEN_MS)
 ]
 const LEFTOVERS = { groups: 20, producers: 20, transactionalIds: 10, deletedTopics: 2 }
 /** The workload's offsets cross 2^32 during the run. */
@@ -59,14 +60,14 @@ const skipEpochs = Effect.fnUntraced(function* ({ topic, epochEnds }: OldLog) {
   while (image().topic(topic)!.partitions[0]!.leaderEpoch < epochEnds.length) yield* elect(topic, epochEnds.length)
 })
 
-const writeLog = Effect.fnUntraced(function* ({ topic, records, epochEnds }: OldLog) {
+const writeLog = Effect.fnUntraced(function* ({ topic, records, epochEnds, mergedInto = 0 }: OldLog) {
   const store = (yield* Partitions).find(topic, 0)?.store
   if (store === undefined) return
   const { latestEpoch } = store.epochs
   const append = Effect.fnUntraced(function* (batch: Uint8Array, epoch: number) {
     while (store.append(batch, 0, batch.length, store.logEndOffset, epoch, 0) < 0) yield* Effect.sleep(1)
   })
-  store.reset(0, 0, false, undefined)
+  store.reset(0, mergedInto, false, undefined)
   for (const epoch of epochEnds.keys()) {
     store.beginEpoch(epoch)
     for (const record of records.filter((one) => one.epoch === epoch)) {
@@ -113,10 +114,22 @@ export const growOld = (world: ClientWorld, { until, finish }: Steps): void => {
   world.cover("aged")
 }
 
+/** Retention deletes whole files, so each must have rolled by its records' time. Only compaction may join files. */
+const checkRolls = ({ node, services }: ServerNode, { topic, records }: OldLog): void => {
+  const store = services && Context.get(services, Partitions).find(topic, 0)?.store
+  if (store === undefined || store.identity.settings().compacts) return
+  for (const { baseOffset, endOffset, logPath } of store.segments.files) {
+    const times = records.filter(({ offset }) => offset >= baseOffset && offset < endOffset).map((one) => one.timestamp)
+    if (Math.max(...times) - Math.min(...times) > store.identity.settings().segmentMs)
+      throw new Violation("segment-not-rolled", `${logPath} on node ${node} spans more than segment.ms`)
+  }
+}
+
 export const checkOldLogs = Effect.fnUntraced(function* (world: ClientWorld) {
   const kafka = yield* world.kafka(TIMEOUT_MS)
   for (const log of OLD_LOGS) {
     const difference = yield* differenceFrom(kafka, log)
     if (difference !== undefined) throw new Violation("old-log-differs", difference)
+    for (const node of world.cluster.nodes) checkRolls(node, log)
   }
 })

@@ -7,10 +7,17 @@ const mutation = (name: string, file: string, find: string, replace: string, res
 
 const EPOCHS = "core/src/log/LeaderEpochs.ts"
 const IS_EMPTY = "this.#starts[old] === this.#starts[old + 1]"
+const BRIEF: Partial<Mutation> = { seedsMax: 5, sets: ["aged=true", "safetyMs=500"] }
 
 export const AGE_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation("an old epoch with records is evicted", EPOCHS, IS_EMPTY, "true"),
-  mutation("an old empty epoch is never evicted", EPOCHS, IS_EMPTY, "false")
+  mutation("an old empty epoch is never evicted", EPOCHS, IS_EMPTY, "false"),
+  mutation(
+    "a record belongs to the first of the epochs that share a start offset",
+    EPOCHS,
+    "countUpTo(this.#starts, offset)",
+    "this.#starts.indexOf(offset) + 1 || countUpTo(this.#starts, offset)"
+  )
 ]
 
 export const SERVER_AGE_MUTATIONS: ReadonlyArray<Mutation> = [
@@ -26,6 +33,14 @@ export const SERVER_AGE_MUTATIONS: ReadonlyArray<Mutation> = [
     EPOCHS,
     "if (count > 0) return",
     "if (count > Math.max(0, this.size - EPOCHS_MAX)) return"
+  ),
+  mutation("a merged epoch ends at the log start", EPOCHS, "mayBeMerged ? 1 : 0", "0", BRIEF),
+  mutation(
+    "a segment that starts with a filler ignores its records' time",
+    "core/src/log/SegmentRolls.ts",
+    "if (active.firstTimestamp < 0) active.firstTimestamp = maxTimestamp",
+    "",
+    BRIEF
   ),
   mutation("a stored log evicts an old epoch with records", EPOCHS, IS_EMPTY, "true", { inStorage: true }),
   mutation(
