@@ -49,9 +49,9 @@ export const administrationRules: ReadonlyArray<Rule> = [
     reason: "The level describes Kafka's own metadata records. It stays the same while a cluster is upgraded."
   },
   {
-    api: "*",
+    api: "ShareGroupDescribe",
     path: "groups.assignmentEpoch",
-    what: "If a consumer or share group becomes empty, Kafka raises its `assignmentEpoch` to the group epoch. chronik-effect keeps the epoch of the last assignment, as Kafka 4.3 does.",
+    what: "If a share group becomes empty, Kafka raises its `assignmentEpoch` to the group epoch. chronik-effect keeps the epoch of the last assignment, as Kafka 4.3 does.",
     when: ({ kafka, ours, kafkaAround }) =>
       kafkaAround.at(-1)?.groupState === "Empty" &&
       kafka === kafkaAround.at(-1)?.groupEpoch &&

@@ -9,7 +9,6 @@
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { isExpired } from "../offsets/Expiry.ts"
 import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { NO_EPOCH_PARTITIONS } from "./ConsumerRecord.ts"
@@ -84,23 +83,9 @@ export const remove = (
   }
   for (const memberId of memberIds) removeMember(context, builder, group, memberId)
   bumpForDeparture(context, builder, group)
-  if (group.members.size === 0) startRetention(context, builder, group)
-}
-
-/**
- * Stores when the group became empty, as the time of its target. Many clients commit only offsets that have changed, so
- * a quiet partition's offset would otherwise expire during a short restart. Recent commits need no such record.
- */
-const startRetention = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): void => {
-  const { groupId, targetEpoch: assignmentEpoch } = group
-  const { offsetsRetentionMs, skippedSinceMs } = context.classic.config
-  // The present time would delay the next member's assignment.
-  const assignmentTimestamp = builder.now - context.environment.settingsOf(groupId).assignmentIntervalMs
-  if (assignmentTimestamp <= group.targetTimestamp) return
-  for (const [, , offset] of context.table.get(groupId)!.offsets.entries()) {
-    if (!isExpired(offset, offset.commitTimestamp, builder.now, offsetsRetentionMs / 100, skippedSinceMs)) continue
-    const value = { assignmentEpoch, assignmentTimestamp }
-    write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMetadata", groupId, value })
-    return
-  }
+  if (group.members.size > 0) return
+  // The time of the empty target starts the retention. Many clients commit only offsets that have changed, so a quiet
+  // partition's offset would otherwise expire during a short restart.
+  const value = { assignmentEpoch: group.epoch, assignmentTimestamp: builder.now }
+  write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMetadata", groupId: group.groupId, value })
 }

@@ -27,10 +27,11 @@ export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBu
 }
 
 /**
- * Whether the assignment interval has passed. Also true if the clock went backward, so that the group is not left
- * without an assignment.
+ * Whether the assignment interval has passed. Also true if no member has a target or the clock went backward, so that
+ * the group is not left without an assignment.
  */
 const isDue = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): boolean => {
+  if (group.targets.size === 0) return true
   const age = builder.now - group.targetTimestamp
   return (
     group.targetTimestamp === 0 || age < 0 || age >= context.environment.settingsOf(group.groupId).assignmentIntervalMs

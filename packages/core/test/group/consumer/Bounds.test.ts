@@ -130,3 +130,14 @@ test("an old offset lasts for the retention time after the last member has left"
   expect(expiredAt(11 * weekMs - 60_000)).toEqual([])
   expect(expiredAt(11 * weekMs)[0]).toMatchObject({ _tag: "Offset", value: null })
 })
+
+test("the first member of an emptied group does not wait for the assignment interval", () => {
+  const machine = makeMachine()
+  expect(defaultConsumerEnvironment.settingsOf("g").assignmentIntervalMs).toBeGreaterThan(0)
+  ask(machine, {})
+  ask(machine, { memberEpoch: -1 })
+  expect(machine.groups.get("g")!.group).toHaveProperty("targetEpoch", 3)
+  expect(ask(machine, { memberId: "first" })).toMatchObject({ memberEpoch: 4 })
+  ask(machine, { memberId: "second" })
+  expect(machine.groups.get("g")!.group).toHaveProperty("targetEpoch", 4)
+})
