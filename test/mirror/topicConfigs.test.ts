@@ -47,6 +47,16 @@ it("does not impose the limits that a source lacks", () => {
   })
 })
 
+it("raises a record size limit that the copy would inherit, if the target has one", () => {
+  const name = "max.decompressed.message.bytes"
+  const { [name]: unlimited, ...older } = DEFAULTS
+  const copy = (all: typeof older, target: typeof older) =>
+    translateConfigs({ all, own: {} }, {}, 1, { ...RULES, defaults: new Map(Object.entries(target)) })
+  expect(copy(older, { ...older, [name]: "100" })).toHaveProperty("configs", { [name]: unlimited })
+  expect(copy({ ...older, [name]: "200" }, { ...older, [name]: "100" })).toHaveProperty("configs", { [name]: "200" })
+  expect(copy(DEFAULTS, older)).toEqual({ configs: {}, notes: [] })
+})
+
 it("does not guess what may be deleted", () => {
   expect(translateConfigs({ all: {}, own: {} }, {}, 1, RULES)).toMatch("does not report its cleanup.policy")
   expect(translate({ inherited: { "cleanup.policy": "none" } })).toMatch("Invalid value none")

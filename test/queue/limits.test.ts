@@ -3,8 +3,11 @@ import { randomBytes } from "node:crypto"
 import { updateFeature } from "@chronik-effect/client/FeatureAdmin.ts"
 import { retryTopicOf, waitTopicOf } from "@chronik-effect/client/jobs/JobTopics.ts"
 import { configsOf } from "@chronik-effect/client/jobs/TopicSetup.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { appendSkip } from "@chronik-effect/server/testing/ClockJobs.ts"
+import { Effect } from "effect"
 import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { withJitter } from "../../packages/cli/src/queue/Retry.ts"
@@ -328,4 +331,20 @@ it("reports a release if a worker stops before it has stored a dead letter", asy
   const worker = await t.work(() => Promise.race([worker.stop(), reject()]))
   await t.send("a")
   await t.untilConfirmed("release a#1")
+})
+
+it("retries and keeps a compressed job above the broker's record size limit", async () => {
+  const name = "max.decompressed.message.bytes"
+  const strict = await startBroker({ config: { [name]: "1000" }, waitTimeout: 60_000 })
+  onTestFinished(() => strict.close())
+  const t = await setUp(strict)
+  await t.create(1, { [name]: "2000020" })
+  const job = { key: null, value: Buffer.from(`"${"x".repeat(2_000_000)}"`), timestamp: Date.now() }
+  await t.withClient((client) =>
+    Effect.flatMap(makeProducer(client, { codec: Codec.GZIP }), (producer) => producer.send(t.topic, 0, [job]))
+  )
+  await t.work(down, { retry: { delaysMs: [300] } })
+  const [letter] = await t.deadLetters(1)
+  expect(letter!.headers).toMatchObject({ "__queue.error": "down", "__dlq.errors.delivery.count": "2" })
+  expect(letter!.value?.length).toBe(job.value.length)
 })

@@ -17,7 +17,7 @@ import type { Progress } from "./Progress.ts"
 import { saveShareGroup } from "./ShareGroupConfigs.ts"
 
 /** Kafka's `ConfigSource` of a config that is set on the topic. */
-const SET_ON_TOPIC = 1
+export const SET_ON_TOPIC = 1
 const INHERITED = ["cleanup.policy", "retention.ms", "retention.bytes", "message.timestamp.type", ...LOCAL_RETENTION]
 const OFFSETS_TOPIC = "__consumer_offsets"
 const REQUESTS_AT_A_TIME = 16

@@ -19,7 +19,14 @@ import { CONCURRENCY } from "./FetchBatches.ts"
 import type { SavedOffset, SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
-import { destinationOf, newTopic, planTopic, type RestoreOptions, type TopicPlan } from "./RestorePlan.ts"
+import {
+  destinationOf,
+  limitsRecords,
+  newTopic,
+  planTopic,
+  type RestoreOptions,
+  type TopicPlan
+} from "./RestorePlan.ts"
 import { writePartition } from "./RestoreRecords.ts"
 import { restoreShareConfigs } from "./ShareGroupConfigs.ts"
 import type { VerifiedTopic } from "./Verify.ts"
@@ -100,8 +107,9 @@ const writeTopic = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<void, ClientError | CliFailure> {
   const topic = plan.name
-  if (plan.state === "absent") yield* Admin.createTopic(client, newTopic(plan, duringRestore(plan.configs)))
-  else yield* beginRestore(client, topic, plan.configs)
+  const temporary = duringRestore(plan.configs, yield* limitsRecords(client, plan))
+  if (plan.state === "absent") yield* Admin.createTopic(client, newTopic(plan, temporary))
+  else yield* beginRestore(client, topic, temporary)
   const { topicId } = yield* client.atAny(() => client.placement(topic, true))
   const messageBytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
   const isPaced = hasTier(plan.configs) && (yield* isChronik(client))
@@ -120,7 +128,7 @@ const writeTopic = Effect.fnUntraced(function* (
       ),
     { concurrency: CONCURRENCY, discard: true }
   )
-  yield* finishRestore(client, topic, plan.configs)
+  yield* finishRestore(client, topic, plan.configs, temporary)
 })
 
 /**

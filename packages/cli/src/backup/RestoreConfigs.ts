@@ -33,7 +33,8 @@ const MARK = { name: "message.timestamp.before.max.ms", value: "9223372036854775
 export const isBeingRestored = (configs: ReadonlyArray<Pick<DescribedConfig, "name" | "value">>): boolean =>
   configs.some(({ name, value }) => name === MARK.name && value === MARK.value)
 
-export const duringRestore = (configs: Configs): Configs => ({
+/** `limitsRecords` says that the cluster has a record size limit for the topic. Older clusters lack that config. */
+export const duringRestore = (configs: Configs, limitsRecords: boolean): Configs => ({
   ...configs,
   [MARK.name]: MARK.value,
   "message.timestamp.after.max.ms": "9223372036854775807",
@@ -46,7 +47,7 @@ export const duringRestore = (configs: Configs): Configs => ({
   ...fittedLocalRetention({ ...configs, "retention.ms": "-1", "retention.bytes": "-1" }, () => undefined),
   "compression.type": "producer",
   "max.message.bytes": String(MAX_MESSAGE_BYTES_LIMIT),
-  ...(DECOMPRESSED_BYTES in configs ? { [DECOMPRESSED_BYTES]: String(RECORD_BYTES_UNLIMITED) } : {}),
+  ...(limitsRecords || DECOMPRESSED_BYTES in configs ? { [DECOMPRESSED_BYTES]: String(RECORD_BYTES_UNLIMITED) } : {}),
   // A record's schema may have been deleted, or not be restored yet.
   ...Object.fromEntries(VALIDATION_CONFIGS.filter((name) => name in configs).map((name) => [name, "false"])),
   // Raise a small segment size, because a batch must fit into a segment.
@@ -62,9 +63,9 @@ export const setting = (configs: Configs): ReadonlyArray<ConfigChange> =>
 export const beginRestore = Effect.fnUntraced(function* (
   client: KafkaClient,
   name: string,
-  configs: Configs
+  temporary: Configs
 ): Effect.fn.Return<void, ClientError> {
-  yield* alterConfigs(client, { kind: "topic", name }, setting(duringRestore(configs)))
+  yield* alterConfigs(client, { kind: "topic", name }, setting(temporary))
   const resources = [{ resourceType: RESOURCE_TYPES.topic, resourceName: name, configurationKeys: [MARK.name] }]
   yield* client.atEach((connection) =>
     Effect.flatMap(connection.request(DescribeConfigsApi, { resources }), ({ results }) =>
@@ -75,8 +76,13 @@ export const beginRestore = Effect.fnUntraced(function* (
   )
 })
 
-export function finishRestore(client: KafkaClient, name: string, configs: Configs): Effect.Effect<void, ClientError> {
-  const temporary = Object.keys(duringRestore(configs)).filter((key) => !(key in configs))
-  const unset = temporary.map((key): ConfigChange => ({ _tag: "Unset", name: key }))
+export function finishRestore(
+  client: KafkaClient,
+  name: string,
+  configs: Configs,
+  temporary: Configs
+): Effect.Effect<void, ClientError> {
+  const added = Object.keys(temporary).filter((key) => !(key in configs))
+  const unset = added.map((key): ConfigChange => ({ _tag: "Unset", name: key }))
   return alterConfigs(client, { kind: "topic", name }, [...setting(configs), ...unset])
 }

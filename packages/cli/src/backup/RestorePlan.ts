@@ -11,13 +11,14 @@ import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaCli
 import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
-import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { DECOMPRESSED_BYTES, IMPORT_SOURCE, RECORD_BYTES_UNLIMITED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 import { checkSizes } from "../commands/SizeWarning.ts"
 import { fewReplicasWarning, hasFewReplicas } from "../render/fewReplicas.ts"
+import { SET_ON_TOPIC } from "./BackupPlan.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
 import { hasPolicy, type SavedTopic } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
@@ -179,6 +180,17 @@ function validate(
     Effect.catch((error) => (exists && error.code !== ErrorCode.INVALID_CONFIG ? Effect.succeed(new Map()) : error))
   )
 }
+
+/** Returns whether the topic has a record size limit in the cluster, or one that an interrupted restore has lifted. */
+export const limitsRecords = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  plan: TopicPlan
+): Effect.fn.Return<boolean, ClientError> {
+  const isLimit = (value?: string | null): boolean => Number(value ?? RECORD_BYTES_UNLIMITED) < RECORD_BYTES_UNLIMITED
+  if (plan.state === "absent") return isLimit((yield* validate(client, plan, false)).get(DECOMPRESSED_BYTES))
+  const config = (yield* Admin.topicConfigs(client, plan.name)).find(({ name }) => name === DECOMPRESSED_BYTES)
+  return config?.source === SET_ON_TOPIC || isLimit(config?.value)
+})
 
 export const newTopic = ({ name, partitions, replicationFactor }: TopicShape, configs: Configs): Admin.NewTopic => ({
   name,

@@ -20,7 +20,7 @@ import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/message
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, type Scope } from "effect"
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest"
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
 import { sendError } from "../../../../test/archive/stores/Endpoint.ts"
 import { type S3Server, startS3Server } from "../../../../test/archive/stores/S3Server.ts"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
@@ -160,6 +160,23 @@ describe("backup and restore", () => {
     for (const partition of [0, 1, 2])
       expect(await contentOf(target, "exact", partition)).toEqual(await contentOf(source, "exact", partition))
     expect(await configsOf(target, "exact")).toEqual({ ...(await configsOf(source, "exact")), "retention.bytes": "-1" })
+  })
+
+  it.each(["whole", "resumed"])("lift the target's record size limit until the end of a %s restore", async (run) => {
+    const topic = `inflated-${run}`
+    const strict = await startEmbedded({ config: { "max.decompressed.message.bytes": 100 } })
+    onTestFinished(() => strict.close())
+    await create(source, topic)
+    await write(source, topic, large(3), 0, Codec.GZIP)
+    await backup(topic)
+    const restoreStrictly = () => commandLine("restore", join(folder, topic), "-b", strict.bootstrap)
+    if (run === "resumed") {
+      interruptIn("Restoring")
+      expect(await restoreStrictly()).toMatchObject({ code: 130 })
+    }
+    expect(await restoreStrictly()).toMatchObject({ code: 0 })
+    expect(await contentOf(strict, topic)).toEqual(await contentOf(source, topic))
+    expect(await configsOf(strict, topic)).toEqual({})
   })
 
   it("copy only committed records, and translate group offsets across gaps", async () => {

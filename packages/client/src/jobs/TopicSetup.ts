@@ -1,6 +1,10 @@
 /** Creates the topics that hold copies of jobs, so that a copy is as safe as its original. */
 
-import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
+import {
+  DECOMPRESSED_BYTES,
+  MAX_MESSAGE_BYTES_LIMIT,
+  RECORD_BYTES_UNLIMITED
+} from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Clock from "effect/Clock"
@@ -82,10 +86,22 @@ function atLeast(copies: Configs, name: string, value: string): ReturnType<Needs
   return unlimited(Number(copies.get(name) ?? 0)) < unlimited(Number(value)) ? [[name, value]] : []
 }
 
-export const sameSize: Needs = (model, copies) => atLeast(copies, SIZE, model.get(SIZE) ?? "0")
+/** Raises the limit for compressed records, which brokers before Kafka 4.4 lack. */
+function roomForRecords(model: Configs, copies: Configs, extraBytes: number): ReturnType<Needs> {
+  if (!model.has(DECOMPRESSED_BYTES) || !copies.has(DECOMPRESSED_BYTES)) return []
+  const bytes = Math.min(Number(model.get(DECOMPRESSED_BYTES)) + extraBytes, RECORD_BYTES_UNLIMITED)
+  return atLeast(copies, DECOMPRESSED_BYTES, `${bytes}`)
+}
 
-export const roomForHeaders: Needs = (jobs, copies, sizeMax) =>
-  atLeast(copies, SIZE, `${Math.min(Number(jobs.get(SIZE) ?? DEFAULT_SIZE) + HEADER_BYTES_MAX, sizeMax)}`)
+export const sameSize: Needs = (model, copies) => [
+  ...atLeast(copies, SIZE, model.get(SIZE) ?? "0"),
+  ...roomForRecords(model, copies, 0)
+]
+
+export const roomForHeaders: Needs = (jobs, copies, sizeMax) => [
+  ...atLeast(copies, SIZE, `${Math.min(Number(jobs.get(SIZE) ?? DEFAULT_SIZE) + HEADER_BYTES_MAX, sizeMax)}`),
+  ...roomForRecords(jobs, copies, HEADER_BYTES_MAX)
+]
 
 /** Keeps whole copies of jobs for as long as their own topic keeps them. */
 const keepsCopies: Needs = (jobs, copies, sizeMax) => [

@@ -9,8 +9,10 @@ import {
 } from "@chronik-effect/core/config/RestoredTier.ts"
 import { DELETE_ON_DISABLE } from "@chronik-effect/core/config/TierConfigs.ts"
 import {
+  DECOMPRESSED_BYTES,
   IMPORT_SOURCE,
   MAX_MESSAGE_BYTES_LIMIT,
+  RECORD_BYTES_UNLIMITED,
   TOPIC_CONFIGS,
   VALIDATION_CONFIGS
 } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -76,6 +78,7 @@ export function translateConfigs(
   const all: Record<string, string> = {
     "retention.bytes": "-1",
     [BATCH_BYTES]: `${MAX_MESSAGE_BYTES_LIMIT}`,
+    [DECOMPRESSED_BYTES]: `${RECORD_BYTES_UNLIMITED}`,
     ...source.all
   }
   for (const name of TIME_LIMITS) if ((all[name] ?? LONG_MAX) === LONG_MAX) all[name] = all[OLD_TIME_LIMIT] ?? LONG_MAX
@@ -94,6 +97,8 @@ export function translateConfigs(
   if (Number(all[IN_SYNC]) > replicas) replace(IN_SYNC, replicas, "That is the replication factor.")
   const pinned = [
     ...PINNED,
+    // An older target lacks this config, so only a default that would reject the source's producers is replaced.
+    ...(Number(rules.defaults.get(DECOMPRESSED_BYTES)) < Number(all[DECOMPRESSED_BYTES]) ? [DECOMPRESSED_BYTES] : []),
     ...(pinsInSync ? [IN_SYNC] : []),
     ...(hasTier(all) && rules.canTier ? LOCAL_RETENTION : [])
   ]
