@@ -114,14 +114,16 @@ it("an AlterConfigs request that drops cleanup.policy=compact causes a warning",
   expect(node.warnings).toEqual([expect.stringContaining("Topic prices now deletes records older than 7 days.")])
 })
 
-it("a throttle for Kafka's remote log manager causes one warning that it has no effect", async () => {
-  await using node = await startNode()
-  const name = "remote.log.manager.copy.max.bytes.per.second"
-  const configs = [{ name, value: "1000" }]
-  await node.peer.call(AlterConfigsApi, 2, { resources: [{ resourceType: 4, resourceName: "", configs }] })
-  await node.run("config alter broker --set log.retention.ms=-1")
-  expect(node.warnings).toEqual([expect.stringContaining(`${name} has no effect`)])
-})
+it.each(["remote.log.manager.copy.max.bytes.per.second", "log.remote.copy.lag.ms"])(
+  "%s causes one warning that it has no effect",
+  async (name) => {
+    await using node = await startNode()
+    const configs = [{ name, value: "1000" }]
+    await node.peer.call(AlterConfigsApi, 2, { resources: [{ resourceType: 4, resourceName: "", configs }] })
+    await node.run("config alter broker --set log.retention.ms=-1")
+    expect(node.warnings).toEqual([expect.stringContaining(`${name} has no effect`)])
+  }
+)
 
 it("deleting __consumer_offsets causes a warning from the command and from the node", async () => {
   await using node = await startNode()

@@ -25,10 +25,10 @@ import { Effect, Layer } from "effect"
 import { Retention } from "../storage/cleaning/Retention.ts"
 import { MetadataStore } from "./MetadataStore.ts"
 
-/** Kafka throttles and tunes its tiered storage with the dynamic broker configs `remote.*`. */
+/** Kafka throttles and tunes its tiered storage with the dynamic broker configs `remote.*` and `log.remote.*`. */
 const remoteConfigWarnings = (before: BrokerConfig, after: BrokerConfig): ReadonlyArray<string> =>
   [...new Map([...after.dynamicDefault, ...after.dynamicOwn])]
-    .filter(([name, value]) => name.startsWith("remote.") && value !== before.text(name))
+    .filter(([name, value]) => /^(log\.)?remote\./.test(name) && value !== before.text(name))
     .map(([name]) => `The broker config ${displayText(name)} has no effect in chronik-effect. Remove it.`)
 
 export const layerLossWarnings: Layer.Layer<never, never, MetadataStore | Retention> = Layer.effectDiscard(
