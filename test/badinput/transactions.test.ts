@@ -7,6 +7,7 @@ import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_Offset
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
 import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
+import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
 import { readPartition } from "../durability/readPartition.ts"
 import { type OpenNode, openNode } from "./OpenNode.ts"
@@ -166,6 +167,31 @@ test("offsets are added to a transaction by topic name, and in the newest versio
   expect(await commit(6, { topicId: unknown }, 5)).toEqual([ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_ID])
   expect(await producer.end(true)).toBe(ErrorCode.NONE)
   await vi.waitFor(async () => expect(await committed()).toBe(4), IN_TIME)
+})
+
+test.each([
+  [5, ErrorCode.ILLEGAL_GENERATION, ErrorCode.ILLEGAL_GENERATION],
+  [6, ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.STALE_MEMBER_EPOCH]
+])("TxnOffsetCommit v%i rejects an unknown group and a wrong member epoch", async (version, unknown, stale) => {
+  const groupId = `member-epochs-${version}`
+  const { name, topicId } = await createTopic(peer, groupId)
+  const producer = new TransactionClient(peer, groupId, 2)
+  await producer.initialize()
+  await peer.call(FindCoordinatorApi, 3, { key: groupId, keyType: 0 })
+  const { transactionalId, producerId, producerEpoch } = producer
+  const topics = [
+    { ...(version < 6 ? { name } : { topicId }), partitions: [{ partitionIndex: 0, committedOffset: 1 }] }
+  ]
+  const commit = async (generationIdOrMemberEpoch: number, memberId = "m") => {
+    const request = { transactionalId, producerId, producerEpoch, groupId, memberId, generationIdOrMemberEpoch, topics }
+    return (await peer.call(TxnOffsetCommitApi, version, request)).topics[0]!.partitions[0]!.errorCode
+  }
+  await vi.waitFor(async () => expect(await commit(1)).toBe(unknown), IN_TIME)
+  const join = { groupId, memberId: "m", rebalanceTimeoutMs: 60_000, subscribedTopicNames: [name], topicPartitions: [] }
+  const { memberEpoch } = await peer.call(ConsumerGroupHeartbeatApi, 1, join)
+  expect([await commit(memberEpoch - 1), await commit(memberEpoch + 1)]).toEqual([stale, stale])
+  expect(await commit(memberEpoch, "other")).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
+  expect(await commit(memberEpoch)).toBe(ErrorCode.NONE)
 })
 
 test("an operator's marker with a later epoch does not keep the transaction from ending", async () => {
