@@ -68,7 +68,28 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
     what: "The last member leaves a group of the consumer protocol long after an offset was committed.",
     reason:
       "Kafka counts the offset's retention from its commit, so a short restart can lose it. chronik-effect counts " +
-      "from when the group became empty, as in a classic group."
+      "from when the group became empty, as in a classic group. If a classic consumer joins next, both count from " +
+      "the commit until that consumer is a member."
+  },
+  {
+    what: "All members that have a target assignment leave a consumer group, while others wait for their first one.",
+    reason: "chronik-effect does not wait for the rest of `consumer.assignment.interval.ms`."
+  },
+  {
+    what: "OffsetForLeaderEpoch or Fetch names an earlier leader epoch in which no record was written.",
+    reason:
+      "Both return the same end offset. Kafka returns it with the previous epoch that has records. chronik-effect " +
+      "returns it with the requested epoch, if that is among the latest 1,024."
+  },
+  {
+    what: "A consumer asks for a fetch session, and all slots have sessions that are in use.",
+    reason:
+      "Kafka evicts a session that has fewer partitions and is two minutes old. chronik-effect evicts only idle " +
+      "sessions, so the new consumer sends full fetches."
+  },
+  {
+    what: "ListOffsets looks for a timestamp in a stored record above `max.decompressed.message.bytes`.",
+    reason: "Kafka returns `INVALID_RECORD`. chronik-effect applies the limit only to new records."
   },
   {
     what: "A member of a share group is silent for two heartbeat intervals, and for at least 10 s.",
@@ -181,7 +202,7 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       "`log.cleanup.policy` that would compact a tiered topic."
   },
   {
-    what: "A request sets a broker config `remote.*`, such as a throttle.",
+    what: "A request sets a broker config `remote.*` or `log.remote.*`, such as a throttle.",
     reason: "chronik-effect stores it, and logs that it has no effect."
   }
 ]
