@@ -1,6 +1,7 @@
 /** Counts the work per slice of a coordinator with many groups. */
-import { Sweeps } from "@chronik-effect/core/coordinator/Sweeps.ts"
+
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
+import { OffsetTable } from "@chronik-effect/core/group/offsets/OffsetTable.ts"
 import { expect, it, onTestFinished, vi } from "@effect/vitest"
 import { Effect } from "effect"
 import { installCountedSlices } from "../../../../test/support/CountedSlices.ts"
@@ -61,11 +62,11 @@ it.effect("hundreds of deleted topics share two passes over the groups", () =>
       Effect.gen(function* () {
         yield* groups.find("any")
         for (let index = 0; index < 100; index++) yield* groups.ask(commit(1, { groupId: `g${index}` }))
-        const [shard, step] = [groups.shards()[0]!, vi.spyOn(Sweeps.prototype, "step")]
-        onTestFinished(() => step.mockRestore())
+        const [shard, visit] = [groups.shards()[0]!, vi.spyOn(OffsetTable.prototype, "topicsWithOffsets")]
+        onTestFinished(() => visit.mockRestore())
         for (let i = 0; i < 300; i++) shard.tell({ _tag: "TopicsDeleted", topics: [i === 150 ? "t" : `t${i}`] })
-        yield* until("the sweeps", () => step.mock.calls.length > 0 && !shard.isSweeping)
-        expect(step.mock.calls.length).toBeLessThanOrEqual(202)
+        yield* until("the sweeps", () => visit.mock.calls.length > 0 && !shard.isSweeping)
+        expect(visit.mock.calls.length).toBeLessThanOrEqual(200)
         expect((yield* groups.fetchOffsets("g99", null, false)).value).toEqual([])
       })
     )
