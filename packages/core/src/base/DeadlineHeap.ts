@@ -61,6 +61,11 @@ export class DeadlineHeap<A extends {}> {
     return true
   }
 
+  /** Moves all deadlines by the same amount, which keeps their order. */
+  postpone(delay: number): void {
+    for (const entry of this.entries) entry.deadline += delay
+  }
+
   /** Removes and returns one item whose deadline is at or before `now`. Call it until it returns undefined. */
   popExpired(now: number): A | undefined {
     const first = this.entries[0]

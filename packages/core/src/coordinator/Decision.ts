@@ -125,6 +125,8 @@ export interface CoordinatorMachine<Command, Record, Response> {
   /** Returns the sweep that has the effect of `decide`, if the command concerns every key. */
   readonly sweepOf: (command: Command) => Sweep<Record, Response> | undefined
   readonly nextDeadline: () => number | undefined
+  /** Moves all deadlines by a time in which the coordinator could not take requests. Without it, that time counts. */
+  readonly postpone?: (stalledMs: number) => void
   /** Handles the deadlines that have expired by `now`. */
   readonly tick: (now: number) => Decision<Record, Response>
 }

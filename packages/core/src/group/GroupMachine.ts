@@ -305,6 +305,10 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     return next === Number.POSITIVE_INFINITY ? undefined : next
   }
 
+  postpone(stalledMs: number): void {
+    for (const timers of [this.#timers, this.#consumers, this.shares.deadlines]) timers.postpone(stalledMs)
+  }
+
   tick(now: number): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     builder.divisible = true

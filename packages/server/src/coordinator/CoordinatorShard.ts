@@ -9,7 +9,8 @@
  * writes. The actor waits for that slice, so nothing is uncommitted during it.
  *
  * The shard has one alarm, regardless of the number of members. The state machine's clock is the wall clock at startup
- * plus the monotonic time since then, so a jump in the wall clock does not expire any session.
+ * plus the monotonic time since then, so a jump in the wall clock does not expire any session. Neither does a pause
+ * of the process or a slow write, during which the heartbeats wait in the sockets or the mailbox.
  *
  * **Full mailbox.** A request gets COORDINATOR_LOAD_IN_PROGRESS, the only error code that makes all clients back off
  * and retry. A command from `tell` is kept until there is room.
@@ -71,6 +72,8 @@ export const MAILBOX_MAX = 16_384
 const ROUND_MAX = 1_024
 /** How long a request waits for a loading shard before the client is told to retry. */
 const LOADING_WAIT_MS = 250
+/** A shard with members starts a round at least this often, so a gap of twice this time is a stall. */
+const ROUND_INTERVAL_MS = 1_000
 
 export class CoordinatorShard<Machine, Command, Record, Response> {
   readonly actor: Actor<ShardMessage<Machine, Command, Response>>
@@ -93,6 +96,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   #nextTicket = 0
   /** The round that is receiving messages. */
   #round: { readonly now: number; readonly reads: Array<Read<Machine>> } | undefined
+  #lastRoundMs = 0
   /** The commands from `tell` that found the mailbox full. Equal commands are idempotent, and are kept once. */
   readonly #overflow = new Map<string, Command>()
   #sweeps = new Sweeps<Record, Response>()
@@ -235,6 +239,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         this.#writer = writer
         this.#watcher = this.#kind.watch?.(writer.machine)
         this.#loadError = undefined
+        this.#lastRoundMs = this.#now()
         writer.add(NO_TICKET, undefined, writer.machine.loaded(this.#now()))
         this.#loaded.openUnsafe()
         return this.#persist(writer, [])
@@ -260,6 +265,9 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     if (this.#round === undefined) {
       const now = this.#now()
       this.#round = { now, reads: [] }
+      const stalledMs = now - this.#lastRoundMs - ROUND_INTERVAL_MS
+      if (stalledMs > ROUND_INTERVAL_MS) machine.postpone?.(stalledMs)
+      this.#lastRoundMs = now
       if ((machine.nextDeadline() ?? Number.POSITIVE_INFINITY) <= now) {
         this.#decided(NO_TICKET, undefined, machine.tick(now))
       }
@@ -323,7 +331,9 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       for (const { call, respond } of reads) if (!call.isDone) respond(writer.machine)
       if (this.#writer !== writer) return Effect.void
       this.#watcher?.roundEnded()
-      this.#alarm.set(writer.machine.nextDeadline() ?? Number.POSITIVE_INFINITY)
+      const deadline = writer.machine.nextDeadline()
+      const intervalMs = writer.machine.postpone === undefined ? Number.POSITIVE_INFINITY : ROUND_INTERVAL_MS
+      if (deadline !== undefined) this.#alarm.set(Math.min(deadline, this.#lastRoundMs + intervalMs))
       if (!this.isSweeping && this.#scans.length === 0) return Effect.void
       return Effect.flatMap(pace, () => this.#runSlice(writer))
     })

@@ -3,12 +3,14 @@
  * what the server adds: topics, configs and regular expressions reach the state machine, versions differ as required,
  * and the other group APIs support both protocols.
  */
+
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { type Call, MemoryNode, TOPIC_ID, withGroups } from "./GroupHarness.ts"
+import { passTime } from "./PassTime.ts"
 
 const OTHER_ID = "DDDDDDDDDDDDDDDDDDDDDQ"
 const partition = { replicas: [1], isr: [1], leader: 1, leaderEpoch: 0 }
@@ -130,9 +132,9 @@ describe("ConsumerGroupHeartbeat", () => {
         const b = new Member(call, "b")
         yield* a.join()
         yield* b.join()
-        yield* TestClock.adjust("30 seconds")
+        yield* passTime("30 seconds")
         yield* a.beat()
-        yield* TestClock.adjust("16 seconds")
+        yield* passTime("16 seconds")
         expect((yield* b.beat()).errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
         yield* a.settle()
         expect(a.partitions).toEqual(["B0", "B1", "B2", "B3"])
@@ -166,7 +168,7 @@ describe("ConsumerGroupHeartbeat", () => {
           const a = new Member(call, "a")
           a.epoch = epoch
           node.createTopic("t2", "EEEEEEEEEEEEEEEEEEEEEQ", 2)
-          yield* TestClock.adjust("11 seconds")
+          yield* passTime("11 seconds")
           yield* a.beat({ topicPartitions: [{ topicId: TOPIC_ID, partitions: [0, 1, 2, 3] }] })
           yield* a.settle()
           expect(a.partitions).toEqual(["B0", "B1", "B2", "B3", "E0", "E1"])
@@ -320,14 +322,14 @@ describe("the other APIs of groups", () => {
             topics: [{ name: "t", partitions: [{ partitionIndex: 0, committedOffset: 5 }] }]
           })
           for (let i = 0; i < 10; i++) {
-            yield* TestClock.adjust("30 seconds")
+            yield* passTime("30 seconds")
             yield* a.beat()
           }
           expect((yield* call(9, 7, { groupId: "g", topics: null })).topics.length).toBe(1)
           yield* a.beat({ memberEpoch: -1 })
-          yield* TestClock.adjust("50 seconds")
+          yield* passTime("50 seconds")
           expect((yield* call(9, 7, { groupId: "g", topics: null })).topics.length).toBe(1)
-          yield* TestClock.adjust("21 seconds")
+          yield* passTime("21 seconds")
           expect((yield* call(16, 5, {})).groups).toEqual([])
         }),
       { "offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "10000" }

@@ -1,4 +1,5 @@
 /** The actor of both coordinators: a defect at each of its inputs, and a full mailbox. */
+
 import { type GroupCommand, rejection } from "@chronik-effect/core/group/Commands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { rejectedResult, type TransactionCommand } from "@chronik-effect/core/transaction/Commands.ts"
@@ -13,6 +14,7 @@ import { MAILBOX_MAX, type ShardMessage } from "../../src/coordinator/Coordinato
 import { restartsOf } from "../actor/restarts.ts"
 import { turns, until } from "../replication/PartitionHarness.ts"
 import { MemoryLog } from "./MemoryLog.ts"
+import { passTime } from "./PassTime.ts"
 import {
   commit,
   consumerBeat,
@@ -223,6 +225,7 @@ virtual("a full mailbox rejects requests, but loses neither an internal command 
     yield* shard.ask(join("a"))
     yield* shard.ask(sync)
     const joining = yield* fork(shard.ask(join("b")))
+    yield* passTime(9_500)
     log.hold()
     yield* fork(shard.ask(commit(1, { groupId: "h" })))
     yield* turns(5)
@@ -230,7 +233,7 @@ virtual("a full mailbox rejects requests, but loses neither an internal command 
     const last = yield* fork(shard.ask(commit(2, { groupId: "h" })))
     expect(yield* shard.ask(heartbeat)).toMatchObject({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS })
     shard.tell({ _tag: "TopicsDeleted", topics: ["t"] })
-    yield* TestClock.adjust(10_001)
+    yield* passTime(501)
     expect(shard.actor.depth).toBe(MAILBOX_MAX)
     log.release()
     expect(yield* Fiber.join(joining)).toMatchObject({ errorCode: ErrorCode.NONE, generationId: 2 })

@@ -16,6 +16,7 @@ import { CoordinatorLogUnreadable } from "../../src/coordinator/CoordinatorLog.t
 import { restartsOf } from "../actor/restarts.ts"
 import { turns } from "../replication/PartitionHarness.ts"
 import { MemoryLog } from "./MemoryLog.ts"
+import { passTime } from "./PassTime.ts"
 import { commit, consumerBeat, heartbeat, join, offsetOf, open, sync, virtual } from "./ShardHarness.ts"
 
 describe("a coordinator's shard", () => {
@@ -164,10 +165,10 @@ describe("a coordinator's shard", () => {
         generationId: 1
       })
       yield* shard.ask(sync)
-      yield* TestClock.adjust(9_000)
+      yield* passTime(9_000)
       expect((yield* shard.ask(heartbeat)) as HeartbeatResult).toEqual({ _tag: "Heartbeat", errorCode: ErrorCode.NONE })
       const second = yield* Effect.forkChild(shard.ask(join("b", { uuid: "2" })), { startImmediately: true })
-      yield* TestClock.adjust(9_999)
+      yield* passTime(9_999)
       expect(second.pollUnsafe()).toBeUndefined()
       yield* TestClock.adjust(2)
       expect((yield* Fiber.join(second)) as JoinResult).toMatchObject({
@@ -189,7 +190,7 @@ describe("a coordinator's shard", () => {
         { concurrency: "unbounded", discard: true }
       )
       expect(deadlines.size()).toBeLessThanOrEqual(1)
-      yield* TestClock.adjust(10_001)
+      yield* passTime(10_001)
       expect(
         yield* shard.read(
           (machine) => machine.groups.size,
@@ -210,7 +211,7 @@ describe("a coordinator's shard", () => {
       const after = yield* open(log)
       expect(yield* offsetOf(after)).toBe(42)
       expect((yield* after.ask(sync)) as SyncResult).toMatchObject({ errorCode: 0, assignment: new Uint8Array([9]) })
-      yield* TestClock.adjust(10_001)
+      yield* passTime(10_001)
       const state = yield* after.read(
         (machine) => describeGroup(machine, "g")?.groupState,
         () => ""
@@ -232,7 +233,7 @@ describe("a coordinator's shard", () => {
       const second = yield* Effect.forkChild(slow.ask(commit(2)), { startImmediately: true })
       yield* TestClock.adjust(300)
       expect(((yield* Fiber.join(second)) as CommitResult).errorCodes).toEqual([ErrorCode.COORDINATOR_LOAD_IN_PROGRESS])
-      yield* TestClock.adjust(5_000)
+      yield* passTime(5_000)
       expect(yield* offsetOf(slow)).toBe(1)
     })
   )
@@ -307,7 +308,7 @@ describe("a coordinator's shard", () => {
         })
       const shard = yield* open(log)
       shard.close(ErrorCode.NOT_COORDINATOR)
-      yield* TestClock.adjust(10_000)
+      yield* passTime(10_000)
       expect(loads).toBe(1)
     })
   )
@@ -334,7 +335,7 @@ describe("a coordinator's shard", () => {
       const lines: Array<string> = []
       const logger = Logger.make(({ message }) => void lines.push(String(message)))
       const shard = yield* Effect.provide(open(log), Logger.layer([logger]))
-      yield* TestClock.adjust(10_000)
+      yield* passTime(10_000)
       expect(lines).toEqual([expect.stringMatching(/^The coordinator .* A checksum is wrong\.$/)])
       log.replay = replay
       yield* TestClock.adjust(1_000)
@@ -354,7 +355,7 @@ describe("a coordinator's shard", () => {
       const inFlight = (yield* shard.ask(commit(5, { groupId: "h" }))) as CommitResult
       expect(inFlight.errorCodes).toEqual([ErrorCode.COORDINATOR_NOT_AVAILABLE])
       expect(log.loads).toBe(1)
-      yield* TestClock.adjust(2_000)
+      yield* passTime(2_000)
       expect(yield* restartsOf("coordinator memory-0")).toBe(before + 1)
       expect(log.loads).toBe(2)
       expect(yield* offsetOf(shard)).toBe(4)

@@ -13,6 +13,7 @@ import { RequestStages, Stages } from "../../src/observe/RequestStages.ts"
 import { makeSpans } from "../../src/observe/Spans.ts"
 import { turns } from "../replication/PartitionHarness.ts"
 import { MemoryLog } from "./MemoryLog.ts"
+import { passTime } from "./PassTime.ts"
 import { commit, groupKind, heartbeat, join, open, openShard, type Shard, sync, virtual } from "./ShardHarness.ts"
 
 /** Sends a request, and returns what its trace would say now and at the end. */
@@ -58,9 +59,9 @@ describe("a JoinGroup request names the member that it waits for, which then", (
     "joined last": (shard) => shard.ask(join("a", { memberId: "a-1" })),
     "left the group": (shard) =>
       shard.ask({ _tag: "Leave", groupId: "g", members: [{ memberId: "a-1", groupInstanceId: null }] }),
-    "was removed when its session expired": () => TestClock.adjust(10_001),
+    "was removed when its session expired": () => passTime(10_001),
     "did not rejoin within the rebalance timeout": (shard) =>
-      Effect.repeat(Effect.andThen(shard.ask(heartbeat), TestClock.adjust(9_000)), { times: 6 })
+      Effect.repeat(Effect.andThen(shard.ask(heartbeat), passTime(9_000)), { times: 6 })
   }
   for (const [outcome, end] of Object.entries(endings)) {
     virtual(outcome, () =>
@@ -91,7 +92,7 @@ virtual("the first JoinGroup request waits for the initial rebalance delay", () 
     const makeMachine = () => new GroupMachine({ ...defaultGroupConfig, initialRebalanceDelayMs: 3_000 })
     const request = yield* traced(yield* openShard(new MemoryLog(), { ...groupKind, makeMachine }), join("a"))
     expect(request.waitsFor()).toMatch(/^group g is waiting for more members during the initial rebalance delay/)
-    yield* TestClock.adjust(3_000)
+    yield* passTime(3_000)
     expect(yield* request.waitedFor).toMatch(/^group g waited for more members during the initial rebalance delay/)
   })
 )

@@ -4,6 +4,7 @@ import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { OFFSETS_TOPIC } from "../../src/coordinator/GroupCoordinator.ts"
 import { type Call, type Decoded, MemoryNode, TOPIC_ID, withGroups, ZERO_UUID } from "./GroupHarness.ts"
+import { passTime } from "./PassTime.ts"
 
 const range = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => from + i)
 const protocols = [{ name: "range", metadata: new Uint8Array([1, 2, 3]) }]
@@ -440,7 +441,7 @@ describe("the coordinator's lifecycle", () => {
           const fetched = yield* call(9, 7, { groupId: "g", topics: null })
           expect(fetched.topics[0].partitions[0].committedOffset).toBe(5)
           expect(groups.waiting()).toBe(0)
-          yield* TestClock.adjust(10_001)
+          yield* passTime(10_001)
           expect((yield* call(16, 5, {})).groups).toMatchObject([{ groupId: "g", groupState: "Empty" }])
         })
       )

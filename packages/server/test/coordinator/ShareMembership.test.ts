@@ -5,6 +5,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { expect } from "vitest"
+import { passTime } from "./PassTime.ts"
 import { commit, consumerBeat, heartbeat, join, sync, virtual } from "./ShardHarness.ts"
 import { beat, compact, DELETE, openShare, READ, reset, type Step } from "./ShareShard.ts"
 
@@ -51,11 +52,12 @@ virtual("a group reloads from a compacted log, silent members expire, and the gr
     compact(log)
     yield* reload()
     expect(yield* describe()).toEqual(before)
-    yield* TestClock.adjust(44_000)
+    yield* passTime(44_000)
     yield* steps([beat("b", 3), "epoch 3"])
     expect(log.batches.length).toBe(1)
-    yield* TestClock.adjust(2000)
+    yield* passTime(2000)
     yield* steps([beat("a", 2), "UNKNOWN_MEMBER_ID"], [beat("b", 3), "epoch 4 [t:0,1]"])
+    yield* passTime(45_000)
     yield* TestClock.adjust("30 days")
     yield* steps([{ _tag: "ExpireOffsets" }, "NONE"], [READ, "@-1 @-1"])
     expect(yield* describe()).toMatchObject({ groupState: "Empty", groupEpoch: 5 })
@@ -66,7 +68,7 @@ virtual("the others cover for a member that has missed two heartbeats, until it 
   Effect.gen(function* () {
     const { steps } = yield* openShare()
     yield* steps(FIRST, [beat("b"), "epoch 3 [t:1]"])
-    yield* TestClock.adjust(10_000)
+    yield* passTime(10_000)
     yield* steps([beat("a", 2), "epoch 3 [t:0]"])
     yield* TestClock.adjust(1)
     yield* steps([beat("a", 3), "epoch 4 [t:0,1]"], [beat("a", 4), "epoch 4"])
@@ -85,7 +87,7 @@ virtual("a failed join or leave is undone together with its session timer", () =
     )
     expect(yield* describe()).toEqual(before)
     log.rejectWith = ErrorCode.NONE
-    yield* TestClock.adjust(46_000)
+    yield* passTime(46_000)
     expect([(yield* describe()).groupState, log.loads]).toEqual(["Empty", 1])
   })
 )

@@ -178,6 +178,10 @@ export class ConsumerGroups {
     return this.#heap.nextDeadline()
   }
 
+  postpone(stalledMs: number): void {
+    this.#heap.postpone(stalledMs)
+  }
+
   /** Handles one expired timer. Returns the id of the affected group, or undefined if no timer has expired. */
   tick(builder: GroupDecisionBuilder): string | undefined {
     const event = this.#heap.popExpired(builder.now)
