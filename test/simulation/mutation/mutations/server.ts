@@ -25,6 +25,7 @@ import { THIN_LINK_MUTATIONS } from "./thinLinks.ts"
 import { TIER_MUTATIONS } from "./tiers.ts"
 import { TIMED_MUTATIONS } from "./timed.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
+import { UNRELIABLE_MUTATIONS } from "./unreliable.ts"
 import { UPGRADE_MUTATIONS } from "./upgrades.ts"
 
 const mutation: typeof defineMutation = (name, rule, file, ...rest) =>
@@ -314,6 +315,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...OPERATOR_MUTATIONS,
   ...SHARE_MUTATIONS,
   ...SLICE_MUTATIONS,
+  ...UNRELIABLE_MUTATIONS,
   ...TIMED_MUTATIONS,
   ...SLOW_HOST_MUTATIONS,
   ...PAUSE_MUTATIONS,

@@ -17,11 +17,13 @@ import { DEFAULT_SCENES } from "./defaults.ts"
 import { DISK_SCENES } from "./disks.ts"
 import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
+import { FLAPPING_SCENES } from "./flapping.ts"
 import { GROUP_SCENES } from "./groups.ts"
 import { INCARNATION_SCENES } from "./incarnations.ts"
 import { JOURNAL_SCENES } from "./journal.ts"
 import { LATE_PARTITION_SCENES } from "./latePartitions.ts"
 import { MAJORITY_SCENES } from "./majorities.ts"
+import { MEMBER_SESSION_SCENES } from "./memberSessions.ts"
 import { METADATA_SCENES } from "./metadata.ts"
 import { NODE_SCENES } from "./nodes.ts"
 import { PAUSE_SCENES } from "./pauses.ts"
@@ -84,6 +86,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...AGE_SCENES,
   ...SLOW_HOST_SCENES,
   ...PAUSE_SCENES,
+  ...FLAPPING_SCENES,
+  ...MEMBER_SESSION_SCENES,
   ...CONTROLLER_DEFECT_SCENES,
   ...ARCHIVE_SCENES,
   ...TIER_SCENES
