@@ -265,8 +265,7 @@ export class Connection {
     start: number,
     end: number
   ): Effect.Effect<Res, ClientError> {
-    const malformed = (error: unknown): Effect.Effect<never, ClientError> => {
-      if (!(error instanceof ProtocolError)) throw error
+    const malformed = (error: ProtocolError): Effect.Effect<never, ClientError> => {
       const failure = clientError(
         "protocol",
         `The broker ${this.address} sent a malformed ${api.name} v${version} response: ${error.message}`
@@ -278,11 +277,12 @@ export class Connection {
     if (hasLongList(api))
       return Effect.catchDefect(
         inSlices(decodingList(api, version, Buffer.from(bytes.subarray(start, end)))),
-        malformed
+        (error) => (error instanceof ProtocolError ? malformed(error) : Effect.die(error))
       )
     try {
       return Effect.succeed(decodeResponse(api, version, bytes, start, end).value)
     } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error
       return malformed(error)
     }
   }
