@@ -70,6 +70,7 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
   )
   yield* pace
   healthMetrics(page, nodeId, (yield* makeHealthReport)())
+  yield* pace
   archiveMetrics(page, (yield* makeArchiveReport)(), yield* Archive)
   replicaMetrics(page, partitions.replication)
   const groups = yield* (yield* GroupCoordinator).summarize(endOffsets(partitions))
@@ -82,6 +83,7 @@ export const metricsMatching = Effect.fnUntraced(function* (search: string) {
     "Used share of each limit that fills up over time. At 1, the node rejects requests that need more, or can run out of memory.",
     (yield* limitUsages).map(([limit, used, max]) => [{ limit }, used / max] as const)
   )
+  yield* pace
   yield* certificateMetrics(page, liveStores)
   yield* pace
   fiberMetrics(page, yield* Fibers)
