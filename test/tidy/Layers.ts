@@ -184,7 +184,6 @@ export const LONG_FILES: ReadonlyMap<string, string> = new Map([])
  * the deadline heap.
  */
 export const SLEEPERS: ReadonlyMap<string, string> = new Map([
-  [`${SERVER}/replication/ProducerAges.ts`, "gathers copied producers into one call, and pauses before a retry"],
   [`${SERVER}/archive/Backlog.ts`, "pauses after a failed round"],
   [`${SERVER}/client/restore/Pacing.ts`, "a client that asks the nodes again while they have a backlog"],
   ["packages/server/src/actor/Deadlines.ts", "the shared timer for all requests"],

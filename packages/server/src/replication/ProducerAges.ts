@@ -5,7 +5,7 @@
  * The follower names its producers, because an offset cannot tell which of them have written again further on. The
  * leader responds with durations, so the clocks need not agree. Without a response, the estimated times stay.
  */
-import { inSlices } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices, nextSlice } from "@chronik-effect/client/io/Slices.ts"
 import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import { Effect, Queue } from "effect"
@@ -103,6 +103,11 @@ export const startProducerAges = Effect.fnUntraced(function* (find: FindPartitio
   /** The logs whose recovered producers have been questioned. */
   const doubted = new WeakSet<Partition>()
   const wakeUps = yield* Queue.dropping<void>(1)
+  /** The logs that have caught up once. Such a log may lead at any moment, and a leader has no node to ask. */
+  const caughtUp = new WeakSet<Partition>()
+  const urgent = yield* Queue.dropping<void>(1)
+  // The request that ends the wait is appended by the next tick.
+  const gather = Effect.andThen(Effect.timeoutOption(Queue.take(urgent), GATHER_MS), nextSlice)
   const round = Effect.gen(function* () {
     for (const log of copies.keys()) {
       if (doubted.has(log) || log.leads) continue
@@ -128,15 +133,21 @@ export const startProducerAges = Effect.fnUntraced(function* (find: FindPartitio
     Effect.gen(function* () {
       for (let hasMore = false; ; hasMore = yield* round) {
         while (copies.size === 0) yield* Queue.take(wakeUps)
-        if (!hasMore) yield* Effect.sleep(GATHER_MS)
+        if (!hasMore) yield* gather
       }
     })
   )
-  return ({ topicId, partition, from, previous, highWatermark }: AppendRequest<Uint8Array>): void => {
+  return ({ topicId, partition, from, previous, end, highWatermark }: AppendRequest<Uint8Array>): void => {
     const log = find(topicId, partition)
     if (log === undefined) return
     const { size, estimates } = log.store.producers
     if (size === 0) doubted.add(log)
+    // A probe ends where the leader's log does, however little this log has.
+    const reached = end.offset > previous.offset ? end.offset : log.store.logEndOffset
+    if (reached >= highWatermark && !caughtUp.has(log)) {
+      caughtUp.add(log)
+      Queue.offerUnsafe(urgent, undefined)
+    }
     if (previous.offset >= highWatermark && estimates === 0 && doubted.has(log) && !copies.has(log)) return
     const failures = copies.get(log)?.failures ?? 0
     copies.set(log, { log, leader: from.node, endOffset: highWatermark, failures, waitRounds: 0 })
