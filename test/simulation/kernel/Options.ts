@@ -453,7 +453,7 @@ const drawFaults = (from: Sources) => {
     damageEveryMs: from.some("damageEveryMs", 0.3, 50, 600),
     lagsInMove: from.chance("lagsInMove", 0.3),
     restoresSnapshot: from.chance("restoresSnapshot", 0.6),
-    timedFaults: 0,
+    timedFaults: from.chance("timedFaults", 0.125) ? 10 : 0,
     removesNode: from.chance("removesNode", 0.15),
     removesDead: from.chance("removesDead", 0.5)
   }
