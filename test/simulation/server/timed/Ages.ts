@@ -48,12 +48,14 @@ export class Ages {
       const record = { timestamp: 1, value: new Uint8Array(random.below(2_000)) }
       const records = buildBatch([record], { producerId, producerEpoch: 0, baseSequence: 0 })
       const topicData = [{ name: TOPIC, partitionData: [{ index: partition, records }] }]
-      yield* kafka.atLeader(TOPIC, partition, (connection) =>
+      const send = kafka.atLeader(TOPIC, partition, (connection) =>
         Effect.flatMap(connection.requestIn(ProduceApi, 9, { acks: -1, timeoutMs: 5_000, topicData }), (response) => {
           const { errorCode } = response.responses[0]!.partitionResponses[0]!
           return errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, "Writing a batch")
         })
       )
+      // A host that has lost power never responds.
+      yield* Effect.retry(send, { times: 2 })
       yield* Effect.sleep(exponential(random, kernel.options.nodeSessionMs / 8))
     }
   })

@@ -14,6 +14,8 @@ import { TimeoutModel } from "./TimeoutModel.ts"
 const CAMPAIGN_MS = 1_000
 /** The number of consecutive messages within which a failover ends. */
 const FAILOVER_HOPS = 12
+/** The Raft responses that a paused node owes. They prolong its silence, because its next heartbeat queues behind them. */
+const OWED_BYTES_PER_MS = 1.5
 
 export class Silences {
   readonly timeout: TimeoutModel
@@ -94,7 +96,10 @@ export class Silences {
   }
 
   get #toleratedMs(): number {
-    return this.timeout.shortestMs(this.#site.kernel.nowMs()) - this.#hopMs
+    const { kernel } = this.#site
+    const { linkBytesPerMs } = kernel.options
+    const queuedShare = linkBytesPerMs > 0 ? OWED_BYTES_PER_MS / linkBytesPerMs : 0
+    return this.timeout.shortestMs(kernel.nowMs()) * (1 - queuedShare) - this.#hopMs
   }
 
   #othersThan(node: ServerNode): ReadonlyArray<ServerNode> {

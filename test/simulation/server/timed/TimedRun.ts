@@ -128,7 +128,7 @@ export class TimedRun {
   #whileWriting(fault: () => void): void {
     const site = this.#site
     let isWriting = true
-    const writing = Effect.flatMap(this.#world.kafka(PATIENCE_MS), (kafka) => this.#ages.write(kafka))
+    const writing = Effect.flatMap(this.#world.kafka(PATIENCE_MS / 3), (kafka) => this.#ages.write(kafka))
     site.cluster.makeClient().run(writing, (exit) => {
       isWriting = false
       if (Exit.isFailure(exit)) site.fail(new Violation("write-failed", String(Cause.squash(exit.cause))))
