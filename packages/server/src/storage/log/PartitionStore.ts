@@ -336,7 +336,7 @@ export class PartitionStore implements LogView {
     if (this.logEndOffset > this.logStartOffset) Queue.offerUnsafe(context.pending.deletions, undefined)
     context.journal.record(this.logId, edit)
     this.producers.clear()
-    const files = segments.follow([], undefined)
+    const files = segments.delete()
     if (files.length > context.handles.size) context.handles.closeAll(segments.directory)
     else for (const file of files) context.handles.close(file.logPath)
     const isKept = edit._tag === "Drop" && edit.kept !== undefined

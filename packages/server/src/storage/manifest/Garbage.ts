@@ -113,9 +113,11 @@ export class Garbage {
         yield* this.#parts.journal.proven
         for (const removal of due) {
           const { segments = [], keepsPath = false } = removal
-          for (const { paths } of segments) {
+          for (const segment of segments) {
+            segment.markRemoved()
             // An unclaimed file is set aside together with its directory, if that is removed too.
-            for (const path of paths) if (keepsPath || this.#parts.claims.has(path)) yield* this.#tryRemove({ path })
+            for (const path of segment.paths)
+              if (keepsPath || this.#parts.claims.has(path)) yield* this.#tryRemove({ path })
           }
           if (!keepsPath) yield* this.#tryRemove(removal)
         }

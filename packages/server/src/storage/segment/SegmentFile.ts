@@ -68,6 +68,7 @@ export class SegmentFile {
   readonly logPath: string
   /** The path without a suffix. */
   readonly #path: string
+  #log: { readonly isDeleted: boolean } | undefined
   #entry: FileEntry
   #isRemoved = false
   /** When the file was written, as of its first use by this process, and when it last grew. */
@@ -110,7 +111,7 @@ export class SegmentFile {
   }
   /** Whether the file has left its log. It may then be deleted at any time. */
   get isRemoved(): boolean {
-    return this.#isRemoved
+    return this.#isRemoved || this.#log?.isDeleted === true
   }
   get paths(): ReadonlyArray<string> {
     return SEGMENT_SUFFIXES.map((suffix) => this.#path + suffix)
@@ -148,6 +149,11 @@ export class SegmentFile {
     this.#hasStaleEntries ||= this.#indexSaved > this.#index.bytes.length || this.#timeSaved > this.#time.bytes.length
     this.#indexSaved = Math.min(this.#indexSaved, this.#index.bytes.length)
     this.#timeSaved = Math.min(this.#timeSaved, this.#time.bytes.length)
+  }
+
+  /** Ties the file to its log, whose deletion then removes it. */
+  markListed(log: { readonly isDeleted: boolean }): void {
+    this.#log = log
   }
 
   markRemoved(): void {
@@ -347,7 +353,7 @@ export class SegmentFile {
   saveIndexes(): boolean {
     try {
       const isBehind = this.#indexSaved + this.#timeSaved < this.indexBytes || this.#hasStaleEntries
-      if (isBehind && !this.#isRemoved) this.#save()
+      if (isBehind && !this.isRemoved) this.#save()
       return true
     } catch (error) {
       if (error instanceof DiskError) return false

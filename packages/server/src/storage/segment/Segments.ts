@@ -29,6 +29,8 @@ export class Segments {
   #bytes: number
   #unnamedFrom: number
   #isDirectoryDurable = false
+  /** Shared with the listed files, so that deleting the log need not visit them. */
+  readonly #log = { isDeleted: false }
 
   /** No file has had a base offset of `unnamedFrom` or more. */
   constructor(context: SegmentsContext, name: string, entries: ReadonlyArray<FileEntry>, unnamedFrom: number) {
@@ -36,6 +38,7 @@ export class Segments {
     this.name = name
     this.directory = context.disk.join(context.directory, name)
     this.#files = entries.map((entry) => new SegmentFile(context, this.directory, entry))
+    for (const file of this.#files) file.markListed(this.#log)
     this.#entries = entries
     this.#bytes = bytesOf(entries)
     this.#unnamedFrom = unnamedFrom
@@ -80,6 +83,7 @@ export class Segments {
       assert(file !== undefined && isSameFile(file.entry, entry), "a listed file must have been created first")
       if (costlyAssertions) assert(!file.isRemoved, "a removed file must not be listed again")
       this.#bytes += entry.size - (file === old[next - 1] ? this.#entries[next - 1]!.size : 0)
+      file.markListed(this.#log)
       if (file.entry !== entry) file.follow(entry)
       return file
     })
@@ -87,9 +91,18 @@ export class Segments {
     this.#entries = entries
     for (; next < old.length; next++) removed.push(old[next]!)
     for (const file of removed) file.markRemoved()
-    this.#bytes = entries.length === 0 ? 0 : this.#bytes - bytesOf(removed)
+    this.#bytes -= bytesOf(removed)
     if (costlyAssertions) assert(this.#bytes === bytesOf(entries), "a log's size must be the sum of its files")
     return removed
+  }
+
+  /** Removes all files in constant time, and returns them. Their loaded indexes stay until `markRemoved` or an eviction. */
+  delete(): ReadonlyArray<SegmentFile> {
+    const files = this.#files
+    this.#log.isDeleted = true
+    this.#files = this.#entries = []
+    this.#bytes = 0
+    return files
   }
 
   /** Creates an empty file under a new name. It is garbage until an edit lists it. Throws `DiskError`. */

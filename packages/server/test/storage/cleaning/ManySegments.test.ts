@@ -49,6 +49,15 @@ it.live("one round of retention deletes in steps, and keeps exactly retention.by
   })
 )
 
+it.live("deleting a log removes its segments without visiting them", () =>
+  Effect.gen(function* () {
+    const { segments } = (yield* logOf(3)).store
+    const visit = vi.spyOn(segments.files[0]!, "markRemoved")
+    expect(segments.delete().map(({ isRemoved }) => isRemoved)).toEqual([true, true, true])
+    expect([segments.files.length, segments.bytes, visit.mock.calls.length]).toEqual([0, 0, 0])
+  })
+)
+
 it.live.each([
   { due: 10, examined: Retention.SEGMENTS_PER_STEP + 1 },
   { due: 550, examined: 600 }
