@@ -314,6 +314,26 @@ export class ProducerState {
     return exact
   }
 
+  /** Returns a copy that is truncated to `endOffset`. It skips the producers that would lose everything. */
+  copyAt(endOffset: number): ProducerState {
+    const copy = new ProducerState()
+    if (!this.transactions.isEmpty) copy.transactions.decode(this.transactions.encode())
+    for (const table of this.tables) {
+      for (const row of table.rows()) {
+        const producerId = table.producerId(row)
+        let batch = table.newest(row)
+        while (batch !== NO_ROW && table.endOffset(batch) > endOffset) batch = table.before(batch)
+        const losesBatches = batch === NO_ROW && table.batches(row) > 0
+        if (losesBatches && this.transactions.marks.epochOf(producerId) === NO_EPOCH) continue
+        copy.#adjustCount(1)
+        copy.#estimates += Number(table.isEstimated(row))
+        table.copyTo(row, copy.#tableFor(producerId))
+      }
+    }
+    copy.truncateTo(endOffset)
+    return copy
+  }
+
   /**
    * Recomputes a producer's epoch from its remaining batches and marks (the epoch changes in `ProducerMarks`). Returns
    * false if the epoch can be recovered only from the log. This also runs for producers that lost nothing, because a

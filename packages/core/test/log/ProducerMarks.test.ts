@@ -48,7 +48,10 @@ test("matches the remaining log after truncations and restarts, and a short trun
           state.transactions.firstUnstable(committed)
         } else if (kind === "cut") {
           log.length = Math.max(0, end - (raise === 0 ? amount % 3 : amount))
-          if (!state.truncateTo(log.length)) {
+          const copy = state.copyAt(log.length)
+          const isExact = state.truncateTo(log.length)
+          expect(shown(copy)).toEqual(shown(state))
+          if (!isExact) {
             expect(log.length < committed || longest - log.length >= MARKS_REMEMBERED).toBe(true)
             state.truncateTo(0)
             told(log, state)

@@ -5,7 +5,6 @@
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { LogRead } from "@chronik-effect/core/node/HostedReplica.ts"
 import {
   baseOffset as baseOffsetOf,
@@ -221,10 +220,7 @@ export class FollowerReads implements CatchUpReader {
   startState(): Uint8Array | undefined {
     const { producers, logStartOffset } = this.#store
     if (logStartOffset === 0 || producers.isEmpty) return undefined
-    const state = new ProducerState()
-    state.decode(producers.encode())
-    state.truncateTo(logStartOffset)
-    return state.encode()
+    return producers.copyAt(logStartOffset).encode()
   }
 }
 
