@@ -163,6 +163,9 @@ const makeGuarded = (keys: AdminKeys, nodeRef: NodeRef, places: RequestPlaces) =
     withFaults(Effect.flatMap(userOf(request, exposure), (user) => handle(request, user)))
 }
 
+/** The next slice can be in the same tick as the request, whose first run is slow too. */
+const ownTick: Effect.Effect<void> = Effect.andThen(nextSlice, nextSlice)
+
 /** An RPC server is expensive, so it is created on first use, in the node's scope, once per run of the node. */
 const oncePerRun = <A>(
   nodeRef: NodeRef,
@@ -173,7 +176,7 @@ const oncePerRun = <A>(
     const { node } = nodeRef
     if (node === undefined) return Effect.fail(STARTING)
     if (current?.node !== node)
-      current = { node, made: Effect.runForkWith(node)(Effect.tap(Effect.flatMap(nextSlice, make), nextSlice)) }
+      current = { node, made: Effect.runForkWith(node)(Effect.tap(Effect.flatMap(ownTick, make), nextSlice)) }
     return Fiber.join(current.made)
   })
 }

@@ -9,7 +9,7 @@ import type { Connection } from "@chronik-effect/client/Connection.ts"
 import { assignmentOf, type GroupListing, type TopicPartition } from "@chronik-effect/client/GroupAdmin.ts"
 import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { grouping } from "@chronik-effect/core/base/Work.ts"
+import { filtering, grouping } from "@chronik-effect/core/base/Work.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -169,7 +169,7 @@ export const consumersOf = (
           for (const groupId of yield* committedIn(connection, batch, topic)) found.add(groupId)
           for (const groupId of yield* assignedIn(connection, batch, topic)) found.add(groupId)
         }
-        return groups.filter(({ groupId }) => found.has(groupId))
+        return yield* inSlices(filtering(groups, ({ groupId }) => found.has(groupId)))
       })
     )
-    .pipe(Effect.map((parts) => parts.flat()))
+    .pipe(Effect.map((parts) => parts.reduce((all, part) => all.concat(part), [])))
