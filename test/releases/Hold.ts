@@ -94,6 +94,8 @@ export async function checkHold(checkout: string): Promise<void> {
   for (const count of [1, NODES] as const) {
     const archive = temporaryDirectory()
     const args = ["--archive", archive, "--set", "broker.session.timeout.ms=9000"]
+    // `cluster status` fails if it runs during a transfer to the preferred replicas.
+    if (count > 1) args.push("--set", "auto.leader.rebalance.enable=false")
     const nodes = await Nodes.make({ links: false, admin: true, count, args, entry: old.entry })
     try {
       await holdAndFinish(nodes, old, now)
