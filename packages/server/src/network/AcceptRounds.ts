@@ -32,7 +32,7 @@ export class AcceptRounds {
     this.#tickCost += cost
   }
 
-  /** Records that a client's requests were read. A single accept is no sign of a queue, and delays nobody. */
+  /** Records that a client's requests were read. A single accept does not indicate a queue, and delays no client. */
   served(client: Client): void {
     if (this.#ticks > 1) this.#served.add(client)
   }

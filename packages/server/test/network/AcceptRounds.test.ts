@@ -18,7 +18,7 @@ const run = (count: number, accepts: ReadonlyArray<boolean>) => {
   return { requests, resumes: clients[0]!.resume.mock.calls.length, callbacks: callbacks.length }
 }
 
-it("single accepts delay nobody, and the first tick without an accept ends a round", () => {
+it("single accepts delay no client, and the first tick without an accept ends a round", () => {
   expect(run(1, [true, false, true, false])).toEqual({ requests: [1, 1, 1, 1], resumes: 0, callbacks: 0 })
   const accepts = [true, true, true, true, false, false]
   expect(run(1, accepts)).toEqual({ requests: [1, 1, 1, 0, 0, 1], resumes: 1, callbacks: 0 })

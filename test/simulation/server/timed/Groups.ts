@@ -65,7 +65,7 @@ export class Groups {
     const groupId = `new-${this.#requests++}`
     let isCut = true
     for (const other of nodes) network.cut(node, other.node)
-    const mend = Effect.sync(() => {
+    const heal = Effect.sync(() => {
       isCut = false
       for (const other of nodes) network.mend(node, other.node)
     })
@@ -83,7 +83,7 @@ export class Groups {
       subscribedTopicNames: [TOPIC.name],
       topicPartitions: []
     })
-    yield* Effect.all([list, join, Effect.delay(mend, CUT_MS)], AT_ONCE)
+    yield* Effect.all([list, join, Effect.delay(heal, CUT_MS)], AT_ONCE)
   })
 
   get #coordinator(): ServerNode {

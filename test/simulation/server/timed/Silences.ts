@@ -68,7 +68,7 @@ export class Silences {
     const { cluster, kernel } = this.#site
     const { nodeSessionMs } = kernel.options
     const isController = node === controllerOf(cluster)
-    const mends = this.#othersThan(node).map((other) =>
+    const heals = this.#othersThan(node).map((other) =>
       isController
         ? dropMessages<RaftMessage>(other, "raft", (one) => one._tag === "Step" && one.message.from.node === node.node)
         : dropMessages<ControllerInput>(other, "controller", (one) => one._tag === "Control" && one.from === node.node)
@@ -80,7 +80,7 @@ export class Silences {
     if (!isController) this.#mustReplace("hung-node-leads", node, leftMs)
     else if (!this.#site.within(leftMs, () => (controllerOf(cluster) ?? node) !== node))
       throw new Violation("hung-node-leads", `no node has replaced node ${node.node} as the controller`)
-    for (const mend of mends) mend()
+    for (const heal of heals) heal()
     this.timeout.returned(kernel.nowMs(), 0, this.timeout.limitMs)
   }
 
