@@ -22,6 +22,8 @@ export type ClientErrorKind =
   | "broker"
   /** The response violates the protocol, or its data fails a check. */
   | "protocol"
+  /** The cluster has changed since a plan was made. */
+  | "stale"
 
 export class ClientError extends Data.TaggedError("ClientError")<{
   readonly kind: ClientErrorKind

@@ -31,6 +31,7 @@ import { Events } from "./EventRpcs.ts"
 import { DeleteGroup, DeleteOffsets, Group, Groups, ResetGroup } from "./GroupRpcs.ts"
 import { Discard, Jobs, Redrive } from "./JobRpcs.ts"
 import { Fibers, Metrics } from "./NodeRpcs.ts"
+import { ApplyPlan, Plan } from "./PlanRpcs.ts"
 import { Produce, ProduceWithSchema } from "./ProduceRpcs.ts"
 import { AlterQuotas, Quotas } from "./QuotaRpcs.ts"
 import { DeleteRecords, Records } from "./RecordRpcs.ts"
@@ -93,6 +94,8 @@ export class AdminViews extends RpcGroup.make(
 ) {}
 
 export class AdminRpcs extends AdminViews.add(
+  Plan,
+  ApplyPlan,
   CreateTopic,
   DeleteTopic,
   AddPartitions,

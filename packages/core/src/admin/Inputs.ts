@@ -5,6 +5,7 @@
 import * as Predicate from "effect/Predicate"
 import type * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
+import { capitalize } from "effect/String"
 import { didYouMean } from "../base/Suggest.ts"
 import { isMistake } from "./UnknownFields.ts"
 
@@ -20,9 +21,14 @@ export const alternativesOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.AST>
 const namesOf = ({ propertySignatures }: SchemaAST.Objects): ReadonlyArray<string> =>
   propertySignatures.map(({ name }) => String(name))
 
+const byCall = (struct: SchemaAST.Objects): ReadonlyArray<readonly [string, SchemaAST.Objects]> =>
+  struct.propertySignatures.flatMap(({ name, type }) =>
+    name === "call" && type._tag === "Literal" ? [[String(type.literal), struct] as const] : []
+  )
+
 const STRING_BYTES_MAX = 32_767
 /** The fields that do not become strings of Kafka's protocol. */
-const LONG_TEXTS = /^(records\[|(schema|search|password)$)/
+const LONG_TEXTS = /^(records\[|basis\.|(schema|search|password)$)/
 const INT32_FIELDS = /\b(node|partitions?|replicas)(\[\d+\])?$/
 const SHOWN_LENGTH_MAX = 100
 
@@ -65,6 +71,15 @@ const problemOf = (call: string, ast: SchemaAST.AST, value: unknown, path: strin
       given,
       (name) => about(textProblem(name, path)) ?? problemOf(call, entry.type, value[name], pathOf(name))
     )
+  }
+  const changes = new Map(structs.flatMap(byCall))
+  if (changes.size > 1) {
+    const name = String(value.call).slice(0, SHOWN_LENGTH_MAX)
+    const change = changes.get(name)
+    // A change follows the rules of the call that it names.
+    if (change !== undefined) return problemOf(capitalize(name), change, value, "")
+    const calls = [...changes.keys()]
+    return `The field "call" names no call with a plan.${didYouMean(name, calls) || ` Use one of ${calls.join(", ")}.`}`
   }
   const struct = structs.find((one) => namesOf(one).some((name) => given.includes(name)))
   const known = structs.flatMap(namesOf)

@@ -20,6 +20,7 @@ import { makeInternalClient } from "./InternalClient.ts"
 import { jobHandlers } from "./JobHandlers.ts"
 import { memberHandlers } from "./MemberHandlers.ts"
 import { nodeHandlers } from "./NodeHandlers.ts"
+import { planHandlers } from "./PlanHandlers.ts"
 import { produceHandlers } from "./ProduceHandlers.ts"
 import { quotaHandlers } from "./QuotaHandlers.ts"
 import { type OpenStreams, recordHandlers, streamLimit } from "./RecordHandlers.ts"
@@ -49,6 +50,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...archiveHandlers(yield* Archive),
     ...upgradeHandlers(yield* Upgrade),
     ...(yield* topicHandlers(kafka, allows)),
+    ...planHandlers(kafka),
     ...configHandlers(kafka),
     ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows, yield* NodeConfig),
     ...jobHandlers(kafka),

@@ -80,6 +80,7 @@ const fieldsOf = ({ code, message }: ClientError) =>
   code === ErrorCode.NONE ? { message } : { message, code: errorName(code) }
 
 export const adminErrorOf = (error: ClientError): InvalidInput | NotFound | Unavailable => {
+  if (error.kind === "stale") return new InvalidInput({ message: error.message, code: "STALE_PLAN" })
   if (UNKNOWN.has(error.code)) return new NotFound(fieldsOf(error))
   return error.retriable ? new Unavailable(fieldsOf(error)) : new InvalidInput(fieldsOf(error))
 }

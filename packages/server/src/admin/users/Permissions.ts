@@ -8,6 +8,7 @@ import type { AdminRpc, Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { CLUSTER_NAME, cliNameOf, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Authorizer, Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
+import { capitalize } from "effect/String"
 import type { Denial } from "../../access/Audit.ts"
 
 export interface Need extends Denial {
@@ -54,11 +55,17 @@ const filtered = anyUser
 /** The registry checks the call, and names what is missing. */
 const registry = anyUser
 
+/** A change has the fields of its call's request that the rule of that call reads. */
+const ofChange: Rule<Input<"Plan">> = (change, principal) => NEEDS[capitalize(change.call)](change as never, principal)
+
 const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   Status: anyUser,
   Features: anyUser,
   SchemaRegistry: anyUser,
   Cluster: filtered,
+
+  Plan: ofChange,
+  ApplyPlan: ({ change }, principal) => ofChange(change, principal),
 
   Topics: filtered,
   Topic: topic("DESCRIBE"),

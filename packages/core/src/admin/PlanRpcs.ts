@@ -1,0 +1,123 @@
+/** Admin calls that show the effects of a destructive call, and then make exactly that change. */
+import { Rpc } from "effect/rpc"
+import * as Schema from "effect/Schema"
+import { CreateAcls, DeleteAcls, DeleteUser } from "./AccessRpcs.ts"
+import { ResourceError } from "./AdminErrors.ts"
+import { ForgetNode, Reassign, RemoveNode, ResetPartition, SetReplicationFactor, UpdateFeature } from "./ClusterRpcs.ts"
+import { AlterConfigs } from "./ConfigRpcs.ts"
+import { DeleteGroup, DeleteOffsets, ResetGroup, ResetTo } from "./GroupRpcs.ts"
+import { Discard } from "./JobRpcs.ts"
+import { openLiterals } from "./Literals.ts"
+import { AlterQuotas } from "./QuotaRpcs.ts"
+import { DeleteSchemaVersion, DeleteSubject, SetCompatibility } from "./SchemaRpcs.ts"
+import { ExpireDelegationToken } from "./TokenRpcs.ts"
+import { AddPartitions, DeleteTopic } from "./TopicRpcs.ts"
+import { AbortTransaction } from "./TransactionRpcs.ts"
+
+const change = <const Call extends string, const Fields extends Schema.Struct.Fields>(call: Call, fields: Fields) =>
+  Schema.Struct({ call: Schema.Literal(call), ...fields })
+
+const Move = Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset: Schema.Int })
+
+/**
+ * The name of a destructive call, with the request of that call. Some changes have further fields, with which a plan
+ * fixes their scope. `deleteRecords` takes either one `partition` or a list of `offsets`.
+ */
+export const Change = Schema.Union([
+  change("deleteTopic", { ...DeleteTopic.payloadSchema.fields, topicId: Schema.optional(Schema.String) }),
+  change("deleteRecords", {
+    topic: Schema.String,
+    partition: Schema.optional(Schema.Int),
+    offset: Schema.optional(Schema.Int),
+    offsets: Schema.optional(Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Int })))
+  }),
+  change("addPartitions", AddPartitions.payloadSchema.fields),
+  change("alterConfigs", AlterConfigs.payloadSchema.fields),
+  change("resetGroup", {
+    group: Schema.String,
+    to: Schema.Union([ResetTo, Schema.Struct({ offsets: Schema.Array(Move) })]),
+    topics: ResetGroup.payloadSchema.fields.topics,
+    share: Schema.optional(Schema.Boolean)
+  }),
+  change("deleteOffsets", DeleteOffsets.payloadSchema.fields),
+  change("deleteGroup", DeleteGroup.payloadSchema.fields),
+  change("discard", { ...Discard.payloadSchema.fields, endOffsets: Schema.optional(Schema.Array(Schema.Int)) }),
+  change("deleteSubject", DeleteSubject.payloadSchema.fields),
+  change("deleteSchemaVersion", DeleteSchemaVersion.payloadSchema.fields),
+  change("setCompatibility", SetCompatibility.payloadSchema.fields),
+
+  change("deleteUser", DeleteUser.payloadSchema.fields),
+  change("createAcls", CreateAcls.payloadSchema.fields),
+  change("deleteAcls", DeleteAcls.payloadSchema.fields),
+  change("alterQuotas", AlterQuotas.payloadSchema.fields),
+  change("expireDelegationToken", ExpireDelegationToken.payloadSchema.fields),
+  change("reassign", Reassign.payloadSchema.fields),
+  change("setReplicationFactor", SetReplicationFactor.payloadSchema.fields),
+  change("removeNode", RemoveNode.payloadSchema.fields),
+  change("forgetNode", ForgetNode.payloadSchema.fields),
+  change("resetPartition", ResetPartition.payloadSchema.fields),
+  change("updateFeature", UpdateFeature.payloadSchema.fields),
+  change("finishUpgrade", {}),
+  change("abortTransaction", AbortTransaction.payloadSchema.fields)
+])
+export type Change = typeof Change.Type
+
+const Figure = Schema.optional(Schema.NullOr(Schema.Union([Schema.Finite, Schema.String])))
+
+/** One consequence of a change. */
+export const PlanEffect = Schema.Struct({
+  kind: openLiterals(["records", "offsets", "partitions", "replicas", "access", "value", "jobs", "schemas"]),
+  /** The whole effect, in words. */
+  text: Schema.String,
+  topic: Schema.optional(Schema.String),
+  partition: Schema.optional(Schema.Int),
+  group: Schema.optional(Schema.String),
+  /** The config, quota, principal or subject. */
+  name: Schema.optional(Schema.String),
+  /** How many items are affected, if that is known. Records are counted by their offsets, which is an upper bound. */
+  count: Schema.optional(Schema.Number),
+  /** The present value, or null if there is none. */
+  from: Figure,
+  /** The value after the change, or null if there is none. */
+  to: Figure
+})
+export type PlanEffect = typeof PlanEffect.Type
+
+const applied = {
+  /** Lets a node recognize a plan that it has applied already. */
+  id: Schema.String,
+  /** The change, with exact values in place of relative ones such as "latest". */
+  change: Change,
+  /** The facts that must still be true when the plan is applied. */
+  basis: Schema.Record(Schema.String, Schema.String)
+}
+
+/** What a change would do. */
+export const ChangePlan = Schema.Struct({
+  ...applied,
+  /** Empty if the change would leave everything as it is. */
+  effects: Schema.Array(PlanEffect),
+  /** The reasons why the change is likely to be a mistake. */
+  warnings: Schema.Array(Schema.String),
+  /** What the plan could not find out, and why. */
+  unknowns: Schema.Array(Schema.String)
+})
+export type ChangePlan = typeof ChangePlan.Type
+
+/** Returns the effects of a destructive call without changing anything. It needs the permissions of that call. */
+export const Plan = Rpc.make("Plan", { payload: Change, success: ChangePlan, error: ResourceError })
+
+/**
+ * Makes the change of a plan. If the plan's basis has changed, the call changes nothing, and fails with `InvalidInput`
+ * and the code `STALE_PLAN`.
+ */
+export const ApplyPlan = Rpc.make("ApplyPlan", {
+  payload: Schema.Struct(applied),
+  success: Schema.Struct({
+    /** True if an earlier call has applied this plan, so that this call changed nothing. */
+    repeated: Schema.Boolean,
+    /** What the change returned, such as the partitions that a reassignment refused, or null. */
+    result: Schema.Unknown
+  }),
+  error: ResourceError
+})
