@@ -59,8 +59,12 @@ const [SHARE, TRANSACTION] = [
 
 export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
   rows(["Status", "Cluster", "Features", "SchemaRegistry"], []),
+  rows("AllowedCalls", [], [], () => ({ kind: "cluster", name: "" })),
 
   rows("Topics", ["DESCRIBE topic"], TOPIC, () => ({ records: true }), { lists: (f) => f.topic }),
+  rows("Topics", ["DESCRIBE topic", "DESCRIBE cluster"], TOPIC, () => ({ diskUsage: true }), {
+    lists: () => "diskBytes"
+  }),
   rows("Topic", ["DESCRIBE topic"], TOPIC, topic()),
   rows("CreateTopic", [["CREATE topic", "CREATE cluster"]], [], topic(), changes),
   rows("DeleteTopic", ["DELETE topic"], TOPIC, topic(), changes),
@@ -162,7 +166,7 @@ export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
   rows("SetCompatibility", ["ALTER_CONFIGS subject"], ["schema"], subject({ compatibility: "NONE" }), changes),
 
   // Kafka's protocol has no equivalent of these.
-  rows(["Traces", "ClusterTraces", "InFlight", "Fibers", "Metrics", "DevNodes"], DESCRIBE),
+  rows(["Traces", "ClusterTraces", "InFlight", "Fibers", "Metrics", "Throughput", "DevNodes"], DESCRIBE),
   rows(["FollowTraces", "FollowClusterTraces"], DESCRIBE, [], () => ({ api: "Nothing" }), { allowed: "Nothing" }),
   rows("ReplicaWrites", DESCRIBE, [], () => ({ node: 1, writes: [] })),
   rows("Events", DESCRIBE, [], () => ({ follow: false })),

@@ -122,7 +122,7 @@ export const ADMIN_READS: ReadonlyArray<string> = `
   Status Cluster Topics Topic Configs Groups Group Quorum Transactions Transaction HangingTransactions Users Acls
   TestAcl DelegationTokens Quotas DiskUsage Features Producers Records SchemaRegistry Subjects Subject SchemaVersion
   SchemaById Traces FollowTraces ClusterTraces FollowClusterTraces
-  InFlight ReplicaWrites Events Fibers Metrics DevNodes Jobs`.match(/\w+/g)!
+  InFlight ReplicaWrites Events Fibers Metrics Throughput AllowedCalls DevNodes Jobs`.match(/\w+/g)!
 
 export const ADMIN_POSTS: ReadonlyArray<string> = `
   CreateTopic DeleteTopic AddPartitions AlterConfigs ResetGroup DeleteGroup Reassign ElectPreferred ForgetNode AddNode

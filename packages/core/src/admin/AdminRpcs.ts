@@ -47,7 +47,8 @@ import {
   Subject,
   Subjects
 } from "./SchemaRpcs.ts"
-import { Status } from "./StatusRpcs.ts"
+import { AllowedCalls, Status } from "./StatusRpcs.ts"
+import { Throughput } from "./ThroughputRpcs.ts"
 import { CreateDelegationToken, DelegationTokens, ExpireDelegationToken, RenewDelegationToken } from "./TokenRpcs.ts"
 import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
 import { ClusterTraces, FollowClusterTraces, FollowTraces, InFlight, ReplicaWrites, Traces } from "./TraceRpcs.ts"
@@ -90,6 +91,8 @@ export class AdminViews extends RpcGroup.make(
   Events,
   Fibers,
   Metrics,
+  Throughput,
+  AllowedCalls,
   DevNodes
 ) {}
 

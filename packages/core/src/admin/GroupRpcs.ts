@@ -43,6 +43,8 @@ export const GroupSummary = Schema.Struct({
   state: GroupState,
   /** The total lag across all partitions, in records. Present only if requested. */
   lag: Schema.optional(Schema.Number),
+  /** Present if `lag` leaves out a partition whose end is unknown, for example because it has no leader. */
+  isLagPartial: Schema.optional(Schema.Boolean),
   /** Present for a share group, if the lag was requested. */
   deliveries: Schema.optional(Deliveries)
 })

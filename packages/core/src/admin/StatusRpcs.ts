@@ -1,6 +1,7 @@
-/** The admin call that describes a node and lists the nodes of its cluster. */
+/** The admin calls that describe a node, its cluster and the caller. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
+import { InvalidInput } from "./AdminErrors.ts"
 import { lenientLiterals } from "./Literals.ts"
 
 export const NodeAddress = Schema.Struct({
@@ -30,3 +31,17 @@ export const NodeStatus = Schema.Struct({
 
 /** Returns this node's version, id and durability mode, and the addresses of all nodes. */
 export const Status = Rpc.make("Status", { success: NodeStatus })
+
+/**
+ * Returns which of the console's calls the caller's ACLs allow on a resource, such as `DeleteTopic`. For the cluster, the
+ * result has `CreateTopic` and `RegisterSchema` if they are allowed for at least one name.
+ */
+export const AllowedCalls = Rpc.make("AllowedCalls", {
+  payload: {
+    kind: Schema.Literals(["cluster", "topic", "group", "subject"]),
+    /** Empty for the cluster. */
+    name: Schema.String
+  },
+  success: Schema.Array(Schema.String),
+  error: InvalidInput
+})

@@ -17,6 +17,10 @@ export const TopicSummary = Schema.Struct({
   offline: Schema.Int,
   /** The size of the topic's replicas on the node that responded, or -1 if the user may not describe the cluster. */
   bytesHere: Schema.Number,
+  /** The size of the topic's replicas on all nodes. Present only with `diskUsage`, if the user may describe the cluster. */
+  diskBytes: Schema.optional(Schema.Number),
+  /** The nodes that have a replica, but are not included in `diskBytes` because they did not respond. */
+  missingNodes: Schema.optional(Schema.Array(Schema.Int)),
   /**
    * The number of offsets between the start and the end of all partitions. Compaction and transaction markers make it
    * an upper bound. Present only if requested, and null if a partition's leader does not respond.
@@ -24,7 +28,7 @@ export const TopicSummary = Schema.Struct({
   records: Schema.optional(Schema.NullOr(Schema.Number))
 })
 
-/** Lists topics, sorted by name. With `records`, each topic includes its record count. */
+/** Lists topics, sorted by name. With `records`, each topic includes its record count, and with `diskUsage`, its size. */
 export const Topics = Rpc.make("Topics", {
   payload: {
     /** A substring of the name. */
@@ -33,7 +37,8 @@ export const Topics = Rpc.make("Topics", {
     limit: Schema.optional(Schema.Int),
     /** Whether to omit Kafka's internal topics and `_schemas`. The result's `hidden` counts the omitted matches. */
     hideInternal: Schema.optional(Schema.Boolean),
-    records: Schema.optional(Schema.Boolean)
+    records: Schema.optional(Schema.Boolean),
+    diskUsage: Schema.optional(Schema.Boolean)
   },
   success: Schema.Struct({
     topics: Schema.Array(TopicSummary),

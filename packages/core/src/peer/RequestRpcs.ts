@@ -14,6 +14,7 @@ import {
   Union
 } from "effect/Schema"
 import { ApiNameAsked } from "../admin/KafkaNames.ts"
+import { TrafficTotals } from "../admin/ThroughputRpcs.ts"
 import * as Admin from "../admin/TraceRpcs.ts"
 import { CutStep, Home, LogCut, RoundReport, Upload, Uploaded } from "../archive/Calls.ts"
 import { DamagedRange } from "../archive/Status.ts"
@@ -131,6 +132,8 @@ const NewTraces = Rpc.make("NewTraces", {
   error: FilterError
 })
 
+const OwnTraffic = Rpc.make("OwnTraffic", { payload: {}, success: TrafficTotals, error: PeerUnavailable })
+
 /** The calls of the archiver's rounds. `ArchiveSync` goes to the archiver, and returns null or the reason for its failure. */
 const ARCHIVE_RPCS = [
   Rpc.make("ArchivePoll", { payload: { round: Text }, success: Finite, error: PeerUnavailable }),
@@ -162,7 +165,8 @@ export const RequestRpcs = RpcGroup.make(
   ReplicaWrites,
   OwnInFlight,
   NewTraces,
-  ...ARCHIVE_RPCS
+  ...ARCHIVE_RPCS,
+  OwnTraffic
 ).annotateRpcs(Rpc.TracingEnabled, "none")
 
 type ByTag = Rpc.ByTag<RpcGroup.Rpcs<typeof RequestRpcs>>
@@ -175,5 +179,6 @@ export type ErrorOf<Tag extends CallTag> = ByTag[Tag]["errorSchema"]["Type"] | P
 export const REVISION_OF: { readonly [Tag in CallTag]?: number } = {
   DescribeRelease: 2,
   ProducerAges: 3,
-  ArchivePollHome: 4
+  ArchivePollHome: 4,
+  OwnTraffic: 5
 }

@@ -27,12 +27,14 @@ import { type OpenStreams, recordHandlers, streamLimit } from "./RecordHandlers.
 import { schemaHandlers } from "./SchemaHandlers.ts"
 import { visibleShares } from "./ShareProgress.ts"
 import { statusHandlers } from "./StatusHandlers.ts"
+import { throughputHandlers } from "./ThroughputHandlers.ts"
 import { tokenHandlers } from "./TokenHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
 import { transactionHandlers } from "./TransactionHandlers.ts"
 import { inFlightHandlers } from "./traces/InFlight.ts"
 import { traceHandlers } from "./traces/TraceHandlers.ts"
 import { upgradeHandlers } from "./UpgradeHandlers.ts"
+import { allowedCallHandlers } from "./users/AllowedCalls.ts"
 import { type Allows, allowsOf } from "./users/Permissions.ts"
 
 /** Returns the handlers for a user, or for the node. Whatever bypasses `kafka` and `registry` must ask `allows`. */
@@ -66,6 +68,8 @@ export const handlersFor = Effect.fnUntraced(function* (
     InFlight: (yield* inFlightHandlers).InFlight,
     ...(yield* eventHandlers),
     ...(yield* nodeHandlers),
+    ...(yield* throughputHandlers),
+    ...(yield* allowedCallHandlers(user, allows, registry)),
     ...(yield* devHandlers)
   })
 })

@@ -43,10 +43,13 @@ const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
 const lagOfGroup = (kafka: InternalClient, group: string, topic: string | undefined) =>
   Effect.map(
     kafka.request((client) => groupPositions(client, group)),
-    ({ positions }) =>
-      positions
-        .filter((position) => topic === undefined || position.topic === topic)
-        .reduce((sum, position) => sum + (position.lag ?? 0), 0)
+    ({ positions }) => {
+      const counted = positions.filter((position) => topic === undefined || position.topic === topic)
+      return {
+        lag: counted.reduce((sum, position) => sum + (position.lag ?? 0), 0),
+        ...(counted.some(({ end }) => end === undefined) && { isLagPartial: true })
+      }
+    }
   )
 
 type Shares = ShareGroups["Service"]
@@ -60,7 +63,11 @@ const shareTotals = (kafka: InternalClient, shares: Shares, group: string, topic
   kafka.request((client) =>
     progressOf(client, shares, group).pipe(
       Effect.map((all) => all.filter((one) => topic === undefined || one.topic === topic)),
-      Effect.map((partitions) => ({ lag: knownLag(partitions), deliveries: sumDeliveries(partitions) })),
+      Effect.map((partitions) => ({
+        lag: knownLag(partitions),
+        ...(partitions.some(({ endOffset }) => endOffset < 0) && { isLagPartial: true }),
+        deliveries: sumDeliveries(partitions)
+      })),
       Effect.catchIf(
         ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
         () => Effect.undefined
@@ -154,7 +161,7 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: All
             if (request.lag !== true || !allows(onGroup("DESCRIBE", groupId))) return Effect.succeed(summary)
             return groupType === "share"
               ? Effect.map(shareTotals(kafka, shares, groupId, topic), (totals) => ({ ...summary, ...totals }))
-              : Effect.map(lagOfGroup(kafka, groupId, topic), (lag) => ({ ...summary, lag }))
+              : Effect.map(lagOfGroup(kafka, groupId, topic), (totals) => ({ ...summary, ...totals }))
           },
           { concurrency: CONCURRENCY }
         )

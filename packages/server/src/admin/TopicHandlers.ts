@@ -7,7 +7,7 @@ import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect } from "effect"
@@ -15,7 +15,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { textsOf } from "./ConfigHandlers.ts"
 import { type InternalClient, pageOf } from "./InternalClient.ts"
-import { recordCounts } from "./TopicUsage.ts"
+import { diskSizes, recordCounts } from "./TopicUsage.ts"
 import { type Allows, onCluster, onTopic } from "./users/Permissions.ts"
 
 const CONCURRENCY = 16
@@ -27,6 +27,21 @@ const nameOf = ({ name }: TopicImage): string => name
 
 const lacksReplicas = ({ isr, replicas, adding }: PartitionImage): boolean =>
   isr.length < replicas.length - adding.length
+
+/** Returns a lookup of the requested figures that only other nodes know. */
+const measure = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  { brokers }: MetadataImage,
+  topics: ReadonlyArray<TopicImage>,
+  { records, diskUsage }: Input<"Topics">
+) {
+  const nodes = [...brokers.values()].filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId)
+  const [counts, sizeOf] = yield* Effect.all(
+    [records ? recordCounts(kafka, topics) : Effect.undefined, diskUsage ? diskSizes(kafka, nodes) : Effect.undefined],
+    { concurrency: 2 }
+  )
+  return (topic: TopicImage) => ({ ...(counts && { records: counts.get(topic.name) ?? null }), ...sizeOf?.(topic) })
+})
 
 export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient, allows: Allows) {
   const { image } = yield* MetadataStore
@@ -70,9 +85,8 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient,
         const { page, leftOut } = yield* pageOf(hideInternal ? all.filter(isUserTopic) : all, nameOf, request)
         const internal = all.filter((topic) => !isUserTopic(topic))
         const hidden = hideInternal ? { hidden: (yield* pageOf(internal, nameOf, { search, limit: 0 })).leftOut } : {}
-        if (request.records !== true) return { topics: page.map(summaryOf), leftOut, ...hidden }
-        const counts = yield* recordCounts(kafka, page)
-        const topics = page.map((topic) => ({ ...summaryOf(topic), records: counts.get(topic.name) ?? null }))
+        const usageOf = yield* measure(kafka, image(), page, { ...request, diskUsage: seesSizes && request.diskUsage })
+        const topics = page.map((topic) => ({ ...summaryOf(topic), ...usageOf(topic) }))
         return { topics, leftOut, ...hidden }
       }),
     Topic: ({ topic: name }: { readonly topic: string }) =>

@@ -1,10 +1,11 @@
 /**
- * Counts the records of topics, and finds the consumers of a topic. The console polls both, so each request to a broker
+ * Measures the size of topics, and finds the consumers of a topic. The console polls both, so each request to a broker
  * covers many partitions or groups.
  */
 
 import { EARLIEST, LATEST } from "@chronik-effect/client/Admin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import { describeLogDir } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { Connection } from "@chronik-effect/client/Connection.ts"
 import { assignmentOf, type GroupListing, type TopicPartition } from "@chronik-effect/client/GroupAdmin.ts"
 import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
@@ -93,6 +94,31 @@ export const recordCounts = Effect.fnUntraced(function* (kafka: InternalClient, 
     )
   }
   return counts
+})
+
+/** Asks the nodes for the sizes of their replicas, and returns a lookup of each topic's sum. */
+export const diskSizes = Effect.fnUntraced(function* (kafka: InternalClient, nodes: ReadonlyArray<number>) {
+  const sums = new Map<string, number>()
+  const responded = new Set<number>()
+  const ask = Effect.fnUntraced(function* (node: number) {
+    const { topics } = yield* kafka
+      .request((client) => describeLogDir(client, node))
+      .pipe(Effect.timeout(COUNT_TIMEOUT_MS))
+    for (const { name, partitions } of topics) {
+      for (const { partitionSize } of partitions) sums.set(name, (sums.get(name) ?? 0) + partitionSize)
+      yield* pace
+    }
+    responded.add(node)
+  })
+  yield* Effect.forEach(
+    nodes,
+    (node) => Effect.catch(ask(node), (error) => Effect.logDebug(`Cannot measure the topics on node ${node}.`, error)),
+    { concurrency: "unbounded", discard: true }
+  )
+  return ({ name, partitions }: TopicImage) => ({
+    diskBytes: sums.get(name) ?? 0,
+    missingNodes: [...new Set(partitions.flatMap(({ replicas }) => replicas))].filter((node) => !responded.has(node))
+  })
 })
 
 /** Returns the ids of the groups that have committed an offset in the topic. */

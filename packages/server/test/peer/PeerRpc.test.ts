@@ -23,7 +23,12 @@ import { PeerNetwork, peerAddressOf } from "../../src/testing/cluster/PeerNetwor
 
 const NONE = [ErrorCode.NONE]
 const RETRY = [ErrorCode.COORDINATOR_NOT_AVAILABLE]
-const ADDED_IN: Readonly<Record<string, number>> = { DescribeRelease: 2, ProducerAges: 3, ArchivePollHome: 4 }
+const ADDED_IN: Readonly<Record<string, number>> = {
+  DescribeRelease: 2,
+  ProducerAges: 3,
+  ArchivePollHome: 4,
+  OwnTraffic: 5
+}
 const WRITE = { method: "POST", url: "/" }
 const OK = { status: 200, body: "1" }
 const about = (producerId: number): TransactionRequest => ({
@@ -80,7 +85,7 @@ const startPair = Effect.fnUntraced(function* (revision = 1) {
   return { network, one, two, hang, untilHanging: (count: number) => until(() => running.count === count) }
 })
 
-describe.each([0, 1, 2, 3])("revision %i", (revision) => {
+describe.each([0, 1, 2, 3, 4, 5])("revision %i", (revision) => {
   it.effect("carries values of every call's schemas", () =>
     Effect.gen(function* () {
       const { one, two } = yield* startPair(revision)

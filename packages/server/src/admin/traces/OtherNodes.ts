@@ -1,5 +1,5 @@
 /**
- * Requests the other nodes' traces and requests in flight over the peer port. No admin key is involved.
+ * Requests the other nodes' traces, traffic and requests in flight over the peer port. No admin key is involved.
  *
  * Every call has a timeout, so a result is incomplete rather than late.
  */
@@ -8,7 +8,7 @@ import type { ErrorOf, PayloadOf, SuccessOf } from "@chronik-effect/core/peer/Re
 import { Data, Effect, Option } from "effect"
 import { PeerRpc } from "../../peer/PeerRpc.ts"
 
-type TraceTag = "Traces" | "ReplicaWrites" | "OwnInFlight" | "NewTraces"
+type TraceTag = "Traces" | "ReplicaWrites" | "OwnInFlight" | "NewTraces" | "OwnTraffic"
 
 /** One node's requests in flight. */
 export type OwnInFlight = SuccessOf<"OwnInFlight">

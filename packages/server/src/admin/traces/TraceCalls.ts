@@ -1,7 +1,8 @@
-/** The server side of `OtherNodes`. The handlers are loaded on the first call. */
+/** The server side of `OtherNodes`. The trace handlers are loaded on the first call. */
 import { Effect } from "effect"
 import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import { PeerRpc } from "../../peer/PeerRpc.ts"
+import { makeOwnTraffic } from "../ThroughputHandlers.ts"
 import type { peerHandlers } from "./TraceHandlers.ts"
 
 export const serveTraces = Effect.gen(function* () {
@@ -18,6 +19,7 @@ export const serveTraces = Effect.gen(function* () {
   yield* serve("Traces", (payload) => Effect.flatMap(load, ({ Traces }) => Traces(payload)))
   yield* serve("ReplicaWrites", (payload) => Effect.flatMap(load, ({ ReplicaWrites }) => ReplicaWrites(payload)))
   yield* serve("OwnInFlight", (payload) => Effect.flatMap(load, ({ ownInFlight }) => ownInFlight(payload)))
+  yield* serve("OwnTraffic", yield* makeOwnTraffic)
   yield* serve("NewTraces", (payload) => {
     const receivedMicros = monotonicMicros()
     return Effect.flatMap(load, ({ since }) => since(payload, receivedMicros))

@@ -60,6 +60,7 @@ const ofChange: Rule<Input<"Plan">> = (change, principal) => NEEDS[capitalize(ch
 
 const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   Status: anyUser,
+  AllowedCalls: anyUser,
   Features: anyUser,
   SchemaRegistry: anyUser,
   Cluster: filtered,
@@ -145,6 +146,7 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   Events: inspect,
   Fibers: inspect,
   Metrics: inspect,
+  Throughput: inspect,
   DevNodes: inspect,
   DevOrder: () => [CONTROL]
 }

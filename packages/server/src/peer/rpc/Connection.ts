@@ -156,6 +156,7 @@ export const acceptConnection = (
     ReplicaWrites: to("ReplicaWrites"),
     OwnInFlight: to("OwnInFlight"),
     NewTraces: to("NewTraces"),
+    OwnTraffic: to("OwnTraffic"),
     ArchivePoll: to("ArchivePoll"),
     ArchivePollHome: to("ArchivePollHome"),
     ArchiveCut: to("ArchiveCut"),

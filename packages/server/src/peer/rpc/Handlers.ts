@@ -22,6 +22,7 @@ const FIBERS = {
   ReplicaWrites: TRACES,
   OwnInFlight: TRACES,
   NewTraces: TRACES,
+  OwnTraffic: { name: "throughput request", part: "admin", waits: {} },
   ArchivePoll: ARCHIVE,
   ArchivePollHome: ARCHIVE,
   ArchiveCut: ARCHIVE,
