@@ -72,3 +72,8 @@ export const CLUSTER: ReadonlyArray<Flag> = [
     connection: true
   }
 ]
+
+export const YES: Flag = { name: "yes", doc: "Do not ask on a terminal if the change looks like a mistake" }
+
+/** The flags of a command that shows a plan before it changes anything. */
+export const PLAN_FLAGS: ReadonlyArray<Flag> = [{ name: "dry-run", doc: "Only show what would change" }, YES]
