@@ -1,5 +1,7 @@
 /** The console's layout: the navigation, the id of the connected node, and the current page. */
+
 import { useMemo, useState } from "preact/hooks"
+import { useAllowed } from "./api/Allowed.ts"
 import { forgetCredentials, hasCredentials, type Success } from "./api/Calls.ts"
 import { useCall } from "./api/Hooks.ts"
 import { focusSearch, moveRow, useKeys } from "./Keys.ts"
@@ -20,16 +22,17 @@ import { goTo, hrefOf, type Route, useRoute } from "./Route.ts"
 import { SchemasPage } from "./schemas/Schemas.tsx"
 import { applyTheme, nextTheme, type Theme, themeOf } from "./Theme.ts"
 
+/** The route and title of each page, and the call without which it has nothing to show. */
 const PAGES = [
   ["cluster", "Cluster"],
   ["topics", "Topics"],
   ["groups", "Groups"],
-  ["requests", "Requests"],
-  ["fibers", "Fibers"],
-  ["configs", "Configs"],
+  ["requests", "Requests", "ClusterTraces"],
+  ["fibers", "Fibers", "Fibers"],
+  ["configs", "Configs", "Configs"],
   ["schemas", "Schemas"],
-  ["users", "Users"],
-  ["acls", "ACLs"],
+  ["users", "Users", "Users"],
+  ["acls", "ACLs", "Acls"],
   ["transactions", "Transactions"]
 ] as const
 
@@ -71,6 +74,7 @@ interface NavigationProps {
 
 function Navigation({ page: current, status, help, onHelp, onSignOut }: NavigationProps) {
   const [theme, setTheme] = useState<Theme>(themeOf)
+  const may = useAllowed("cluster")
   const cycleTheme = () => {
     const next = nextTheme(theme)
     applyTheme(next)
@@ -82,13 +86,20 @@ function Navigation({ page: current, status, help, onHelp, onSignOut }: Navigati
         chronik
       </a>
       <ul>
-        {PAGES.map(([page, title], i) => (
-          <li key={page}>
-            <a href={hrefOf(page)} aria-current={page === current ? "page" : undefined}>
-              {title} <kbd>{keyOf(i)}</kbd>
-            </a>
-          </li>
-        ))}
+        {PAGES.map(
+          ([page, title, needs], i) =>
+            (needs === undefined || may(needs) !== false) && (
+              <li key={page}>
+                <a
+                  href={hrefOf(page)}
+                  aria-keyshortcuts={keyOf(i)}
+                  aria-current={page === current ? "page" : undefined}
+                >
+                  {title} {help && <kbd>{keyOf(i)}</kbd>}
+                </a>
+              </li>
+            )
+        )}
       </ul>
       <footer>
         {(status.principal !== undefined || hasCredentials()) && (
@@ -172,7 +183,7 @@ export function App() {
         <Page place={place} />
         {status.value.principal !== undefined && (
           <p class="soft">
-            <small>Lists show only what your ACLs allow.</small>
+            <small>You see only the pages, rows and actions that your ACLs allow.</small>
           </p>
         )}
       </main>

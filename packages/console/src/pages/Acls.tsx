@@ -1,11 +1,14 @@
 /** The ACLs page: a searchable list of ACLs, with dialogs to create and delete one. */
+
 import { useState } from "preact/hooks"
-import { call, type Payload, type Success } from "../api/Calls.ts"
-import { useAction, useCall } from "../api/Hooks.ts"
+import { useAllowed } from "../api/Allowed.ts"
+import type { Payload, Success } from "../api/Calls.ts"
+import { useCall } from "../api/Hooks.ts"
 import { plural } from "../Format.ts"
-import { Confirm, Dialog } from "../parts/Dialog.tsx"
 import { Bar, ChoiceField, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { type Order, useOrder } from "../parts/Order.ts"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
 
 const POLL_MS = 5_000
@@ -25,6 +28,16 @@ function resourceOf({ resourceType, resourceName, patternType }: Acl): readonly 
 const textOf = (acl: Acl): string =>
   `${acl.principal} ${acl.permission} ${acl.operation} on ${resourceOf(acl).join(" ")} (${acl.patternType}) from ${acl.host}`
 
+const KEYS: Order<Acl>["keys"] = {
+  Principal: ({ principal }) => principal,
+  Permission: ({ permission }) => permission,
+  Operation: ({ operation }) => operation,
+  Resource: (acl) => resourceOf(acl)[0],
+  Name: (acl) => resourceOf(acl)[1],
+  Pattern: ({ patternType }) => patternType,
+  Host: ({ host }) => host
+}
+
 export function AclsPage({ principal = "" }: { readonly principal?: string | undefined }) {
   const { value, error, refresh } = useCall("Acls", {}, POLL_MS)
   const [search, setSearch] = useState(principal)
@@ -34,6 +47,9 @@ export function AclsPage({ principal = "" }: { readonly principal?: string | und
     ?.map((acl) => [textOf(acl), acl] as const)
     .filter(([text]) => text.toLowerCase().includes(search.toLowerCase()))
     .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([, acl]) => acl)
+  const may = useAllowed("cluster")
+  const order = useOrder(KEYS)
   const close = () => {
     setOpen(undefined)
     refresh()
@@ -42,9 +58,11 @@ export function AclsPage({ principal = "" }: { readonly principal?: string | und
     <>
       <header class="line">
         <h1>ACLs</h1>
-        <button type="button" class="main" disabled={value === undefined} onClick={() => setOpen("new")}>
-          New ACL
-        </button>
+        {may("CreateAcls") && (
+          <button type="button" class="main" disabled={value === undefined} onClick={() => setOpen("new")}>
+            New ACL
+          </button>
+        )}
       </header>
       {error?.code === "SECURITY_DISABLED" ? (
         <Empty>
@@ -63,10 +81,13 @@ export function AclsPage({ principal = "" }: { readonly principal?: string | und
       {found === undefined && error === undefined && <Waiting />}
       {found?.length === 0 && <Empty>{search === "" ? "No ACLs yet." : `No ACL contains “${search}”.`}</Empty>}
       {found !== undefined && found.length > 0 && (
-        <Table columns={["Principal", "Permission", "Operation", "Resource", "Name", "Pattern", "Host", ""]}>
-          {found.slice(0, limit).map(([text, acl]) => (
-            <AclRow key={text} acl={acl} onDelete={() => setOpen(acl)} />
-          ))}
+        <Table columns={[...Object.keys(KEYS), ""]} order={order}>
+          {order
+            .sorted(found)
+            .slice(0, limit)
+            .map((acl) => (
+              <AclRow key={textOf(acl)} acl={acl} onDelete={may("DeleteAcls") ? () => setOpen(acl) : undefined} />
+            ))}
         </Table>
       )}
       <More leftOut={(found?.length ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
@@ -76,7 +97,7 @@ export function AclsPage({ principal = "" }: { readonly principal?: string | und
   )
 }
 
-const AclRow = ({ acl, onDelete }: { readonly acl: Acl; readonly onDelete: () => void }) => (
+const AclRow = ({ acl, onDelete }: { readonly acl: Acl; readonly onDelete: (() => void) | undefined }) => (
   <tr>
     <td class="code name">{acl.principal}</td>
     <td class={acl.permission === "deny" ? "bad" : "good"}>{acl.permission}</td>
@@ -86,21 +107,19 @@ const AclRow = ({ acl, onDelete }: { readonly acl: Acl; readonly onDelete: () =>
     <td>{acl.patternType}</td>
     <td class="code">{acl.host}</td>
     <td class="actions">
-      <RowButton text="Delete" label={`Delete ${textOf(acl)}`} onClick={onDelete} />
+      {onDelete && <RowButton text="Delete" label={`Delete ${textOf(acl)}`} onClick={onDelete} />}
     </td>
   </tr>
 )
 
 const DeleteAcl = ({ acl, onClose }: { readonly acl: Acl; readonly onClose: () => void }) => (
   // The page and the node are of the same release, so the node accepts the names that it has returned.
-  <Confirm
+  <PlanDialog
     title="Delete ACL"
     action="Delete"
-    run={() => call("DeleteAcls", { acls: [acl as AclAsked] })}
+    change={{ call: "deleteAcls", acls: [acl as AclAsked] }}
     onClose={onClose}
-  >
-    <span class="code">{textOf(acl)}</span>
-  </Confirm>
+  />
 )
 
 const OPERATIONS = {
@@ -142,13 +161,8 @@ function NewAcl({ onClose }: { readonly onClose: () => void }) {
   const [pattern, setPattern] = useState<Pattern>("literal")
   const [permission, setPermission] = useState<"allow" | "deny">("allow")
   const [operation, setOperation] = useState<AclAsked["operation"]>("read")
-  const { busy, error, run } = useAction()
-  const create = () =>
-    run(async () => {
-      const acl = { principal, host, permission, operation, ...patternOf(resource, name, pattern) }
-      await call("CreateAcls", { acls: [acl] })
-      onClose()
-    })
+  const acl = { principal, host, permission, operation, ...patternOf(resource, name, pattern) }
+  const isComplete = principal !== "" && (name !== "" || resource === "cluster")
   const choose = (next: Resource) => {
     setResource(next)
     if (!OPERATIONS[next].some((one) => one === operation)) setOperation(OPERATIONS[next][0])
@@ -156,13 +170,11 @@ function NewAcl({ onClose }: { readonly onClose: () => void }) {
   const resources = optionsOf(Object.keys(OPERATIONS) as Array<Resource>)
   const operations = optionsOf<AclAsked["operation"]>(OPERATIONS[resource])
   return (
-    <Dialog
+    <PlanDialog
       title="New ACL"
       action="Create"
-      busy={busy}
-      error={error}
-      ready={principal !== "" && (name !== "" || resource === "cluster")}
-      onAction={create}
+      isDangerous={false}
+      change={isComplete ? { call: "createAcls", acls: [acl] } : undefined}
       onClose={onClose}
     >
       <div class="pair">
@@ -188,6 +200,6 @@ function NewAcl({ onClose }: { readonly onClose: () => void }) {
           onValue={setPermission}
         />
       </div>
-    </Dialog>
+    </PlanDialog>
   )
 }

@@ -1,5 +1,6 @@
 /** The cluster overview page: health, nodes, throughput and recent events. */
 
+import { useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
 import { bytes, count, formatTime, plural } from "../Format.ts"
@@ -7,7 +8,7 @@ import { Archive } from "../parts/Archive.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { NodeActions } from "../parts/NodeActions.tsx"
 import { Empty, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
-import { SCROLLABLE } from "../parts/Scrollable.ts"
+import { useOrder } from "../parts/Order.ts"
 import { Table } from "../parts/Table.tsx"
 import { Throughput } from "../parts/Throughput.tsx"
 import { hrefOf } from "../Route.ts"
@@ -39,8 +40,6 @@ function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
 
 export function ClusterPage() {
   const { value, error } = useCall("Cluster", undefined, POLL_MS)
-  const status = useCall("Status", undefined, POLL_MS)
-  const dev = useCall("DevNodes", undefined, POLL_MS)
   if (value === undefined) return <Unloaded title="Cluster" error={error} />
   const [isHealthy, text] = stateOf(value)
   return (
@@ -56,53 +55,62 @@ export function ClusterPage() {
       {value.unchecked !== undefined && (
         <p class="soft">To see the problems of nodes, you need the permission "describe-configs" on the cluster.</p>
       )}
+      {value.warnings?.map((warning) => (
+        <p key={warning} class="warn">
+          {warning}
+        </p>
+      ))}
       <Throughput />
-      <section>
-        <h2>Nodes</h2>
-        <div class="wide" {...SCROLLABLE}>
-          <table>
-            <thead>
-              <tr>
-                <th>Node</th>
-                <th>Address</th>
-                <th>State</th>
-                <th class="number">Leaders</th>
-                <th class="number">Replicas</th>
-                <th>Rack</th>
-                <th class="number">Disk used</th>
-                <th class="number">Free</th>
-                <td />
-              </tr>
-            </thead>
-            <tbody>
-              {value.nodes.map((node) => (
-                <tr key={node.node}>
-                  <th scope="row">{node.node}</th>
-                  <td class="code">{`${node.host}:${node.port}`}</td>
-                  <td class={node.alive ? "good" : "bad"}>{node.alive ? "up" : "down"}</td>
-                  <td class="number">{count(node.leads)}</td>
-                  <td class="number">{count(node.replicas)}</td>
-                  <td>{node.rack ?? "–"}</td>
-                  <DiskCells disk={node.disk} />
-                  <td class="actions">
-                    <NodeActions
-                      node={node.node}
-                      status={status.value}
-                      state={dev.value?.find((one) => one.node === node.node)?.state}
-                      onDone={dev.refresh}
-                    />
-                  </td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
-      </section>
+      <Nodes view={value} />
       <NodeProblems view={value} />
       {value.trouble.length > 0 && <UnhealthyPartitions view={value} />}
       {value.archive && <Archive {...value.archive} />}
       <RecentEvents />
     </>
+  )
+}
+
+function Nodes({ view: { nodes } }: { readonly view: ClusterView }) {
+  const status = useCall("Status", undefined, POLL_MS)
+  const dev = useCall("DevNodes", undefined, POLL_MS)
+  const may = useAllowed("cluster")
+  const order = useOrder<ClusterView["nodes"][number]>({
+    Node: ({ node }) => node,
+    Leaders: ({ leads }) => leads,
+    Replicas: ({ replicas }) => replicas,
+    Rack: ({ rack }) => rack,
+    "Disk used": ({ disk }) => disk?.usedBytes,
+    Free: ({ disk }) => disk?.freeBytes
+  })
+  return (
+    <section>
+      <h2>Nodes</h2>
+      <Table
+        columns={["Node", "Address", "State", "Leaders", "Replicas", "Rack", "Disk used", "Free", ""]}
+        numbers={["Leaders", "Replicas", "Disk used", "Free"]}
+        order={order}
+      >
+        {order.sorted(nodes).map((node) => (
+          <tr key={node.node}>
+            <th scope="row">{node.node}</th>
+            <td class="code">{`${node.host}:${node.port}`}</td>
+            <td class={node.alive ? "good" : "bad"}>{node.alive ? "up" : "down"}</td>
+            <td class="number">{count(node.leads)}</td>
+            <td class="number">{count(node.replicas)}</td>
+            <td>{node.rack ?? "–"}</td>
+            <DiskCells disk={node.disk} />
+            <td class="actions">
+              <NodeActions
+                node={node.node}
+                status={status.value}
+                state={may("DevOrder") ? dev.value?.find((one) => one.node === node.node)?.state : undefined}
+                onDone={dev.refresh}
+              />
+            </td>
+          </tr>
+        ))}
+      </Table>
+    </section>
   )
 }
 

@@ -1,12 +1,14 @@
 /** The configs page: the effective value and the source of each config, and a dialog to change it. */
 
 import { useState } from "preact/hooks"
-import { call, type Success } from "../api/Calls.ts"
-import { useAction, useCall } from "../api/Hooks.ts"
-import { Dialog } from "../parts/Dialog.tsx"
-import { Bar, Choice, Field, Search } from "../parts/Fields.tsx"
+import { useAllowed } from "../api/Allowed.ts"
+import type { Success } from "../api/Calls.ts"
+import { useCall } from "../api/Hooks.ts"
+import { Bar, Check, Choice, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
-import { SCROLLABLE } from "../parts/Scrollable.ts"
+import { useOrder } from "../parts/Order.ts"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
+import { Table } from "../parts/Table.tsx"
 
 type Config = Success<"Configs">[number]
 
@@ -51,6 +53,12 @@ export function ConfigTable({ kind, name, only }: TableProps) {
   const { value, error, refresh } = useCall("Configs", { kind, name })
   const [search, setSearch] = useState("")
   const [edited, setEdited] = useState<Config | undefined>(undefined)
+  const may = useAllowed(kind === "broker" ? "cluster" : kind, kind === "broker" ? "" : name)
+  const order = useOrder<Config>({ Config: (config) => config.name, Source: ({ source }) => source })
+  const close = () => {
+    setEdited(undefined)
+    refresh()
+  }
   const shown = value?.filter(
     (config) => only?.test(config.name) !== false && config.name.includes(search.trim().toLowerCase())
   )
@@ -65,81 +73,55 @@ export function ConfigTable({ kind, name, only }: TableProps) {
         <Empty>{search === "" ? "No configs are set." : `No config has “${search}” in its name.`}</Empty>
       )}
       {shown !== undefined && shown.length > 0 && (
-        <div class="wide" {...SCROLLABLE}>
-          <table>
-            <thead>
-              <tr>
-                <th>Config</th>
-                <th>Value</th>
-                <th>Source</th>
-                <td />
-              </tr>
-            </thead>
-            <tbody>
-              {shown.map((config) => (
-                <tr key={config.name}>
-                  <td class="code" title={config.doc ?? undefined}>
-                    {config.name}
-                  </td>
-                  <td class="code config">{valueText(config)}</td>
-                  <td class={config.source === "default" ? "soft" : ""}>{config.source}</td>
-                  <td class="actions">
-                    {!config.readOnly && (
-                      <button
-                        type="button"
-                        data-row
-                        onClick={() => setEdited(config)}
-                        aria-label={`Change ${config.name}`}
-                      >
-                        Change
-                      </button>
-                    )}
-                  </td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table columns={["Config", "Value", "Source", ""]} order={order}>
+          {order.sorted(shown).map((config) => (
+            <tr key={config.name}>
+              <td class="code" title={config.doc ?? undefined}>
+                {config.name}
+              </td>
+              <td class="code config">{valueText(config)}</td>
+              <td class={config.source === "default" ? "soft" : ""}>{config.source}</td>
+              <td class="actions">
+                {!config.readOnly && may("AlterConfigs") && (
+                  <button type="button" data-row onClick={() => setEdited(config)} aria-label={`Change ${config.name}`}>
+                    Change
+                  </button>
+                )}
+              </td>
+            </tr>
+          ))}
+        </Table>
       )}
-      {edited !== undefined && (
-        <Edit kind={kind} name={name} config={edited} onDone={refresh} onClose={() => setEdited(undefined)} />
-      )}
+      {edited !== undefined && <Edit kind={kind} name={name} config={edited} onClose={close} />}
     </>
   )
 }
 
 interface EditProps extends TableProps {
   readonly config: Config
-  readonly onDone: () => void
   readonly onClose: () => void
 }
 
-function Edit({ kind, name, config, onDone, onClose }: EditProps) {
-  const [value, setValue] = useState(config.value ?? "")
-  const { busy, error, run } = useAction()
-  const alter = (change: { set?: Record<string, string>; reset?: ReadonlyArray<string> }) =>
-    run(async () => {
-      await call("AlterConfigs", { kind, name, ...change })
-      onDone()
-      onClose()
-    })
+function Edit({ kind, name, config, onClose }: EditProps) {
+  const [entered, setValue] = useState<string>()
+  const value = entered ?? config.value ?? ""
+  const [resets, setResets] = useState(false)
+  const edit = resets ? { reset: [config.name] } : { set: { [config.name]: value } }
   const isOwn = config.source === kind || (kind === "broker" && name === "" && config.source === "all brokers")
   const [typed, setTyped] = useState("")
   const dropsTier = config.name === "remote.storage.enable" && /true/i.test(config.value ?? "")
   const isConfirmed = !dropsTier || typed === name
   return (
-    <Dialog
+    <PlanDialog
       title={config.name}
-      action="Set"
-      busy={busy}
-      error={error}
+      action={resets ? "Reset" : "Set"}
       isDangerous={dropsTier}
-      ready={value !== config.value && isConfirmed}
-      onAction={() => alter({ set: { [config.name]: value } })}
+      ready={isConfirmed}
+      change={resets || entered !== undefined ? { call: "alterConfigs", kind, name, ...edit } : undefined}
       onClose={onClose}
     >
       {config.doc !== null && <p class="soft">{config.doc}</p>}
-      <Field label={`Value (${config.type})`} value={value} onValue={setValue} isFirst />
+      <Field label={`Value (${config.type})`} value={value} onValue={setValue} isFirst disabled={resets} />
       {dropsTier && (
         <>
           <p>
@@ -149,11 +131,7 @@ function Edit({ kind, name, config, onDone, onClose }: EditProps) {
           <Field label="Name" value={typed} onValue={setTyped} />
         </>
       )}
-      {isOwn && (
-        <button type="button" class="quiet" disabled={!isConfirmed} onClick={() => alter({ reset: [config.name] })}>
-          Reset to default
-        </button>
-      )}
-    </Dialog>
+      {isOwn && <Check label="Reset to default" value={resets} onValue={setResets} />}
+    </PlanDialog>
   )
 }

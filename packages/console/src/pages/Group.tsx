@@ -1,27 +1,40 @@
 /** The page of one group: its lag over time, its offsets and its members. */
 
 import { useState } from "preact/hooks"
-import { call, type Success } from "../api/Calls.ts"
+import { useAllowed } from "../api/Allowed.ts"
+import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { count, lagTime, plural } from "../Format.ts"
 import { Chart, useHistory } from "../parts/Chart.tsx"
-import { Confirm } from "../parts/Dialog.tsx"
 import { Empty, Problem, Unloaded } from "../parts/Notes.tsx"
-import { SCROLLABLE } from "../parts/Scrollable.ts"
+import { useOrder } from "../parts/Order.ts"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
+import { RowButton, Table } from "../parts/Table.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 import { ConfigTable } from "./Configs.tsx"
 import { Jobs } from "./Jobs.tsx"
-import { ResetGroup } from "./ResetGroup.tsx"
-import { DeliveryTotals, SharePartitions } from "./ShareGroup.tsx"
+import { type Position, ResetGroup, SkipRecord } from "./ResetGroup.tsx"
+import { DeliveryTotals, POSITION_KEYS, SharePartitions } from "./ShareGroup.tsx"
 
 const POLL_MS = 2_000
 const SHARE_CONFIGS = /^(share|errors)\./
 
 type GroupView = Success<"Group">
 
+function lagTitle({ positions }: GroupView, lag: number): string {
+  const unknown = positions.filter(({ end }) => end < 0).length
+  if (unknown > 0) return `Lag: ${plural(lag, "record")}, not counting ${plural(unknown, "unavailable partition")}`
+  return lag === 0 ? "No lag" : `Lag: ${plural(lag, "record")}`
+}
+
 export function GroupPage({ group }: { readonly group: string }) {
   const { value, error, refresh } = useCall("Group", { group }, POLL_MS)
-  const [open, setOpen] = useState<"reset" | "delete" | undefined>(undefined)
+  const [open, setOpen] = useState<"reset" | "delete" | Position | undefined>(undefined)
+  const may = useAllowed("group", group)
+  const close = () => {
+    setOpen(undefined)
+    refresh()
+  }
   const lag = value?.positions.reduce((sum, position) => sum + (position.lag ?? 0), 0)
   const points = useHistory(`lag ${group}`, lag, useFirstSeenMs(value))
   if (value === undefined || lag === undefined) return <Unloaded title={group} error={error} />
@@ -42,32 +55,41 @@ export function GroupPage({ group }: { readonly group: string }) {
           </p>
         </div>
         <div class="buttons">
-          <button type="button" onClick={() => setOpen("delete")}>
-            Delete
-          </button>
-          <button type="button" class="main" onClick={() => setOpen("reset")}>
-            Reset
-          </button>
+          {may("DeleteGroup") && (
+            <button type="button" onClick={() => setOpen("delete")}>
+              Delete
+            </button>
+          )}
+          {may("ResetGroup") && (
+            <button type="button" class="main" onClick={() => setOpen("reset")}>
+              Reset
+            </button>
+          )}
         </div>
       </header>
       <Problem error={error} />
       {value.deliveries !== undefined && <DeliveryTotals deliveries={value.deliveries} />}
       <section>
-        <h2>{lag === 0 ? "No lag" : `Lag: ${plural(lag, "record")}`}</h2>
+        <h2>{lagTitle(value, lag)}</h2>
         {oldestMs > 0 && <p class="soft">The oldest unread record is at least {lagTime(oldestMs)} old.</p>}
         <Chart points={points} label="Lag over time" text={count} />
       </section>
-      {isShare && <Jobs key={group} group={group} />}
-      {isShare ? <SharePartitions view={value} /> : <Positions view={value} />}
+      {isShare && <Jobs key={group} may={may} group={group} />}
+      {isShare ? (
+        <SharePartitions view={value} />
+      ) : (
+        <Positions view={value} onSkip={may("ResetGroup") ? setOpen : undefined} />
+      )}
       <Members view={value} />
-      {isShare && (
+      {isShare && may("Configs") && (
         <section>
           <h2>Configs</h2>
           <ConfigTable kind="group" name={group} only={SHARE_CONFIGS} />
         </section>
       )}
-      {open === "reset" && <ResetGroup view={value} onDone={refresh} onClose={() => setOpen(undefined)} />}
-      {open === "delete" && <DeleteGroup view={value} onClose={() => setOpen(undefined)} />}
+      {open === "reset" && <ResetGroup view={value} onClose={close} />}
+      {open === "delete" && <DeleteGroup group={group} onClose={close} />}
+      {typeof open === "object" && <SkipRecord view={value} position={open} onClose={close} />}
     </>
   )
 }
@@ -83,84 +105,80 @@ function useFirstSeenMs(value: unknown): number {
   return now
 }
 
-function Positions({ view: { positions } }: { readonly view: GroupView }) {
+interface PositionsProps {
+  readonly view: GroupView
+  /** Undefined if the user may not move the group's offsets. */
+  readonly onSkip: ((position: Position) => void) | undefined
+}
+
+function Positions({ view: { positions }, onSkip }: PositionsProps) {
+  const order = useOrder(POSITION_KEYS)
   if (positions.length === 0) return <Empty>The group has no committed offsets yet.</Empty>
   return (
     <section>
       <h2>Offsets</h2>
-      <div class="wide" {...SCROLLABLE}>
-        <table>
-          <thead>
-            <tr>
-              <th>Partition</th>
-              <th class="number">Committed</th>
-              <th class="number">End</th>
-              <th class="number">Lag</th>
-              <th>Member</th>
-              <th class="number">Lag time</th>
-            </tr>
-          </thead>
-          <tbody>
-            {positions.map(({ topic, partition, committed, end, lag, lagMs, member }) => (
-              <tr key={`${topic} ${partition}`}>
-                <td>
-                  <a data-row class="code" href={hrefOf("topics", topic)}>{`${topic}-${partition}`}</a>
-                </td>
-                <td class="number">{committed === null ? "none" : count(committed)}</td>
-                <td class="number">{count(end)}</td>
-                <td class={lag === 0 ? "number soft" : "number"}>{lag === null ? "–" : count(lag)}</td>
-                <td class="code">{member ?? "none"}</td>
-                <td class={lagMs === 0 ? "number soft" : "number"}>{lagTime(lagMs)}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table
+        columns={["Partition", "Committed", "End", "Lag", "Member", "Lag time", ""]}
+        numbers={["Committed", "End", "Lag", "Lag time"]}
+        order={order}
+      >
+        {order.sorted(positions).map(({ topic, partition, committed, end, lag, lagMs, member }) => (
+          <tr key={`${topic} ${partition}`}>
+            <td>
+              <a data-row class="code" href={hrefOf("topics", topic)}>{`${topic}-${partition}`}</a>
+            </td>
+            <td class="number">{committed === null ? "none" : count(committed)}</td>
+            <td class="number">{end < 0 ? "–" : count(end)}</td>
+            <td class={lag === 0 ? "number soft" : "number"}>{lag === null ? "–" : count(lag)}</td>
+            <td class="code">{member ?? "none"}</td>
+            <td class={lagMs === 0 ? "number soft" : "number"}>{lagTime(lagMs)}</td>
+            <td class="actions">
+              {onSkip && committed !== null && committed < end && (
+                <RowButton
+                  text="Skip a record"
+                  label={`Skip a record of ${topic}-${partition}`}
+                  onClick={() => onSkip({ topic, partition, committed })}
+                />
+              )}
+            </td>
+          </tr>
+        ))}
+      </Table>
     </section>
   )
 }
 
 function Members({ view: { members } }: { readonly view: GroupView }) {
+  const order = useOrder<GroupView["members"][number]>({
+    Member: ({ member }) => member,
+    Client: ({ clientId }) => clientId,
+    Host: ({ host }) => host,
+    Partitions: ({ partitions }) => partitions
+  })
   if (members.length === 0) return null
   return (
     <section>
       <h2>Members</h2>
-      <div class="wide" {...SCROLLABLE}>
-        <table>
-          <thead>
-            <tr>
-              <th>Member</th>
-              <th>Client</th>
-              <th>Host</th>
-              <th class="number">Partitions</th>
-            </tr>
-          </thead>
-          <tbody>
-            {members.map(({ member, clientId, host, partitions }) => (
-              <tr key={member}>
-                <td class="code">{member}</td>
-                <td>{clientId}</td>
-                <td class="code">{host}</td>
-                <td class="number">{count(partitions)}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table columns={Object.keys(order.keys)} numbers={["Partitions"]} order={order}>
+        {order.sorted(members).map(({ member, clientId, host, partitions }) => (
+          <tr key={member}>
+            <td class="code">{member}</td>
+            <td>{clientId}</td>
+            <td class="code">{host}</td>
+            <td class="number">{count(partitions)}</td>
+          </tr>
+        ))}
+      </Table>
     </section>
   )
 }
 
-function DeleteGroup({ view: { group, type }, onClose }: { readonly view: GroupView; readonly onClose: () => void }) {
-  const remove = async () => {
-    await call("DeleteGroup", { group })
-    goTo("groups")
-  }
-  return (
-    <Confirm title={`Delete ${group}`} action="Delete" run={remove} onClose={onClose}>
-      This deletes the group's offsets. Consumers that use this group id again will start from scratch.
-      {type === "share" &&
-        " Jobs that wait for a retry stay stored, but run only if a worker uses this group id again."}
-    </Confirm>
-  )
-}
+const DeleteGroup = ({ group, onClose }: { readonly group: string; readonly onClose: () => void }) => (
+  <PlanDialog
+    title={`Delete ${group}`}
+    action="Delete"
+    change={{ call: "deleteGroup", group }}
+    onDone={() => goTo("groups")}
+    onClose={onClose}
+  />
+)

@@ -1,9 +1,12 @@
 /** The list of consumer groups with their lag, for the whole cluster or for one topic. */
-import { useMemo, useState } from "preact/hooks"
+
+import { useState } from "preact/hooks"
+import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { count, plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { ALL_ROWS, measuredRows, useOrder } from "../parts/Order.ts"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
 
@@ -28,23 +31,32 @@ export function GroupList({ topic }: { readonly topic?: string }) {
   const [limit, setLimit] = useState(PAGE_SIZE)
   const asked = { search, limit, ...(topic === undefined ? {} : { topic }) }
   const { value, error } = useCall("Groups", asked, POLL_MS)
-  // Lag takes longer to compute, so it is loaded by a separate call.
-  const lags = useCall("Groups", { ...asked, lag: true }, POLL_MS).value?.groups
-  const lagOf = useMemo(() => new Map(lags?.map(({ group, lag }) => [group, lag])), [lags])
-  const none = topic === undefined ? "No consumer groups yet." : "No consumer group reads this topic."
   const lagColumn = topic === undefined ? "Lag" : "Lag in this topic"
+  const order = useOrder<Success<"Groups">["groups"][number]>({
+    Group: ({ group }) => group,
+    State: ({ state }) => state,
+    Protocol: ({ type }) => type,
+    [lagColumn]: ({ lag }) => lag
+  })
+  // Lag takes longer to compute, so it is loaded by a separate call.
+  const measured = useCall("Groups", { ...asked, limit: order.by ? ALL_ROWS : limit, lag: true }, POLL_MS)
+  const figures = measured.value && { rows: measured.value.groups, leftOut: measured.value.leftOut }
+  const rows = value && measuredRows(order, value.groups, figures, ({ group }) => group)
+  const none = topic === undefined ? "No consumer groups yet." : "No consumer group reads this topic."
   return (
     <>
       <Bar>
         <Search label="Search groups" value={search} onValue={setSearch} />
         {value !== undefined && <span class="soft">{plural(value.groups.length + value.leftOut, "group")}</span>}
       </Bar>
-      <Problem error={error} />
-      {value === undefined && error === undefined && <Waiting />}
+      <Problem error={error ?? measured.error} />
+      {figures?.rows.some(({ isLagPartial }) => isLagPartial) && (
+        <p class="warn">A lag with ≥ leaves out partitions that are unavailable.</p>
+      )}
       {value?.groups.length === 0 && <Empty>{search === "" ? none : `No group has “${search}” in its name.`}</Empty>}
       {value !== undefined && value.groups.length > 0 && (
-        <Table columns={["Group", "State", "Protocol", lagColumn]} numbers={[lagColumn]}>
-          {value.groups.map(({ group, state, type }) => (
+        <Table columns={Object.keys(order.keys)} order={order} numbers={[lagColumn]}>
+          {rows?.map(({ group, state, type, lag, isLagPartial }) => (
             <tr key={group}>
               <td>
                 <a data-row href={hrefOf("groups", group)} class="code">
@@ -53,11 +65,15 @@ export function GroupList({ topic }: { readonly topic?: string }) {
               </td>
               <td class={toneOf(state)}>{state}</td>
               <td>{type}</td>
-              <td class="number">{lagText(lagOf.get(group))}</td>
+              <td class="number">
+                {isLagPartial && "≥ "}
+                {lagText(lag)}
+              </td>
             </tr>
           ))}
         </Table>
       )}
+      {rows === undefined && error === undefined && <Waiting />}
       <More leftOut={value?.leftOut ?? 0} onMore={() => setLimit(limit * 5)} />
     </>
   )

@@ -1,11 +1,13 @@
 /** A share group's dead jobs and waiting jobs, with the buttons that redrive or discard the dead ones. */
 
 import { useState } from "preact/hooks"
+import type { May } from "../api/Allowed.ts"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../Format.ts"
 import { Confirm } from "../parts/Dialog.tsx"
 import { Problem } from "../parts/Notes.tsx"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { RowButton, Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
@@ -57,24 +59,26 @@ const Outcome = ({ redriven, failed, failures: [first] }: Success<"Redrive">) =>
 interface DeadJobsProps {
   readonly group: string
   readonly dead: JobList["dead"]
+  readonly may: May
   readonly refresh: () => void
 }
 
 type Discarded = { readonly id: string } | { readonly all: true }
 
 const Discard = (props: DeadJobsProps & { readonly which: Discarded; readonly onClose: () => void }) => (
-  <Confirm
+  <PlanDialog
     title={"id" in props.which ? `Discard job ${props.which.id}` : "Discard all dead jobs"}
     action="Discard"
-    run={() => call("Discard", { group: props.group, ...props.which }).finally(props.refresh)}
-    onClose={props.onClose}
-  >
-    A discarded job of {props.group} is no longer listed, and cannot be retried. Its dead letter stays in the topic.
-  </Confirm>
+    change={{ call: "discard", group: props.group, ...props.which }}
+    onClose={() => {
+      props.onClose()
+      props.refresh()
+    }}
+  />
 )
 
 function DeadJobs(props: DeadJobsProps) {
-  const { group, dead, refresh } = props
+  const { group, dead, may, refresh } = props
   const [outcome, setOutcome] = useState<Success<"Redrive"> | undefined>(undefined)
   const [isAsking, setAsking] = useState(false)
   const [discarding, setDiscarding] = useState<Discarded | undefined>(undefined)
@@ -93,12 +97,16 @@ function DeadJobs(props: DeadJobsProps) {
             {dead.topic}
           </a>
         </h2>
-        <button type="button" disabled={isEmpty} onClick={() => setAsking(true)}>
-          Retry all
-        </button>
-        <button type="button" disabled={isEmpty} onClick={() => setDiscarding({ all: true })}>
-          Discard all
-        </button>
+        {may("Redrive") && (
+          <button type="button" disabled={isEmpty} onClick={() => setAsking(true)}>
+            Retry all
+          </button>
+        )}
+        {may("Discard") && (
+          <button type="button" disabled={isEmpty} onClick={() => setDiscarding({ all: true })}>
+            Discard all
+          </button>
+        )}
       </div>
       <Problem error={error} />
       {outcome && <Outcome {...outcome} />}
@@ -109,16 +117,20 @@ function DeadJobs(props: DeadJobsProps) {
               <td class="code">{job.id}</td>
               <Cells atMs={job.failedAtMs} job={job} />
               <td class="actions">
-                <RowButton
-                  text="Retry"
-                  label={`Retry job ${job.id}`}
-                  onClick={() => busy || run(() => redrive(job.id))}
-                />
-                <RowButton
-                  text="Discard"
-                  label={`Discard job ${job.id}`}
-                  onClick={() => setDiscarding({ id: job.id })}
-                />
+                {may("Redrive") && (
+                  <RowButton
+                    text="Retry"
+                    label={`Retry job ${job.id}`}
+                    onClick={() => busy || run(() => redrive(job.id))}
+                  />
+                )}
+                {may("Discard") && (
+                  <RowButton
+                    text="Discard"
+                    label={`Discard job ${job.id}`}
+                    onClick={() => setDiscarding({ id: job.id })}
+                  />
+                )}
               </td>
             </tr>
           ))}
@@ -134,7 +146,7 @@ function DeadJobs(props: DeadJobsProps) {
   )
 }
 
-export function Jobs({ group }: { readonly group: string }) {
+export function Jobs({ group, may }: Pick<DeadJobsProps, "group" | "may">) {
   const [step, setStep] = useState(0)
   const { value, error, refresh } = useCall("Jobs", { group, limit: LIMITS[step] }, POLL_MS)
   const more = (list: JobList[keyof JobList]) =>
@@ -151,7 +163,7 @@ export function Jobs({ group }: { readonly group: string }) {
       <Problem error={error} />
       {value?.dead.topic && (
         <section aria-label="Dead jobs">
-          <DeadJobs group={group} dead={value.dead} refresh={refresh} />
+          <DeadJobs group={group} dead={value.dead} may={may} refresh={refresh} />
           {more(value.dead)}
         </section>
       )}

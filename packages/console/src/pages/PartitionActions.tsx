@@ -1,9 +1,10 @@
-/** The dialogs that add partitions to a topic, and delete the oldest records of a partition. */
+/** The dialogs that add partitions to a topic, and delete its oldest records. */
+
 import { useState } from "preact/hooks"
-import { call, type Success } from "../api/Calls.ts"
-import { useAction } from "../api/Hooks.ts"
-import { Dialog } from "../parts/Dialog.tsx"
-import { Bar, Field } from "../parts/Fields.tsx"
+import type { May } from "../api/Allowed.ts"
+import type { Success } from "../api/Calls.ts"
+import { Bar, ChoiceField, Field } from "../parts/Fields.tsx"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
 
 interface Props {
   readonly view: Success<"Topic">
@@ -12,7 +13,7 @@ interface Props {
 
 const WHOLE_NUMBER = /^\d+$/
 
-export function PartitionActions({ view, onDone }: Props) {
+export function PartitionActions({ view, may, onDone }: Props & { readonly may: May }) {
   const [open, setOpen] = useState<"add" | "delete" | undefined>(undefined)
   const close = () => {
     setOpen(undefined)
@@ -21,12 +22,16 @@ export function PartitionActions({ view, onDone }: Props) {
   return (
     <>
       <Bar>
-        <button type="button" onClick={() => setOpen("add")}>
-          Add partitions
-        </button>
-        <button type="button" onClick={() => setOpen("delete")}>
-          Delete records
-        </button>
+        {may("AddPartitions") && (
+          <button type="button" onClick={() => setOpen("add")}>
+            Add partitions
+          </button>
+        )}
+        {may("DeleteRecords") && (
+          <button type="button" onClick={() => setOpen("delete")}>
+            Delete records
+          </button>
+        )}
       </Bar>
       {open === "add" && <AddPartitions view={view} onDone={close} />}
       {open === "delete" && <DeleteRecords view={view} onDone={close} />}
@@ -36,42 +41,52 @@ export function PartitionActions({ view, onDone }: Props) {
 
 function AddPartitions({ view: { topic, partitions }, onDone }: Props) {
   const [total, setTotal] = useState(String(partitions.length + 1))
-  const { run, ...state } = useAction()
-  const add = () => run(() => call("AddPartitions", { topic, partitions: Number(total) }).then(onDone))
   return (
-    <Dialog
-      {...state}
+    <PlanDialog
       title={`Add partitions to ${topic}`}
       action="Add"
-      ready={WHOLE_NUMBER.test(total)}
-      onAction={add}
+      isDangerous={false}
+      change={WHOLE_NUMBER.test(total) ? { call: "addPartitions", topic, partitions: Number(total) } : undefined}
       onClose={onDone}
     >
-      <p>Partitions cannot be removed. New records may go to another partition than older records with the same key.</p>
       <Field label="New total" type="number" value={total} onValue={setTotal} isFirst />
-    </Dialog>
+    </PlanDialog>
   )
 }
 
-function DeleteRecords({ view: { topic }, onDone }: Props) {
-  const [partition, setPartition] = useState("")
+const SCOPES = [
+  ["before", "The records of one partition before an offset"],
+  ["partition", "All records of one partition"],
+  ["topic", "All records of all partitions"]
+] as const
+
+/** The plan replaces this offset with the partition's present end, so that later records stay. */
+const END = -1
+
+function DeleteRecords({ view: { topic, partitions }, onDone }: Props) {
+  const [scope, setScope] = useState<(typeof SCOPES)[number][0]>("before")
+  const [partition, setPartition] = useState(partitions.length === 1 ? "0" : "")
   const [offset, setOffset] = useState("")
-  const { run, ...state } = useAction()
-  const remove = () =>
-    run(() => call("DeleteRecords", { topic, partition: Number(partition), offset: Number(offset) }).then(onDone))
+  const isComplete =
+    scope === "topic" || (WHOLE_NUMBER.test(partition) && (scope === "partition" || WHOLE_NUMBER.test(offset)))
+  const offsets =
+    scope === "topic"
+      ? partitions.map((one) => ({ partition: one.partition, offset: END }))
+      : [{ partition: Number(partition), offset: scope === "before" ? Number(offset) : END }]
   return (
-    <Dialog
-      {...state}
+    <PlanDialog
       title={`Delete records of ${topic}`}
       action="Delete permanently"
-      isDangerous
-      ready={WHOLE_NUMBER.test(partition) && WHOLE_NUMBER.test(offset)}
-      onAction={remove}
+      change={isComplete ? { call: "deleteRecords", topic, offsets } : undefined}
       onClose={onDone}
     >
-      <p>This deletes the partition's records before the offset, even if a group has not read them.</p>
-      <Field label="Partition" type="number" value={partition} onValue={setPartition} isFirst />
-      <Field label="Before offset" type="number" value={offset} onValue={setOffset} />
-    </Dialog>
+      <ChoiceField label="Records to delete" value={scope} options={SCOPES} onValue={setScope} />
+      <div class="pair">
+        {scope !== "topic" && (
+          <Field label="Partition" type="number" value={partition} onValue={setPartition} isFirst />
+        )}
+        {scope === "before" && <Field label="Before offset" type="number" value={offset} onValue={setOffset} />}
+      </div>
+    </PlanDialog>
   )
 }

@@ -1,15 +1,16 @@
-/** The dialog for resetting a group's offsets, with a preview of the result. */
+/** The dialogs that move a group's offsets: a reset by topic and partition, and skipping one record. */
 import { useState } from "preact/hooks"
-import { call, type Payload, type Success } from "../api/Calls.ts"
-import { useAction, useCall } from "../api/Hooks.ts"
-import { count, plural } from "../Format.ts"
-import { Dialog } from "../parts/Dialog.tsx"
+import type { Payload, Success } from "../api/Calls.ts"
+import { useStream } from "../api/Hooks.ts"
+import { count, formatTime, plural } from "../Format.ts"
 import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
+import { type Change, PlanDialog } from "../parts/PlanDialog.tsx"
+import { SCROLLABLE } from "../parts/Scrollable.ts"
+import { withVisibleControls } from "../text/Bytes.ts"
 
 interface Props {
   readonly view: Success<"Group">
-  readonly onDone: () => void
   readonly onClose: () => void
 }
 
@@ -32,76 +33,133 @@ function resetTargetOf(kind: Kind, detail: string): To | undefined {
   return kind === "offset" ? { offset: Number(detail) } : { shift: Number(detail) }
 }
 
-export function ResetGroup({ view, onDone, onClose }: Props) {
-  const { group, members } = view
-  const [kind, setKind] = useState<Kind>("earliest")
-  const [detail, setDetail] = useState("")
-  const [done, setDone] = useState("")
-  const { busy, error, run } = useAction()
+const StopMembers = ({ view: { members, type } }: Pick<Props, "view">) =>
+  members.length === 0 ? null : (
+    <p class="warn">
+      The group has {plural(members.length, "member")}. Stop them first
+      {type === "share" ? "." : ": their next commit would undo the reset."}
+    </p>
+  )
+
+const optionsOf = (all: string, values: ReadonlyArray<string | number>): ReadonlyArray<readonly [string, string]> => [
+  ["", all],
+  ...[...new Set(values)].map((value) => [`${value}`, `${value}`] as const)
+]
+
+export function ResetGroup({ view, onClose }: Props) {
+  const { group, members, positions } = view
+  const [{ topic, partition }, setScope] = useState({ topic: "", partition: "" })
+  const [{ kind, detail }, setTarget] = useState<{ kind: Kind; detail: string }>({ kind: "earliest", detail: "" })
   const to = resetTargetOf(kind, detail)
-  const reset = () =>
-    run(async () => {
-      const moved = await call("ResetGroup", { group, to: to! })
-      setDone(`${plural(moved.length, "partition")} reset.`)
-      onDone()
-    })
-  const choose = (next: Kind) => {
-    setKind(next)
-    setDetail("")
-  }
+  const scope =
+    topic === "" ? {} : { topics: [{ topic, ...(partition !== "" && { partitions: [Number(partition)] }) }] }
+  const topics = positions.map((one) => one.topic)
+  const partitions = positions.filter((one) => one.topic === topic).map((one) => one.partition)
+  const field = { value: detail, onValue: (next: string) => setTarget({ kind, detail: next }) }
   return (
-    <Dialog
+    <PlanDialog
       title={`Reset ${group}`}
       action="Reset"
-      busy={busy}
-      error={error}
-      ready={to !== undefined && members.length === 0}
-      onAction={reset}
+      change={to !== undefined && members.length === 0 ? { call: "resetGroup", group, to, ...scope } : undefined}
       onClose={onClose}
     >
-      {members.length > 0 && (
-        <p class="warn">
-          The group has {plural(members.length, "member")}. Stop them first
-          {view.type === "share" ? "." : ": their next commit would undo the reset."}
-        </p>
-      )}
+      <StopMembers view={view} />
       {view.type === "share" && (
         <p class="soft">All records from the new start are delivered again, even those that were accepted.</p>
       )}
       <div class="pair">
-        <ChoiceField label="Reset to" value={kind} options={KINDS} onValue={choose} />
-        {kind === "time" && <Field label="Time" type="datetime-local" value={detail} onValue={setDetail} />}
-        {kind === "offset" && <Field label="Offset" type="number" value={detail} onValue={setDetail} />}
-        {kind === "shift" && <Field label="Records" type="number" value={detail} onValue={setDetail} hint="-100" />}
+        <ChoiceField
+          label="Topic"
+          value={topic}
+          options={optionsOf("All topics", topics)}
+          onValue={(next) => setScope({ topic: next, partition: "" })}
+        />
+        <ChoiceField
+          label="Partition"
+          value={partition}
+          options={optionsOf("All partitions", partitions)}
+          onValue={(next) => setScope({ topic, partition: next })}
+        />
+        <ChoiceField
+          label="Reset to"
+          value={kind}
+          options={KINDS}
+          onValue={(next) => setTarget({ kind: next, detail: "" })}
+        />
+        {kind === "time" && <Field label="Time" type="datetime-local" {...field} />}
+        {kind === "offset" && <Field label="Offset" type="number" {...field} />}
+        {kind === "shift" && <Field label="Records" type="number" {...field} hint="-100" />}
       </div>
-      {to !== undefined && done === "" && members.length === 0 && <Preview group={group} to={to} />}
-      <p class="good" role="status">
-        {done}
-      </p>
-    </Dialog>
+    </PlanDialog>
   )
 }
 
-const SHOWN = 8
+export interface Position {
+  readonly topic: string
+  readonly partition: number
+  readonly committed: number
+}
 
-function Preview({ group, to }: { readonly group: string; readonly to: To }) {
-  const { value, error } = useCall("ResetGroup", { group, to, dryRun: true })
-  if (value === undefined) return <Problem error={error} />
+const PREVIEW_BYTES = 500
+
+/** Reads the next record, because the committed offset may be that of a transaction marker or a deleted record. */
+export function SkipRecord({
+  view,
+  position: { topic, partition, committed },
+  onClose
+}: Props & { readonly position: Position }) {
+  const scope = { topic, partitions: [partition] }
+  const { items, state, error } = useStream(
+    "Records",
+    { ...scope, from: { offset: committed }, limit: 1, valueBytesMax: PREVIEW_BYTES },
+    1
+  )
+  const [record] = items
+  const hasMoved = !view.positions.some(
+    (one) => one.topic === topic && one.partition === partition && one.committed === committed
+  )
+  const change: Change | undefined = record && {
+    call: "resetGroup",
+    group: view.group,
+    topics: [scope],
+    to: { offset: record.offset + 1 }
+  }
   return (
-    <div class="preview">
-      <table>
-        <tbody>
-          {value.slice(0, SHOWN).map((one) => (
-            <tr key={`${one.topic} ${one.partition}`}>
-              <td class="code">{`${one.topic}-${one.partition}`}</td>
-              <td class="number">{one.from === null ? "none" : count(one.from)}</td>
-              <td>→</td>
-              <td class="number">{count(one.to)}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-      {value.length > SHOWN && <p class="soft">and {plural(value.length - SHOWN, "other partition")}</p>}
-    </div>
+    <PlanDialog
+      title={`Skip a record of ${topic}-${partition}`}
+      action="Skip"
+      change={hasMoved || view.members.length > 0 ? undefined : change}
+      onClose={onClose}
+    >
+      <StopMembers view={view} />
+      <Problem error={error} />
+      {hasMoved && (
+        <p class="warn">
+          The group is no longer at offset {count(committed)}. Close this dialog, and check its position.
+        </p>
+      )}
+      {record === undefined ? (
+        error === undefined && (
+          <p class="note">
+            {state === "ended" ? "The group has no committed record left to read." : "Reading the record…"}
+          </p>
+        )
+      ) : (
+        <>
+          <p>
+            The group's next record is at offset {count(record.offset)} ({formatTime(record.timestampMs)}):
+          </p>
+          <pre {...SCROLLABLE} class="text">
+            {withVisibleControls(
+              record.decodedValue?.json ?? `${record.base64?.includes("value") ? "Base64: " : ""}${record.value}`
+            )}
+            {record.truncatedAt !== undefined && "…"}
+          </pre>
+          <p class="note">
+            If the consumers fail at a later record, reset this partition to the offset after that record.
+          </p>
+        </>
+      )}
+    </PlanDialog>
   )
 }

@@ -1,7 +1,9 @@
 /** The sections that only a share group's page has: its delivery counts, in total and by partition. */
+
 import type { Success } from "../api/Calls.ts"
 import { count, lagTime, plural } from "../Format.ts"
 import { Empty, Facts } from "../parts/Notes.tsx"
+import { type Order, useOrder } from "../parts/Order.ts"
 import { Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
 
@@ -16,6 +18,20 @@ const COUNTS = [
 ] as const
 
 const NUMBERS = ["Start", "End", "Lag", ...COUNTS.map(([title]) => title), "Members", "Lag time"]
+
+type Position = GroupView["positions"][number]
+
+/** The sort keys of the partitions of both kinds of group. */
+export const POSITION_KEYS: Order<Position>["keys"] = {
+  Partition: ({ topic, partition }) => `${topic} ${partition}`,
+  Committed: ({ committed }) => committed,
+  Start: ({ committed }) => committed,
+  End: ({ end }) => end,
+  Lag: ({ lag }) => lag,
+  Member: ({ member }) => member,
+  "Lag time": ({ lagMs }) => lagMs,
+  ...Object.fromEntries(COUNTS.map(([title, name]) => [title, ({ deliveries }: Position) => deliveries?.[name]]))
+}
 
 export const DeliveryTotals = ({ deliveries }: { readonly deliveries: NonNullable<GroupView["deliveries"]> }) => (
   <section>
@@ -40,12 +56,13 @@ const Cell = ({ value }: { readonly value: number | null | undefined }) => (
 )
 
 export function SharePartitions({ view: { positions } }: { readonly view: GroupView }) {
+  const order = useOrder(POSITION_KEYS)
   if (positions.length === 0) return <Empty>The group has no partitions yet.</Empty>
   return (
     <section>
       <h2>Partitions</h2>
-      <Table columns={["Partition", ...NUMBERS]} numbers={NUMBERS}>
-        {positions.map(({ topic, partition, committed, end, lag, lagMs, members, deliveries }) => (
+      <Table columns={["Partition", ...NUMBERS]} numbers={NUMBERS} order={order}>
+        {order.sorted(positions).map(({ topic, partition, committed, end, lag, lagMs, members, deliveries }) => (
           <tr key={`${topic} ${partition}`}>
             <td>
               <a data-row class="code" href={hrefOf("topics", topic)}>{`${topic}-${partition}`}</a>

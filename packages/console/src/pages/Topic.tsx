@@ -1,13 +1,15 @@
 /** The page of one topic: its records, consumers, partitions and configs. */
 
 import { useState } from "preact/hooks"
-import { call, type Success } from "../api/Calls.ts"
-import { useAction, useCall } from "../api/Hooks.ts"
+import { useAllowed } from "../api/Allowed.ts"
+import type { Success } from "../api/Calls.ts"
+import { useCall } from "../api/Hooks.ts"
 import { count, plural } from "../Format.ts"
-import { Dialog } from "../parts/Dialog.tsx"
 import { Field } from "../parts/Fields.tsx"
 import { Problem, Unloaded } from "../parts/Notes.tsx"
-import { SCROLLABLE } from "../parts/Scrollable.ts"
+import { useOrder } from "../parts/Order.ts"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
+import { Table } from "../parts/Table.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 import { Produce } from "../records/Produce.tsx"
 import { Records } from "../records/Records.tsx"
@@ -29,6 +31,7 @@ const hasTier = ({ partitions }: TopicView): boolean =>
 export function TopicPage({ topic, tab = "records" }: { readonly topic: string; readonly tab?: string | undefined }) {
   const { value, error, refresh } = useCall("Topic", { topic }, POLL_MS)
   const [open, setOpen] = useState<"produce" | "delete" | undefined>(undefined)
+  const may = useAllowed("topic", topic)
   if (value === undefined) return <Unloaded title={topic} error={error} />
   return (
     <>
@@ -43,12 +46,16 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
           </p>
         </div>
         <div class="buttons">
-          <button type="button" onClick={() => setOpen("delete")}>
-            Delete
-          </button>
-          <button type="button" class="main" onClick={() => setOpen("produce")}>
-            Produce
-          </button>
+          {may("DeleteTopic") && (
+            <button type="button" onClick={() => setOpen("delete")}>
+              Delete
+            </button>
+          )}
+          {may("Produce") && (
+            <button type="button" class="main" onClick={() => setOpen("produce")}>
+              Produce
+            </button>
+          )}
         </div>
       </header>
       <Problem error={error} />
@@ -61,7 +68,7 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
       </div>
       {tab === "records" && <Records topic={topic} partitions={value.partitions.length} hasTier={hasTier(value)} />}
       {tab === "consumers" && <GroupList topic={topic} />}
-      {tab === "partitions" && <PartitionActions view={value} onDone={refresh} />}
+      {tab === "partitions" && <PartitionActions view={value} may={may} onDone={refresh} />}
       {tab === "partitions" && <Partitions view={value} />}
       {tab === "configs" && <ConfigTable kind="topic" name={topic} />}
       {open === "produce" && (
@@ -72,77 +79,61 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
   )
 }
 
-function Partitions({ view: { topic, partitions } }: { readonly view: TopicView }) {
+function Partitions({ view: { partitions } }: { readonly view: TopicView }) {
   const maxEndOffset = Math.max(1, ...partitions.map(({ endOffset }) => endOffset ?? 0))
   const isTiered = partitions[0]?.localStartOffset !== undefined
   const share = (offset: number) => `${((offset / maxEndOffset) * 100).toFixed(2)}%`
+  const order = useOrder<TopicView["partitions"][number]>({
+    Partition: ({ partition }) => partition,
+    Leader: ({ leader }) => leader,
+    "Start offset": ({ startOffset }) => startOffset,
+    "End offset": ({ endOffset }) => endOffset
+  })
+  const numbers = ["Start offset", ...(isTiered ? ["Local start"] : []), "End offset"]
   return (
-    <div class="wide" {...SCROLLABLE}>
-      <table aria-label={`Partitions of ${topic}`}>
-        <thead>
-          <tr>
-            <th>Partition</th>
-            <th>Leader</th>
-            <th>Replicas</th>
-            <th class="number">Start offset</th>
-            {isTiered && <th class="number">Local start</th>}
-            <th class="number">End offset</th>
-            <th class="log">Log</th>
+    <Table columns={["Partition", "Leader", "Replicas", ...numbers, "Log"]} numbers={numbers} order={order}>
+      {order
+        .sorted(partitions)
+        .map(({ partition, leader, replicas, inSync, startOffset, localStartOffset = null, endOffset }) => (
+          <tr key={partition}>
+            <th scope="row">{partition}</th>
+            <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : `node ${leader}`}</td>
+            <td>
+              {replicas.map((node, i) => (
+                <span key={node} class={inSync.includes(node) ? "" : "warn"}>
+                  {i > 0 && ", "}
+                  {node}
+                  {inSync.includes(node) ? "" : " (out of sync)"}
+                </span>
+              ))}
+            </td>
+            <td class="number">{startOffset === null ? "–" : count(startOffset)}</td>
+            {isTiered && <td class="number">{localStartOffset === null ? "–" : count(localStartOffset)}</td>}
+            <td class="number">{endOffset === null ? "–" : count(endOffset)}</td>
+            <td class="log">
+              <span class="track">
+                <i style={{ left: share(startOffset ?? 0), width: share((endOffset ?? 0) - (startOffset ?? 0)) }} />
+              </span>
+            </td>
           </tr>
-        </thead>
-        <tbody>
-          {partitions.map(
-            ({ partition, leader, replicas, inSync, startOffset, localStartOffset = null, endOffset }) => (
-              <tr key={partition}>
-                <th scope="row">{partition}</th>
-                <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : `node ${leader}`}</td>
-                <td>
-                  {replicas.map((node, i) => (
-                    <span key={node} class={inSync.includes(node) ? "" : "warn"}>
-                      {i > 0 && ", "}
-                      {node}
-                      {inSync.includes(node) ? "" : " (out of sync)"}
-                    </span>
-                  ))}
-                </td>
-                <td class="number">{startOffset === null ? "–" : count(startOffset)}</td>
-                {isTiered && <td class="number">{localStartOffset === null ? "–" : count(localStartOffset)}</td>}
-                <td class="number">{endOffset === null ? "–" : count(endOffset)}</td>
-                <td class="log">
-                  <span class="track">
-                    <i style={{ left: share(startOffset ?? 0), width: share((endOffset ?? 0) - (startOffset ?? 0)) }} />
-                  </span>
-                </td>
-              </tr>
-            )
-          )}
-        </tbody>
-      </table>
-    </div>
+        ))}
+    </Table>
   )
 }
 
 function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onClose: () => void }) {
   const [typed, setTyped] = useState("")
-  const { busy, error, run } = useAction()
-  const remove = () =>
-    run(async () => {
-      await call("DeleteTopic", { topic })
-      goTo("topics")
-    })
   return (
-    <Dialog
+    <PlanDialog
       title={`Delete ${topic}`}
       action="Delete permanently"
-      isDangerous
-      busy={busy}
-      error={error}
+      change={{ call: "deleteTopic", topic }}
       ready={typed === topic}
-      onAction={remove}
+      onDone={() => goTo("topics")}
       onClose={onClose}
     >
-      <p>This deletes all of the topic's records on every node. Type the topic's name to confirm.</p>
+      <p>Type the topic's name to confirm.</p>
       <Field label="Name" value={typed} onValue={setTyped} isFirst />
-    </Dialog>
+    </PlanDialog>
   )
 }

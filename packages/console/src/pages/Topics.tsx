@@ -1,18 +1,34 @@
 /** The topics page: a searchable list of topics, and a dialog to create one. */
-import { useMemo, useState } from "preact/hooks"
-import { call, type Payload } from "../api/Calls.ts"
+
+import { useState } from "preact/hooks"
+import { useAllowed } from "../api/Allowed.ts"
+import { call, type Payload, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { bytes, count, plural } from "../Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { ALL_ROWS, measuredRows, type Order, useOrder } from "../parts/Order.ts"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 
 const POLL_MS = 5_000
 
-const COLUMNS = ["Topic", "Records", "Partitions", "Replicas", "Size on this node", "State"]
+type Summary = Success<"Topics">["topics"][number]
+
+const KEYS: Order<Summary>["keys"] = {
+  Topic: ({ topic }) => topic,
+  Records: ({ records }) => records,
+  Partitions: ({ partitions }) => partitions,
+  Replicas: ({ replicationFactor }) => replicationFactor,
+  Size: ({ diskBytes }) => diskBytes,
+  State: ({ offline, underReplicated }) => (offline > 0 ? 0 : underReplicated > 0 ? 1 : 2)
+}
+const COLUMNS = Object.keys(KEYS)
+
+const sizeText = ({ diskBytes, missingNodes = [] }: Summary): string =>
+  diskBytes === undefined ? "–" : `${missingNodes.length > 0 ? "≥ " : ""}${bytes(diskBytes)}`
 
 const countText = (records: number | null | undefined): string => (typeof records === "number" ? count(records) : "–")
 
@@ -23,18 +39,26 @@ export function TopicsPage() {
   const internal = useInternalChoice()
   const asked = { search, limit, hideInternal: !internal.isShown }
   const { value, error } = useCall("Topics", asked, POLL_MS)
-  // The counts come from the partitions' leaders, so they are loaded by a separate call.
-  const counted = useCall("Topics", { ...asked, records: true }, POLL_MS).value?.topics
-  const recordsOf = useMemo(() => new Map(counted?.map(({ id, records }) => [id, records])), [counted])
-  const trouble = useCall("Cluster", undefined, POLL_MS).value?.trouble ?? []
-  const rejecting = (topic: string) => trouble.filter((one) => one.rejectsWrites && one.topic === topic).length
+  const may = useAllowed("cluster")
+  const order = useOrder(KEYS)
+  // The counts and sizes come from other nodes, so they are loaded by a separate call.
+  const measured = useCall(
+    "Topics",
+    { ...asked, limit: order.by ? ALL_ROWS : limit, records: true, diskUsage: true },
+    POLL_MS
+  )
+  const figures = measured.value && { rows: measured.value.topics, leftOut: measured.value.leftOut }
+  const rows = value && measuredRows(order, value.topics, figures, ({ id }) => id)
+  const missing = [...new Set(figures?.rows.flatMap(({ missingNodes = [] }) => missingNodes))].sort((a, b) => a - b)
   return (
     <>
       <header class="line">
         <h1>Topics</h1>
-        <button type="button" class="main" onClick={() => setCreating(true)}>
-          New topic
-        </button>
+        {may("CreateTopic") && (
+          <button type="button" class="main" onClick={() => setCreating(true)}>
+            New topic
+          </button>
+        )}
       </header>
       <Bar>
         <Search label="Search topics" value={search} onValue={setSearch} />
@@ -46,8 +70,12 @@ export function TopicsPage() {
           </span>
         )}
       </Bar>
-      <Problem error={error} />
-      {value === undefined && error === undefined && <Waiting />}
+      <Problem error={error ?? measured.error} />
+      {missing.length > 0 && (
+        <p class="warn">
+          The sizes leave out {missing.length === 1 ? "node" : "nodes"} {missing.join(", ")}, which did not respond.
+        </p>
+      )}
       {value?.topics.length === 0 && (
         <Empty>
           {search === ""
@@ -55,27 +83,37 @@ export function TopicsPage() {
             : `No topic has “${search}” in its name.`}
         </Empty>
       )}
-      {value !== undefined && value.topics.length > 0 && (
-        <Table columns={COLUMNS} numbers={COLUMNS.slice(1, -1)}>
-          {value.topics.map((one) => (
-            <tr key={one.id}>
-              <td>
-                <a data-row href={hrefOf("topics", one.topic)} class={isInternal(one.topic) ? "code soft" : "code"}>
-                  {one.topic}
-                </a>
-              </td>
-              <td class="number">{countText(recordsOf.get(one.id))}</td>
-              <td class="number">{count(one.partitions)}</td>
-              <td class="number">{one.replicationFactor}</td>
-              <td class="number">{one.bytesHere < 0 ? "–" : bytes(one.bytesHere)}</td>
-              <State offline={one.offline} rejecting={rejecting(one.topic)} behind={one.underReplicated} />
-            </tr>
-          ))}
-        </Table>
-      )}
+      {value !== undefined && value.topics.length > 0 && <TopicTable rows={rows ?? []} order={order} />}
+      {rows === undefined && error === undefined && <Waiting />}
       <More leftOut={value?.leftOut ?? 0} onMore={() => setLimit(limit * 5)} />
+      {rows?.[0]?.diskBytes !== undefined && (
+        <p class="note">A size includes all replicas on all nodes, but not the archive.</p>
+      )}
       {isCreating && <NewTopic onClose={() => setCreating(false)} />}
     </>
+  )
+}
+
+function TopicTable({ rows, order }: { readonly rows: ReadonlyArray<Summary>; readonly order: Order<Summary> }) {
+  const trouble = useCall("Cluster", undefined, POLL_MS).value?.trouble ?? []
+  const rejecting = (topic: string) => trouble.filter((one) => one.rejectsWrites && one.topic === topic).length
+  return (
+    <Table columns={COLUMNS} numbers={COLUMNS.slice(1, -1)} order={order}>
+      {rows.map((one) => (
+        <tr key={one.id}>
+          <td>
+            <a data-row href={hrefOf("topics", one.topic)} class={isInternal(one.topic) ? "code soft" : "code"}>
+              {one.topic}
+            </a>
+          </td>
+          <td class="number">{countText(one.records)}</td>
+          <td class="number">{count(one.partitions)}</td>
+          <td class="number">{one.replicationFactor}</td>
+          <td class="number">{sizeText(one)}</td>
+          <State offline={one.offline} rejecting={rejecting(one.topic)} behind={one.underReplicated} />
+        </tr>
+      ))}
+    </Table>
   )
 }
 

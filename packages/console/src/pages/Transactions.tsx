@@ -1,11 +1,14 @@
 /** The transactions pages: all transactional ids, the hanging transactions, and the details of one transaction. */
+
 import { useState } from "preact/hooks"
-import { call, type Success } from "../api/Calls.ts"
+import { useAllowed } from "../api/Allowed.ts"
+import type { Success } from "../api/Calls.ts"
 import { type CallState, useCall } from "../api/Hooks.ts"
 import { count, formatDuration, formatTime, plural } from "../Format.ts"
-import { Confirm } from "../parts/Dialog.tsx"
 import { Bar, Choice, Search } from "../parts/Fields.tsx"
 import { Empty, Facts, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
+import { ALL_ROWS, useOrder } from "../parts/Order.ts"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
 
@@ -27,7 +30,13 @@ export function TransactionsPage() {
   const [search, setSearch] = useState("")
   const [limit, setLimit] = useState(PAGE_SIZE)
   const [idle, setIdle] = useState<string>(IDLE_TIMES[0][0])
-  const { value, error } = useCall("Transactions", { search, limit }, POLL_MS)
+  const order = useOrder<Success<"Transactions">["transactions"][number]>({
+    "Transactional id": ({ transactionalId }) => transactionalId,
+    State: ({ state }) => state,
+    "Producer id": ({ producerId }) => producerId
+  })
+  const { value, error } = useCall("Transactions", { search, limit: order.by ? ALL_ROWS : limit }, POLL_MS)
+  const rows = value === undefined || (order.by && value.leftOut > 0) ? [] : order.sorted(value.transactions)
   const hanging = useCall("HangingTransactions", { olderThanMs: Number(idle) }, HANGING_POLL_MS)
   const hangingProducers = new Set(hanging.value?.map(({ producerId }) => producerId))
   return (
@@ -54,8 +63,8 @@ export function TransactionsPage() {
           </Empty>
         )}
         {value !== undefined && value.transactions.length > 0 && (
-          <Table columns={["Transactional id", "State", "Producer id"]} numbers={["Producer id"]}>
-            {value.transactions.map(({ transactionalId, state, producerId }) => (
+          <Table columns={Object.keys(order.keys)} order={order} numbers={["Producer id"]}>
+            {rows.slice(0, limit).map(({ transactionalId, state, producerId }) => (
               <tr key={transactionalId}>
                 <td>
                   <a data-row class="code" href={hrefOf("transactions", transactionalId)}>
@@ -70,10 +79,16 @@ export function TransactionsPage() {
             ))}
           </Table>
         )}
-        <More leftOut={value?.leftOut ?? 0} onMore={() => setLimit(limit * 5)} />
+        <More leftOut={rows.length + (value?.leftOut ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
       </section>
     </>
   )
+}
+
+function AbortButton({ topic, partition, offset, onClick }: Hanging & { readonly onClick: () => void }) {
+  const may = useAllowed("topic", topic)
+  const label = `Abort the transaction at offset ${offset} of ${topic}-${partition}`
+  return may("AbortTransaction") ? <RowButton text="Abort" label={label} onClick={onClick} /> : null
 }
 
 function HangingTable({ value, error, refresh }: CallState<ReadonlyArray<Hanging>>) {
@@ -81,8 +96,8 @@ function HangingTable({ value, error, refresh }: CallState<ReadonlyArray<Hanging
   if (error !== undefined) return <Problem error={error} />
   if (value === undefined) return <p class="note">Checking all partitions…</p>
   if (value.length === 0) return <p class="note">No transaction is hanging.</p>
-  const abort = async ({ topic, partition, offset }: Hanging) => {
-    await call("AbortTransaction", { topic, partition, offset })
+  const close = () => {
+    setChosen(undefined)
     refresh()
   }
   return (
@@ -97,25 +112,19 @@ function HangingTable({ value, error, refresh }: CallState<ReadonlyArray<Hanging
             <td class="number">{count(one.offset)}</td>
             <td class="number">{one.producerId}</td>
             <td class="actions">
-              <RowButton
-                text="Abort"
-                label={`Abort the transaction at offset ${one.offset} of ${one.topic}-${one.partition}`}
-                onClick={() => setChosen(one)}
-              />
+              <AbortButton {...one} onClick={() => setChosen(one)} />
             </td>
           </tr>
         ))}
       </Table>
       {value.length > PAGE_SIZE && <p class="soft">{plural(value.length - PAGE_SIZE, "other")} not shown.</p>}
       {chosen !== undefined && (
-        <Confirm
+        <PlanDialog
           title={`Abort the transaction in ${chosen.topic}-${chosen.partition}`}
           action="Abort"
-          run={() => abort(chosen)}
-          onClose={() => setChosen(undefined)}
-        >
-          Consumers that read committed records will never see this transaction's records in the partition.
-        </Confirm>
+          change={{ call: "abortTransaction", topic: chosen.topic, partition: chosen.partition, offset: chosen.offset }}
+          onClose={close}
+        />
       )}
     </>
   )

@@ -1,11 +1,15 @@
 /** The users page: the SCRAM users, with dialogs to create one, change a password and delete one. */
+
 import { useState } from "preact/hooks"
+import { type May, useAllowed } from "../api/Allowed.ts"
 import { call } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { plural } from "../Format.ts"
-import { Confirm, Dialog } from "../parts/Dialog.tsx"
+import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { useOrder } from "../parts/Order.ts"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
 import { hrefOf } from "../Route.ts"
 import { Quotas } from "./Quotas.tsx"
@@ -20,6 +24,8 @@ export function UsersPage() {
   const [limit, setLimit] = useState(PAGE_SIZE)
   const [open, setOpen] = useState<Open | undefined>(undefined)
   const found = value?.filter(({ user }) => user.toLowerCase().includes(search.toLowerCase()))
+  const may = useAllowed("cluster")
+  const order = useOrder<{ readonly user: string }>({ User: ({ user }) => user })
   const close = () => {
     setOpen(undefined)
     refresh()
@@ -31,9 +37,11 @@ export function UsersPage() {
           <h1>Users</h1>
           <p class="soft">The users that can log in with SASL/SCRAM or SASL/PLAIN.</p>
         </div>
-        <button type="button" class="main" onClick={() => setOpen({ dialog: "new" })}>
-          New user
-        </button>
+        {may("SetPassword") && (
+          <button type="button" class="main" onClick={() => setOpen({ dialog: "new" })}>
+            New user
+          </button>
+        )}
       </header>
       <Bar>
         <Search label="Search users" value={search} onValue={setSearch} />
@@ -43,10 +51,13 @@ export function UsersPage() {
       {found === undefined && error === undefined && <Waiting />}
       {found?.length === 0 && <Empty>{search === "" ? "No users yet." : `No user has “${search}” in its name.`}</Empty>}
       {found !== undefined && found.length > 0 && (
-        <Table columns={["User", "Mechanisms", ""]}>
-          {found.slice(0, limit).map((one) => (
-            <UserRow key={one.user} {...one} onOpen={setOpen} />
-          ))}
+        <Table columns={["User", "Mechanisms", ""]} order={order}>
+          {order
+            .sorted(found)
+            .slice(0, limit)
+            .map((one) => (
+              <UserRow key={one.user} {...one} may={may} onOpen={setOpen} />
+            ))}
         </Table>
       )}
       <More leftOut={(found?.length ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
@@ -54,14 +65,12 @@ export function UsersPage() {
       {open?.dialog === "new" && <Password taken={value?.map(({ user }) => user) ?? []} onClose={close} />}
       {open?.dialog === "password" && <Password user={open.user} taken={[]} onClose={close} />}
       {open?.dialog === "delete" && (
-        <Confirm
+        <PlanDialog
           title={`Delete ${open.user}`}
           action="Delete"
-          run={() => call("DeleteUser", { user: open.user })}
+          change={{ call: "deleteUser", user: open.user }}
           onClose={close}
-        >
-          The user can no longer log in. The user's ACLs are not deleted.
-        </Confirm>
+        />
       )}
     </>
   )
@@ -70,21 +79,26 @@ export function UsersPage() {
 interface RowProps {
   readonly user: string
   readonly mechanisms: ReadonlyArray<string>
+  readonly may: May
   readonly onOpen: (open: Open) => void
 }
 
-const UserRow = ({ user, mechanisms, onOpen }: RowProps) => (
+const UserRow = ({ user, mechanisms, may, onOpen }: RowProps) => (
   <tr>
     <td class="code name">{user}</td>
     <td>{mechanisms.join(", ")}</td>
     <td class="actions">
       <span class="orders">
-        <RowButton
-          text="Change password"
-          label={`Change password of ${user}`}
-          onClick={() => onOpen({ dialog: "password", user })}
-        />
-        <RowButton text="Delete" label={`Delete ${user}`} onClick={() => onOpen({ dialog: "delete", user })} />
+        {may("SetPassword") && (
+          <RowButton
+            text="Change password"
+            label={`Change password of ${user}`}
+            onClick={() => onOpen({ dialog: "password", user })}
+          />
+        )}
+        {may("DeleteUser") && (
+          <RowButton text="Delete" label={`Delete ${user}`} onClick={() => onOpen({ dialog: "delete", user })} />
+        )}
         <a href={hrefOf("acls", `User:${user}`)} aria-label={`ACLs of ${user}`}>
           ACLs
         </a>

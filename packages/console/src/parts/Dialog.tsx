@@ -55,7 +55,7 @@ interface ConfirmProps extends Pick<DialogProps, "title" | "action" | "onClose" 
   readonly run: () => Promise<unknown>
 }
 
-/** Asks before a destructive action, and closes when the action has succeeded. */
+/** Asks before an action that has no plan, and closes when the action has succeeded. */
 export function Confirm({ run: act, children, ...props }: ConfirmProps) {
   const { busy, error, run } = useAction()
   const confirm = () =>
@@ -64,7 +64,7 @@ export function Confirm({ run: act, children, ...props }: ConfirmProps) {
       props.onClose()
     })
   return (
-    <Dialog {...props} isDangerous busy={busy} error={error} ready onAction={confirm}>
+    <Dialog {...props} busy={busy} error={error} ready onAction={confirm}>
       <p>{children}</p>
     </Dialog>
   )

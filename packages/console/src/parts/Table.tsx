@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact"
 import { count } from "../Format.ts"
+import type { Order } from "./Order.ts"
 import { SCROLLABLE } from "./Scrollable.ts"
 
 export const PAGE_SIZE = 200
@@ -10,10 +11,34 @@ interface TableProps {
   readonly columns: ReadonlyArray<string>
   /** The columns that hold numbers, and are aligned right. */
   readonly numbers?: ReadonlyArray<string>
+  readonly order?: Omit<Order<never>, "sorted"> | undefined
   readonly children: ComponentChildren
 }
 
-export const Table = ({ columns, numbers = [], children }: TableProps) => (
+function Heading({
+  column,
+  isNumber,
+  order
+}: { readonly column: string; readonly isNumber: boolean } & Pick<TableProps, "order">) {
+  const by = order?.by?.column === column ? order.by : undefined
+  return (
+    <th class={isNumber ? "number" : undefined} aria-sort={by && (by.isDescending ? "descending" : "ascending")}>
+      {order?.keys[column] === undefined ? (
+        column
+      ) : (
+        <button
+          type="button"
+          class="sort"
+          onClick={() => order.choose({ column, isDescending: by ? !by.isDescending : isNumber })}
+        >
+          {column}
+        </button>
+      )}
+    </th>
+  )
+}
+
+export const Table = ({ columns, numbers = [], order, children }: TableProps) => (
   <div class="wide" {...SCROLLABLE}>
     <table>
       <thead>
@@ -22,9 +47,7 @@ export const Table = ({ columns, numbers = [], children }: TableProps) => (
             column === "" ? (
               <td key={column} />
             ) : (
-              <th key={column} class={numbers.includes(column) ? "number" : undefined}>
-                {column}
-              </th>
+              <Heading key={column} column={column} isNumber={numbers.includes(column)} order={order} />
             )
           )}
         </tr>

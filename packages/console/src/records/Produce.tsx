@@ -1,9 +1,11 @@
 /** The dialog for producing a record. It stays open for the next record. */
+
 import { useId, useState } from "preact/hooks"
 import { call } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Check, Field } from "../parts/Fields.tsx"
+import { type Expected, type Part, useExpected } from "./TopicSubjects.ts"
 
 interface Props {
   readonly topic: string
@@ -36,7 +38,9 @@ export function Produce({ topic, partitions, onClose }: Props) {
   const [headers, setHeaders] = useState("")
   const [partition, setPartition] = useState("")
   const [isNull, setNull] = useState(false)
-  const [subjects, setSubjects] = useState<Subjects>({ key: "", value: "", message: "" })
+  const [keys, values] = [useExpected(topic, "key"), useExpected(topic, "value")]
+  const [chosen, setChosen] = useState<Partial<Subjects>>({})
+  const subjects = { key: keys?.subject ?? "", value: values?.subject ?? "", message: "", ...chosen }
   const registry = useCall("SchemaRegistry", undefined).value
   const [done, setDone] = useState("")
   const { busy, error, run } = useAction()
@@ -59,7 +63,7 @@ export function Produce({ topic, partitions, onClose }: Props) {
       action="Send"
       busy={busy}
       error={error}
-      ready
+      ready={(keys ?? chosen.key) !== undefined && (values ?? chosen.value) !== undefined}
       onAction={send}
       onClose={onClose}
     >
@@ -72,8 +76,10 @@ export function Produce({ topic, partitions, onClose }: Props) {
       <Field label="Value" rows={6} value={value} onValue={setValue} isFirst disabled={isNull} />
       <Check label="Null value (deletes the key in a compacted topic)" value={isNull} onValue={setNull} />
       {registry !== undefined && registry.kind !== "none" && (
-        <SubjectFields topic={topic} subjects={subjects} onSubjects={setSubjects} />
+        <SubjectFields topic={topic} subjects={subjects} onSubjects={(edit) => setChosen({ ...chosen, ...edit })} />
       )}
+      {subjects.key === "" && key !== "" && <PlainWarning part="key" expected={keys} />}
+      {subjects.value === "" && !isNull && <PlainWarning part="value" expected={values} />}
       <Field label="Headers, one per line" rows={2} value={headers} onValue={setHeaders} hint="name: value" />
       <p class="good" role="status">
         {done}
@@ -82,21 +88,31 @@ export function Produce({ topic, partitions, onClose }: Props) {
   )
 }
 
+function PlainWarning({ part, expected }: { readonly part: Part; readonly expected: Expected | undefined }) {
+  const reason = expected?.subject ? `This topic's ${part}s use the subject ${expected.subject}.` : expected?.doubt
+  if (reason === undefined) return null
+  return (
+    <p class="warn">
+      {reason} Without a subject, the {part} is stored as plain text, and consumers that expect a schema will fail.
+    </p>
+  )
+}
+
 const SUGGESTIONS = 20
 
 interface SubjectProps {
   readonly topic: string
   readonly subjects: Subjects
-  readonly onSubjects: (subjects: Subjects) => void
+  readonly onSubjects: (edit: Partial<Subjects>) => void
 }
 
 function SubjectFields({ topic, subjects, onSubjects }: SubjectProps) {
-  const field = (part: "key" | "value", label: string) => (
+  const field = (part: Part, label: string) => (
     <SubjectField
       label={label}
       topic={topic}
       value={subjects[part]}
-      onValue={(subject) => onSubjects({ ...subjects, [part]: subject })}
+      onValue={(subject) => onSubjects({ [part]: subject })}
     />
   )
   return (
@@ -109,7 +125,7 @@ function SubjectFields({ topic, subjects, onSubjects }: SubjectProps) {
         <Field
           label="Message of the value (Protobuf only)"
           value={subjects.message}
-          onValue={(message) => onSubjects({ ...subjects, message })}
+          onValue={(message) => onSubjects({ message })}
           hint="the first message"
         />
       )}

@@ -1,20 +1,33 @@
 /** The schema pages' entry point, and the list of subjects. */
 
 import { useRef, useState } from "preact/hooks"
+import { useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
+import { type Order, useOrder } from "../parts/Order.ts"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { Pager, Table } from "../parts/Table.tsx"
 import { hrefOf, type Route } from "../Route.ts"
+import { NewSubject } from "./NewSubject.tsx"
 import { SchemaIdPage, SubjectPage } from "./Subject.tsx"
 
 const POLL_MS = 10_000
 const PAGE_SIZE = 50
 
 type Summary = Success<"Subjects">["subjects"][number]
+
+/** The node looks up the latest versions of at most this many subjects, so a longer list cannot be sorted. */
+const SORTED_MAX = 1_000
+
+const KEYS: Order<Summary>["keys"] = {
+  Subject: ({ subject }) => subject,
+  Type: ({ latest }) => latest?.type,
+  "Latest version": ({ latest }) => latest?.version,
+  "Schema id": ({ latest }) => latest?.id
+}
 
 /** The routes are `subjects/<subject>[/<version>[/<version to compare with>]]` and `ids/<id>`. */
 export function SchemasPage({ place: [kind, name, version, base] }: { readonly place: Route }) {
@@ -50,22 +63,37 @@ const NoRegistry = () => (
 function Subjects({ isExternal }: { readonly isExternal: boolean }) {
   const [search, setSearch] = useState("")
   const [page, setPage] = useState(0)
+  const [isCreating, setCreating] = useState(false)
+  const may = useAllowed("cluster")
+  const order = useOrder(KEYS)
   // The call returns all subjects up to the limit, so a later page asks only for their names, and only once.
-  const asked = { search, limit: (page + 1) * PAGE_SIZE, latest: page === 0 }
+  const asked = order.by
+    ? { search, limit: SORTED_MAX, latest: true }
+    : { search, limit: (page + 1) * PAGE_SIZE, latest: page === 0 }
   const { value, error } = useCall("Subjects", asked, page === 0 ? POLL_MS : undefined)
   const total = value === undefined ? 0 : value.subjects.length + value.leftOut
-  const shown = value?.subjects.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE) ?? []
+  const rows = value === undefined || (order.by && value.leftOut > 0) ? [] : order.sorted(value.subjects)
+  const shown = rows.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE)
   const find = (text: string) => {
     setSearch(text)
     setPage(0)
+    order.choose(undefined)
   }
   const pages = useLastKnown(value === undefined ? undefined : Math.ceil(total / PAGE_SIZE))
   return (
     <>
-      <header>
-        <h1>Schemas</h1>
-        <p class="soft">The subjects of the {isExternal ? "external" : "built-in"} schema registry.</p>
+      <header class="line">
+        <div>
+          <h1>Schemas</h1>
+          <p class="soft">The subjects of the {isExternal ? "external" : "built-in"} schema registry.</p>
+        </div>
+        {may("RegisterSchema") && (
+          <button type="button" class="main" onClick={() => setCreating(true)}>
+            New subject
+          </button>
+        )}
       </header>
+      {isCreating && <NewSubject onClose={() => setCreating(false)} />}
       <Bar>
         <Search label="Search subjects" value={search} onValue={find} />
         {value !== undefined && <span class="soft">{plural(total, "subject")}</span>}
@@ -80,8 +108,12 @@ function Subjects({ isExternal }: { readonly isExternal: boolean }) {
             : `No subject has “${search}” in its name.`}
         </Empty>
       )}
-      {shown.length > 0 && (
-        <Table columns={["Subject", "Type", "Latest version", "Schema id"]} numbers={["Latest version", "Schema id"]}>
+      {total > 0 && (
+        <Table
+          columns={Object.keys(KEYS)}
+          order={total <= SORTED_MAX ? order : undefined}
+          numbers={["Latest version", "Schema id"]}
+        >
           {shown.map((one) =>
             one.latest === undefined ? <LoadingRow key={one.subject} {...one} /> : <Row key={one.subject} {...one} />
           )}

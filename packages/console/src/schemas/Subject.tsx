@@ -2,13 +2,16 @@
  * The pages of one subject and of one schema id. Schema text and subject names are untrusted, so they are rendered only
  * as text nodes.
  */
+
 import { useMemo, useState } from "preact/hooks"
+import { useAllowed } from "../api/Allowed.ts"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { bytes, plural } from "../Format.ts"
-import { Bar, Choice } from "../parts/Fields.tsx"
+import { Bar, Check, Choice } from "../parts/Fields.tsx"
 import { CopyButton, download, LongText } from "../parts/LongText.tsx"
 import { Facts, Problem, Waiting } from "../parts/Notes.tsx"
+import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { PAGE_SIZE, Table } from "../parts/Table.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 import { DiffView } from "./DiffView.tsx"
@@ -41,6 +44,7 @@ interface SubjectProps {
 export function SubjectPage({ subject, version: asked, base }: SubjectProps) {
   const { value, error, refresh } = useCall("Subject", { subject }, POLL_MS)
   const [edited, setEdited] = useState<Version>()
+  const may = useAllowed("subject", subject)
   const opening = useAction()
   const version = asked ?? String(value?.versions.at(-1))
   const newestFirst = value?.versions.toReversed().map(String) ?? []
@@ -77,9 +81,12 @@ export function SubjectPage({ subject, version: asked, base }: SubjectProps) {
                 onValue={(next) => show(version, next)}
               />
             )}
-            <button type="button" class="main" onClick={edit}>
-              New version
-            </button>
+            {may("RegisterSchema") && (
+              <button type="button" class="main" onClick={edit}>
+                New version
+              </button>
+            )}
+            {may("DeleteSubject") && <DeleteSubject subject={subject} />}
           </Bar>
           {edited !== undefined && (
             <RegisterVersion
@@ -91,6 +98,30 @@ export function SubjectPage({ subject, version: asked, base }: SubjectProps) {
           )}
           <VersionView details={value} version={Number(version)} base={base} />
         </>
+      )}
+    </>
+  )
+}
+
+function DeleteSubject({ subject }: { readonly subject: string }) {
+  const [open, setOpen] = useState<{ readonly permanent: boolean }>()
+  return (
+    <>
+      <button type="button" onClick={() => setOpen({ permanent: false })}>
+        Delete subject
+      </button>
+      {open && (
+        <PlanDialog
+          title={`Delete ${subject}`}
+          action="Delete"
+          change={{ call: "deleteSubject", subject, ...open }}
+          onDone={() => goTo("schemas")}
+          onClose={() => setOpen(undefined)}
+        >
+          <p>
+            <Check label="Delete permanently" value={open.permanent} onValue={(permanent) => setOpen({ permanent })} />
+          </p>
+        </PlanDialog>
       )}
     </>
   )

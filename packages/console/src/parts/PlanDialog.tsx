@@ -1,0 +1,149 @@
+/** The dialog of every destructive action. It shows the node's plan for a change, and applies exactly that plan. */
+import type { ComponentChildren } from "preact"
+import { useEffect, useState } from "preact/hooks"
+import { CallError, call, type Payload, type Success } from "../api/Calls.ts"
+import { errorOf, useAction } from "../api/Hooks.ts"
+import { plural } from "../Format.ts"
+import { withVisibleControls } from "../text/Bytes.ts"
+import { Dialog } from "./Dialog.tsx"
+import { Check } from "./Fields.tsx"
+import { SCROLLABLE } from "./Scrollable.ts"
+
+export type Change = Payload<"Plan">
+type Plan = Success<"Plan">
+
+/** A plan may read from every partition, so it waits for a pause in the typing. */
+const TYPING_PAUSE_MS = 250
+
+const NO_RESPONSE = "The node did not respond, so the change may or may not have been made. It is safe to try again."
+
+interface Planned {
+  readonly plan?: Plan
+  readonly error?: CallError
+}
+
+/** Never returns the plan of an earlier input, and never replaces a plan unless `round` changes. */
+function usePlan(change: Change | undefined, round: number): Planned {
+  const [last, setLast] = useState<Planned & { readonly input: string }>()
+  const input = JSON.stringify([change, round])
+  useEffect(() => {
+    setLast(undefined)
+    if (change === undefined) return
+    const controller = new AbortController()
+    const keep = (planned: Planned) => controller.signal.aborted || setLast({ ...planned, input })
+    const ask = () =>
+      call("Plan", change, controller.signal).then(
+        (plan) => keep({ plan }),
+        (error: unknown) => keep({ error: errorOf(error) })
+      )
+    const timer = window.setTimeout(ask, TYPING_PAUSE_MS)
+    return () => {
+      controller.abort()
+      window.clearTimeout(timer)
+    }
+  }, [input])
+  return last?.input === input ? last : {}
+}
+
+/** A plan hides the values of secret configs, so they come from the form. */
+const withSecrets = ({ change }: Plan, asked: Change | undefined): Change =>
+  change.call === "alterConfigs" &&
+  asked?.call === "alterConfigs" &&
+  Object.values(change.set ?? {}).includes("[hidden]")
+    ? { ...change, set: asked.set }
+    : change
+
+function PlanView({ effects, warnings, unknowns }: Plan) {
+  const topics = [...new Set(effects.flatMap(({ topic }) => topic ?? []))]
+  return (
+    <section class="plan" aria-label="Plan">
+      {warnings.map((text) => (
+        <p key={text} class="bad">
+          {withVisibleControls(text)}
+        </p>
+      ))}
+      {unknowns.map((text) => (
+        <p key={text} class="warn">
+          {withVisibleControls(text)}
+        </p>
+      ))}
+      {topics.length > 1 && (
+        <p>
+          This affects {plural(topics.length, "topic")}: {topics.join(", ")}.
+        </p>
+      )}
+      {effects.length > 0 && (
+        <ul {...SCROLLABLE}>
+          {effects.map(({ text }) => (
+            <li key={text}>{withVisibleControls(text)}</li>
+          ))}
+        </ul>
+      )}
+      {effects.length + unknowns.length === 0 && <p>This changes nothing.</p>}
+    </section>
+  )
+}
+
+interface Props {
+  readonly title: string
+  /** The label of the submit button. */
+  readonly action: string
+  /** Undefined while the form is incomplete. */
+  readonly change: Change | undefined
+  /** False while the form lacks a confirmation of its own. */
+  readonly ready?: boolean
+  /** Whether the submit button is red even without a warning. */
+  readonly isDangerous?: boolean
+  /** Called after the change. Default: `onClose`. */
+  readonly onDone?: () => void
+  readonly onClose: () => void
+  readonly children?: ComponentChildren
+}
+
+export function PlanDialog({ change, ready = true, isDangerous = true, onDone, children, ...props }: Props) {
+  const [round, setRound] = useState(0)
+  const { plan, error: planError } = usePlan(change, round)
+  const [accepted, setAccepted] = useState<Plan>()
+  const { busy, error, run } = useAction()
+  const hasWarnings = plan !== undefined && plan.warnings.length > 0
+  const apply = async (shown: Plan) => {
+    try {
+      await call("ApplyPlan", { id: shown.id, basis: shown.basis, change: withSecrets(shown, change) })
+    } catch (failure) {
+      // After any other error, the plan stays, so that a retry after a lost response cannot act twice.
+      if (errorOf(failure).code === "STALE_PLAN") setRound(round + 1)
+      if (errorOf(failure).tag === "Gone") throw new CallError("Gone", NO_RESPONSE)
+      throw failure
+    }
+    const finish = onDone ?? props.onClose
+    finish()
+  }
+  return (
+    <Dialog
+      {...props}
+      busy={busy}
+      error={planError ?? error}
+      isDangerous={isDangerous || hasWarnings}
+      ready={ready && plan !== undefined && (!hasWarnings || accepted === plan)}
+      onAction={() => plan && run(() => apply(plan))}
+    >
+      {children}
+      <div aria-live="polite">
+        {plan && <PlanView {...plan} />}
+        {change && !plan && !planError && <p class="note">Checking the effects…</p>}
+      </div>
+      {hasWarnings && (
+        <Check
+          label="Continue despite the warning"
+          value={accepted === plan}
+          onValue={(isOn) => setAccepted(isOn ? plan : undefined)}
+        />
+      )}
+      {planError && (
+        <button type="button" class="quiet" onClick={() => setRound(round + 1)}>
+          Check again
+        </button>
+      )}
+    </Dialog>
+  )
+}
