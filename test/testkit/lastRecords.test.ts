@@ -1,4 +1,4 @@
-/** The admin call behind the console's "Newest", on a log with a wide gap. */
+/** Reads the last records of a log with a wide gap. */
 import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { importBatches } from "@chronik-effect/server/client/restore/Importer.ts"
 import { Effect } from "effect"
@@ -21,9 +21,9 @@ it.each([1, 2_000])("finds the last records across billions of offsets, with val
     for await (const { offset } of broker.adminClient.records({ topic: "t", from: { last } })) found.push(offset)
     return found
   }
-  expect(await read(1), "the import withholds its records").toEqual([])
+  await expect(read(1)).rejects.toThrow("is being restored")
   await broker.adminClient.alterConfigs({ kind: "topic", name: "t", reset: ["import.source"] })
-  for (const last of [0, 1, 3, 50]) {
+  for (const last of [0, 1, 3, 50, 400]) {
     expect(await read(last)).toEqual(offsets.slice(offsets.length - last))
   }
 })

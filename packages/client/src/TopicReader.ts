@@ -5,7 +5,6 @@
  * **Bounds** A round returns at most `BYTES_MAX` per leader, and nothing is fetched until the caller starts the next
  * round.
  */
-import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
@@ -13,12 +12,14 @@ import * as Admin from "./Admin.ts"
 import { ClientError } from "./ClientError.ts"
 import { recordsIn } from "./Fetch.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
-import { hasMoved, type Read, readNext, readRound } from "./RangeReader.ts"
+import { startOfLast } from "./LastRecords.ts"
+import { type Bound, lostRecordsError, requireEnds } from "./LogBounds.ts"
+import { hasMoved, type Range, type Read, readNext, readRound } from "./RangeReader.ts"
 
 export type StartAt =
   | { readonly _tag: "Time"; readonly timestampMs: number }
   | { readonly _tag: "Offset"; readonly offset: number }
-  /** A number of offsets before the end. */
+  /** A number of records before the end. */
   | { readonly _tag: "Last"; readonly count: number }
 
 /** Returns the offset to start at, clamped to the offsets that are readable at the isolation level. */
@@ -27,14 +28,16 @@ export const firstOffset = (
   topic: string,
   partition: number,
   start: StartAt,
-  isolationLevel: number = READ_COMMITTED
+  isolationLevel: number = READ_COMMITTED,
+  knownEnd?: number
 ): Effect.Effect<number, ClientError> =>
   Effect.gen(function* () {
+    if (start._tag === "Last")
+      return yield* startOfLast(client, topic, partition, start.count, isolationLevel, knownEnd)
     const at = (timestamp: number) => Admin.listOffset(client, topic, partition, timestamp)
     const first = yield* at(Admin.EARLIEST)
-    const end = yield* Admin.listOffset(client, topic, partition, Admin.LATEST, isolationLevel)
+    const end = knownEnd ?? (yield* Admin.listOffset(client, topic, partition, Admin.LATEST, isolationLevel))
     if (start._tag === "Offset") return Math.min(end, Math.max(first, start.offset))
-    if (start._tag === "Last") return Math.max(first, end - start.count)
     const found = yield* at(start.timestampMs)
     return found < 0 ? end : found
   })
@@ -54,34 +57,29 @@ const WAIT_MS = 100
 /** A download from the archive gets twice the client's timeout. */
 const SLOW_ARCHIVE = { times: 1, while: ({ kind }: ClientError): boolean => kind === "timeout" }
 
-/** A restore hides all records until it ends, as an open transaction does. Configs that cannot be read prove no restore. */
-const isRestoring = (
-  client: KafkaClient,
-  topic: string,
-  reads: ReadonlyArray<Read | ClientError>
-): Effect.Effect<boolean> =>
-  reads.every((read) => read instanceof ClientError && read.code === ErrorCode.OFFSET_NOT_AVAILABLE)
-    ? Effect.match(Admin.topicConfigs(client, topic), {
-        onSuccess: (all) => all.some(({ name, value }) => name === "import.source" && isRestoreSource(value ?? "")),
-        onFailure: () => false
-      })
-    : Effect.succeed(false)
+const deletedError = ({ topic, partition, from, end }: Range, { nextOffset }: Read): ClientError =>
+  lostRecordsError(
+    `Offsets ${from} to ${Math.min(end, nextOffset) - 1} of ${topic}-${partition} were deleted before they were read, ` +
+      "by retention or on request."
+  )
 
 interface Known {
   readonly topicId?: string
-  readonly ends?: ReadonlyMap<number, number> | undefined
+  readonly ends?: ReadonlyMap<number, Bound> | undefined
 }
 
 export class TopicReader {
   readonly #client: KafkaClient
   readonly #topic: string
-  readonly #ends: ReadonlyMap<number, number> | undefined
+  readonly #ends: ReadonlyMap<number, Bound> | undefined
   #topicId: string | undefined
-  #rounds = 0
   /** The next offset of each partition that is read. */
   readonly positions: Map<number, number>
 
-  /** Without `ends`, the reader follows the topic, and starts a truncated partition over. It passes over deleted records. */
+  /**
+   * With `ends`, the reader fails if unread records are deleted or truncated. Otherwise it follows the topic, passes over
+   * deleted records, and starts a truncated partition over.
+   */
   constructor(client: KafkaClient, topic: string, positions: Map<number, number>, { topicId, ends }: Known = {}) {
     this.#client = client
     this.#topic = topic
@@ -99,17 +97,13 @@ export class TopicReader {
       this.#topicId ??= placement.topicId
       const topicId = this.#topicId
       const ranges = partitions.map((partition) => {
-        const end = this.#ends?.get(partition) ?? Number.POSITIVE_INFINITY
+        const end = this.#ends?.get(partition)?.offset ?? Number.POSITIVE_INFINITY
         return { topic, topicId, partition, from: this.positions.get(partition)!, end }
       })
       const leaders = new Set(partitions.map((partition) => placement.partitions[partition]?.leaderId))
       const maxWaitMs = leaders.size === 1 ? SINGLE_LEADER_WAIT_MS : WAIT_MS
       const options = { maxBytes: BYTES_MAX, responseBytes: BYTES_MAX, maxWaitMs, skipsGap: true }
       const reads = yield* readRound(client, ranges, options)
-      if (this.#rounds++ === 0 && this.#ends !== undefined && (yield* isRestoring(client, topic, reads))) {
-        for (const { partition, end } of ranges) this.positions.set(partition, end)
-        return []
-      }
       const startsOver = (read: Read | ClientError): boolean =>
         this.#ends === undefined && read instanceof ClientError && read.code === ErrorCode.OFFSET_OUT_OF_RANGE
       if (!reads.some(hasMoved)) {
@@ -118,6 +112,7 @@ export class TopicReader {
         if (this.#ends !== undefined)
           reads[0] = yield* Effect.retry(readNext(client, ranges[0]!, options), SLOW_ARCHIVE)
       }
+      const moved = new Map<number, Bound>()
       const found: Array<FoundRecord> = []
       for (const [at, range] of ranges.entries()) {
         const read = reads[at]!
@@ -126,11 +121,15 @@ export class TopicReader {
         if (startsOver(read))
           this.positions.set(range.partition, yield* Admin.listOffset(client, topic, range.partition, Admin.EARLIEST))
         if (read instanceof ClientError) continue
+        const end = this.#ends?.get(range.partition)
+        if (end !== undefined && read.state === "deleted") return yield* deletedError(range, read)
+        if (end !== undefined && hasMoved(read)) moved.set(range.partition, end)
         const records = recordsIn(read.batches, range)
         if (records instanceof ClientError) return yield* records
         for (const record of records) found.push({ partition: range.partition, ...record })
         this.positions.set(range.partition, read.nextOffset)
       }
+      yield* requireEnds(client, topic, moved)
       return found
     })
   }

@@ -22,14 +22,13 @@ const END = 40
 const RANGE = { topic: "t", topicId: "AAAAAAAAAAAAAAAAAAAABA", partition: 0, from: 0, end: END }
 const COMPACTED = { "cleanup.policy": "compact" }
 const THROTTLE_MS = 45_000
-const PASSING = ["moved", "behind", "empty", "throttled", "left out", "partial", "deleted"] as const
-type Fault = (typeof PASSING)[number] | "truncated" | "created again" | "none"
+const PASSING = ["moved", "behind", "empty", "throttled", "left out", "partial"] as const
+type Fault = (typeof PASSING)[number] | "deleted" | "truncated" | "created again" | "none"
 
 /** One partition at a broker. Its time passes only while the reader sleeps. */
 class Model {
   batches: Array<Uint8Array> = []
   configs: Record<string, string> = {}
-  readonly deletedUnread = new Set<number>()
   topicId = RANGE.topicId
   start = 0
   end = END + 4
@@ -55,10 +54,7 @@ class Model {
     if (fault === "behind") return respond({ lastStableOffset: offset })
     if (fault === "created again") this.topicId = "AAAAAAAAAAAAAAAAAAAACA"
     if (fault === "truncated") this.end = offset - 1
-    if (fault === "deleted" && offset < this.end) {
-      this.deletedUnread.add(offset)
-      this.start = offset + 1
-    }
+    if (fault === "deleted") this.start = offset + 1
     if (topic === "" && topicId !== this.topicId) return respond({ errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
     if (offset < this.start || offset > this.end) return respond({ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })
     const records = concatBytes(this.batches.filter((batch) => endOffset(batch, 0) > offset).slice(0, 2))
@@ -104,7 +100,9 @@ class Model {
 }
 
 const readAll = Effect.fnUntraced(function* (client: KafkaClient) {
-  const reader = new TopicReader(client, "t", new Map([[0, 0]]), { ends: new Map([[0, END]]) })
+  const reader = new TopicReader(client, "t", new Map([[0, 0]]), {
+    ends: new Map([[0, { offset: END, leaderEpoch: -1 }]])
+  })
   const offsets: Array<number> = []
   while (reader.positions.get(0)! < END) for (const { offset } of yield* reader.round([0])) offsets.push(offset)
   return offsets
@@ -125,16 +123,17 @@ it.each([4, 13])("returns every record once, or fails for a reason, with Fetch v
       )
       written.push(...offsets)
     }
-    const final = version >= 13 && random.chance(0.5) ? "created again" : "truncated"
+    const final = version >= 13 && random.chance(0.5) ? "created again" : random.pick<Fault>(["truncated", "deleted"])
     model.nextFault = () => (random.chance(0.02) ? final : random.chance(0.6) ? random.pick(PASSING) : "none")
     const result = await model.run(readAll, version)
-    const reason = model.topicId !== RANGE.topicId ? "UNKNOWN_TOPIC_ID" : model.end < END ? "was truncated" : ""
-    const kept = written.filter((offset) => offset < END && !model.deletedUnread.has(offset))
+    const loss = model.end < END ? "was truncated" : model.start > 0 ? "were deleted" : ""
+    const reason = model.topicId !== RANGE.topicId ? "UNKNOWN_TOPIC_ID" : loss
+    const kept = written.filter((offset) => offset < END)
     expect(result, `seed ${seed}`).toEqual(reason === "" ? kept : expect.stringContaining(reason))
     expect(model.earlyFetches, `seed ${seed}`).toBe(0)
     outcomes.add(reason)
   }
-  expect(outcomes.size).toBe(version >= 13 ? 3 : 2)
+  expect(outcomes.size).toBe(version >= 13 ? 4 : 3)
 })
 
 it.each<[Fault, Record<string, string>, RegExp]>([

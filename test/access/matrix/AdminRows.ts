@@ -69,7 +69,8 @@ export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
   rows("CreateTopic", [["CREATE topic", "CREATE cluster"]], [], topic(), changes),
   rows("DeleteTopic", ["DELETE topic"], TOPIC, topic(), changes),
   rows("AddPartitions", ["ALTER topic"], TOPIC, topic({ partitions: 2 }), changes),
-  rows("Records", ["READ topic"], RECORD, topic()),
+  rows(["Records", "RecordRanges"], ["READ topic"], RECORD, topic()),
+  rows("ScanRecords", ["READ topic"], RECORD, topic({ ranges: [{ partition: 0, startOffset: 0, endOffset: 1 }] })),
   rows("Produce", ["WRITE topic"], TOPIC, topic({ records: [{ value: "a" }] }), changes),
   rows(
     "ProduceWithSchema",

@@ -73,6 +73,12 @@ const withFiniteLimit = (request: unknown): unknown =>
     ? { ...request, limit: Number.MAX_SAFE_INTEGER }
     : request
 
+/** An older node truncates values unless the request names a size. */
+const withWholeValues = ({ _tag }: Rpc.AnyWithProps, payload: unknown): unknown =>
+  _tag === "Records" && Predicate.isObject(payload)
+    ? { ...payload, valueBytesMax: payload.valueBytesMax ?? 2 ** 31 }
+    : payload
+
 /** Checks a request. `RpcClient` would throw for an invalid field, and would silently drop a misspelled one. */
 const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<unknown, InvalidInput> => {
   const problem = inputProblem(rpc, request)
@@ -109,7 +115,7 @@ const stream = (
   ms: number
 ): Stream.Stream<unknown, AdminError> =>
   Effect.gen(function* () {
-    const payload = yield* payloadOf(rpc, request)
+    const payload = withWholeValues(rpc, yield* payloadOf(rpc, request))
     const target = yield* transport
     return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload)).pipe(
       Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc))),

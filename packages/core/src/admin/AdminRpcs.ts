@@ -34,7 +34,7 @@ import { Fibers, Metrics } from "./NodeRpcs.ts"
 import { ApplyPlan, Plan } from "./PlanRpcs.ts"
 import { Produce, ProduceWithSchema } from "./ProduceRpcs.ts"
 import { AlterQuotas, Quotas } from "./QuotaRpcs.ts"
-import { DeleteRecords, Records } from "./RecordRpcs.ts"
+import { DeleteRecords, RecordRanges, Records, ScanRecords } from "./RecordRpcs.ts"
 import {
   CheckSchema,
   DeleteSchemaVersion,
@@ -77,6 +77,8 @@ export class AdminViews extends RpcGroup.make(
   Features,
   Producers,
   Records,
+  RecordRanges,
+  ScanRecords,
   SchemaRegistry,
   Subjects,
   Subject,

@@ -4,7 +4,7 @@ import * as Schema from "effect/Schema"
 import { ResourceError } from "./AdminErrors.ts"
 import { SchemaTypeName } from "./SchemaRpcs.ts"
 
-/** The default of `valueBytesMax`. */
+/** The default of `valueBytesMax` on older nodes. */
 export const VALUE_BYTES_MAX = 65_536
 
 export const RecordHeaderView = Schema.Struct({
@@ -87,7 +87,7 @@ export const Records = Rpc.make("Records", {
     search: Schema.optional(Schema.String),
     /** The maximum number of records. */
     limit: Schema.optional(Schema.Int),
-    /** The size at which values and their decoded JSON are truncated. Default: 65,536. */
+    /** The size at which values and their decoded JSON are truncated. By default, they are whole. */
     valueBytesMax: Schema.optional(Schema.Int),
     /** Whether each record also has its exact bytes, in the field `bytes`. Older releases ignore this field. */
     bytes: Schema.optional(Schema.Boolean),
@@ -97,6 +97,59 @@ export const Records = Rpc.make("Records", {
   success: RecordView,
   error: ResourceError,
   stream: true
+})
+
+/** The offsets of one partition from `startOffset` up to, but not including, `endOffset`. */
+export const RecordRange = Schema.Struct({ partition: Schema.Int, startOffset: Schema.Int, endOffset: Schema.Int })
+
+/** Returns the committed offsets of each partition of a topic, as input for `scanRecords`. */
+export const RecordRanges = Rpc.make("RecordRanges", {
+  payload: {
+    topic: Schema.String,
+    /** Starts each range at the first record with this timestamp or a later one. */
+    timeMs: Schema.optional(Schema.Number)
+  },
+  success: Schema.Struct({
+    topicId: Schema.String,
+    ranges: Schema.Array(RecordRange),
+    /** The partitions whose offsets are unknown. */
+    missing: Schema.Array(Schema.Struct({ partition: Schema.Int, problem: Schema.String }))
+  }),
+  error: ResourceError
+})
+
+export const ScannedRange = Schema.Struct({
+  partition: Schema.Int,
+  /** In the order of the scan. */
+  records: Schema.Array(RecordView),
+  /** Where to continue: the range's next `startOffset` or, with `backward`, its next `endOffset`. */
+  position: Schema.Int,
+  /** The approximate time at `position`, or null if the scan has passed no record. */
+  timestampMs: Schema.NullOr(Schema.Number)
+})
+export type ScannedRange = typeof ScannedRange.Type
+
+/**
+ * Reads one step of a page or a search, for about 250 ms, 1,000 records or 4 MiB. The result omits the ranges that the
+ * step has not reached. It passes over deleted records, so use `records` to copy a topic.
+ */
+export const ScanRecords = Rpc.make("ScanRecords", {
+  payload: {
+    topic: Schema.String,
+    /** Makes the call fail if the topic has another id. */
+    topicId: Schema.optional(Schema.String),
+    ranges: Schema.Array(RecordRange),
+    /** Whether to read each range from its end. */
+    backward: Schema.optional(Schema.Boolean),
+    /** A case-insensitive text that the key, the value, their decoded JSON or a header must contain. */
+    search: Schema.optional(Schema.String),
+    /** The maximum number of records per range. */
+    limit: Schema.optional(Schema.Int),
+    /** The size at which values and their decoded JSON are truncated. By default, they are whole. */
+    valueBytesMax: Schema.optional(Schema.Int)
+  },
+  success: Schema.Array(ScannedRange),
+  error: ResourceError
 })
 
 /**

@@ -24,6 +24,7 @@ import { planHandlers } from "./PlanHandlers.ts"
 import { produceHandlers } from "./ProduceHandlers.ts"
 import { quotaHandlers } from "./QuotaHandlers.ts"
 import { type OpenStreams, recordHandlers, streamLimit } from "./RecordHandlers.ts"
+import { scanHandlers } from "./ScanHandlers.ts"
 import { schemaHandlers } from "./SchemaHandlers.ts"
 import { visibleShares } from "./ShareProgress.ts"
 import { statusHandlers } from "./StatusHandlers.ts"
@@ -62,6 +63,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...tokenHandlers(kafka),
     ...quotaHandlers(kafka),
     ...recordHandlers(kafka, registry, streamLimit(streams, user !== undefined)),
+    ...scanHandlers(kafka, registry, streamLimit(streams, user !== undefined)),
     ...produceHandlers(kafka, registry),
     ...schemaHandlers(registry),
     ...(yield* traceHandlers),

@@ -1,7 +1,8 @@
 /** Admin handlers that search, tail and delete the records of a topic. */
 
 import * as Admin from "@chronik-effect/client/Admin.ts"
-import { startOfLast } from "@chronik-effect/client/LastRecords.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { everyBound, restoredBoundsAt } from "@chronik-effect/client/LogBounds.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "@chronik-effect/client/TopicReader.ts"
 import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
@@ -11,6 +12,7 @@ import {
   type RecordView,
   VALUE_BYTES_MAX
 } from "@chronik-effect/core/admin/RecordRpcs.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Effect, Option, Stream } from "effect"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
@@ -18,9 +20,13 @@ import { type Decoded, type DecodedParts, decodedViewOf, RecordDecoder } from ".
 import { RegistryClient } from "../client/schemas/RegistryClient.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
 import { adminErrorOf, type InternalClient, partitionsOf, timestampOf } from "./InternalClient.ts"
+import { RecordSearch } from "./RecordSearch.ts"
 
 /** The number of partitions whose start offsets are looked up concurrently. */
 const CONCURRENCY = 16
+/** Counting the last records holds a few fetches per partition in memory. */
+const COUNTING_CONCURRENCY = 4
+const READ_COMMITTED = 1
 
 const startOf = (from: typeof ReadFrom.Type): StartAt => {
   if (from === "earliest") return { _tag: "Time", timestampMs: Admin.EARLIEST }
@@ -96,7 +102,7 @@ const truncatedViewOf = (decoded: Decoded, bytesMax: number): DecodedView => {
 }
 
 /** A key is not truncated like a value, but its JSON needs a limit, because a few bytes can decode to megabytes. */
-const decodedViewsOf = ({ key, value }: DecodedParts, valueBytesMax: number) => ({
+export const decodedViewsOf = ({ key, value }: DecodedParts, valueBytesMax: number) => ({
   ...(key && { decodedKey: truncatedViewOf(key, Math.max(valueBytesMax, VALUE_BYTES_MAX)) }),
   ...(value && { decodedValue: truncatedViewOf(value, valueBytesMax) })
 })
@@ -124,20 +130,15 @@ const decodePage = (decoder: RecordDecoder | undefined, page: ReadonlyArray<Foun
         })
       )
 
-/** Returns whether the record contains `search`, ignoring case. */
-const matchesSearch = ({ record, parts }: Found, search: string): boolean => {
-  if ([parts.key, parts.value].some((part) => part?.json?.toLowerCase().includes(search))) return true
-  const holds = (bytes: Uint8Array | null) => bytes !== null && lenient.decode(bytes).toLowerCase().includes(search)
-  return (
-    holds(record.value) ||
-    holds(record.key) ||
-    record.headers.some(({ key, value }) => key.toLowerCase().includes(search) || holds(value))
-  )
-}
+/** A restore is not worth waiting for within a call, but a later call succeeds. */
+export const readErrorOf = (error: ClientError): ReturnType<typeof adminErrorOf> =>
+  error.code === ErrorCode.OFFSET_NOT_AVAILABLE
+    ? new Unavailable({ message: error.message, code: "OFFSET_NOT_AVAILABLE" })
+    : adminErrorOf(error)
 
 const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: RecordDecoder | undefined) =>
   Effect.gen(function* () {
-    const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = request
+    const { topic, follow = false, valueBytesMax = Number.POSITIVE_INFINITY } = request
     const client = yield* kafka.dedicated
     const { topicId, partitions: placed } = yield* client.placement(topic)
     const known = placed.map((one) => one.partitionIndex)
@@ -150,15 +151,15 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
     const start = startOf(request.from ?? (follow ? "latest" : "earliest"))
     const each = <E>(lookUp: (partition: number) => Effect.Effect<number, E>) =>
       Effect.forEach(partitions, (partition) => Effect.map(lookUp(partition), (found) => [partition, found] as const), {
-        concurrency: CONCURRENCY
+        concurrency: start._tag === "Last" ? COUNTING_CONCURRENCY : CONCURRENCY
       })
-    const ends = follow ? undefined : new Map(yield* each((one) => Admin.lastStableOffset(client, topic, one)))
-    const starts = yield* each((one) =>
-      start._tag === "Last" ? startOfLast(client, topic, one, start.count) : firstOffset(client, topic, one, start)
-    )
+    const ends = follow
+      ? undefined
+      : yield* everyBound(client, topic, restoredBoundsAt(client, topic, partitions, Admin.LATEST))
+    const starts = yield* each((one) => firstOffset(client, topic, one, start, READ_COMMITTED, ends?.get(one)?.offset))
     const reader = new TopicReader(client, topic, new Map(starts), { topicId, ends })
-    const search = request.search?.toLowerCase() ?? ""
-    const endOf = (partition: number) => ends?.get(partition) ?? Number.POSITIVE_INFINITY
+    const search = new RecordSearch(request.search ?? "", decoder !== undefined)
+    const endOf = (partition: number) => ends?.get(partition)?.offset ?? Number.POSITIVE_INFINITY
     const isOpen = (partition: number) => reader.positions.get(partition)! < endOf(partition)
     const unfiltered = Stream.paginate(partitions.filter(isOpen), (open) =>
       Effect.map(
@@ -168,7 +169,7 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
     )
     const records = Stream.chunks(unfiltered).pipe(
       Stream.flatMap((page) => decodePage(decoder, page)),
-      Stream.filter((found) => search === "" || matchesSearch(found, search))
+      Stream.filter(({ record, parts }) => search.matches(record, parts))
     )
     const limited = request.limit === undefined ? records : Stream.take(records, Math.max(0, request.limit))
     return Stream.map(limited, ({ record, parts }): RecordView => {
@@ -181,7 +182,7 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: Re
 const ALL = -1
 
 /** Each stream has its own decoder, so that no schema and no failure is remembered beyond one call. */
-const decoderOf = (registry: NodeRegistry | undefined, { decode = true }: Input<"Records">) =>
+export const decoderOf = (registry: NodeRegistry | undefined, { decode = true }: Input<"Records">) =>
   registry !== undefined && decode ? new RecordDecoder(new RegistryClient(registry.transport)) : undefined
 
 /** The streams of records that are open. Users may fill only half of the limit. */
@@ -218,6 +219,6 @@ export const recordHandlers = (
     ),
   Records: (request: Input<"Records">) =>
     Stream.unwrap(Effect.andThen(admit, readTopic(kafka, request, decoderOf(registry, request)))).pipe(
-      Stream.mapError((error) => (error._tag === "ClientError" ? adminErrorOf(error) : error))
+      Stream.mapError((error) => (error._tag === "ClientError" ? readErrorOf(error) : error))
     )
 })

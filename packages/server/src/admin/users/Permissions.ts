@@ -74,6 +74,8 @@ const NEEDS: { readonly [Tag in AdminRpc["_tag"]]: Rule<Input<Tag>> } = {
   DeleteTopic: topic("DELETE"),
   AddPartitions: topic("ALTER"),
   Records: topic("READ"),
+  RecordRanges: topic("READ"),
+  ScanRecords: topic("READ"),
   Produce: topic("WRITE"),
   ProduceWithSchema: topic("WRITE"),
   DeleteRecords: topic("DELETE"),
