@@ -2,10 +2,12 @@
  * The permission matrix. Each row of the tables in `matrix/` is tried with one operation at a time on each resource. A
  * denied request must get the right error, reveal nothing and change nothing. An allowed request must succeed.
  */
+
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { ROUTES } from "@chronik-effect/schemas/registry/Router.ts"
 import { AccessControl } from "@chronik-effect/server/access/AccessControl.ts"
+import { OFFERED } from "@chronik-effect/server/admin/users/AllowedCalls.ts"
 import { Context } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { adminUserCases } from "./AdminUserCases.ts"
@@ -156,6 +158,22 @@ describe("the admin API", () => {
         const success = row.lists && !text.includes(row.lists(f)) ? "hidden" : "allowed"
         return { text, expected, actual: isAllowed ? success : String(status) }
       })
+    })
+  }
+
+  for (const kind of ["cluster", "topic", "group", "subject"] as const) {
+    // These rows stop before the queue's own checks, or describe a dry run or another kind of resource.
+    const isComparable = ({ tag, needs }: (typeof ADMIN_ROWS)[number]) =>
+      OFFERED[kind].includes(tag) && needs.join().includes(kind) && needs.join() !== "DESCRIBE group"
+    it(`offers exactly the allowed calls on a ${kind}`, async () => {
+      for (const { tag, needs } of ADMIN_ROWS.filter(isComparable)) {
+        // The user chooses the topics of a reset later.
+        const { basic, single } = trialsOf(tag === "ResetGroup" ? needs.slice(0, 1) : needs)
+        await runTrials({ given: [] }, [...basic, ...single], async (f, { lacks }) => {
+          const { body: text } = await node.adminAs("guest").send("POST /api/AllowedCalls", { kind, name: f[kind] })
+          return { text, actual: text.includes(`"${tag}"`) ? tag : "none", expected: lacks ? "none" : tag }
+        })
+      }
     })
   }
 

@@ -13,20 +13,22 @@ const viewsOf = (f: Fixture): ReadonlyArray<readonly [route: string, loaded: str
   [`topics/${f.topic}`, ".records li", "Produce", "Export", "Delete"],
   [`topics/${f.topic}/consumers`, "tbody td"],
   [`topics/${f.topic}/partitions`, ".track", "Add partitions", "Delete records"],
-  [`topics/${f.topic}/configs`, "td button", "Change"],
+  [`topics/${f.topic}/configs`, "td.config", "Change"],
   ["groups", "tbody td"],
   [`groups/${f.group}`, "tbody td", "Reset", "Delete"],
   ["requests", ".traces li"],
   ["fibers", ".fiber"],
   ["configs", "tbody td"],
-  ["schemas", "tbody td"],
-  [`schemas/subjects/${f.subject}`, "pre", "New version"],
+  ["schemas", "tbody td", "New subject"],
+  [`schemas/subjects/${f.subject}`, "pre", "New version", "Delete subject"],
   [`schemas/ids/${f.schema.id}`, "pre"],
   ["users", "tbody td", "New user", "Change password", "Delete"],
   ["acls", "tbody td", "New ACL", "Delete"],
   ["transactions", "tbody td"],
   [`transactions/${f.transaction}`, "tbody td"]
 ]
+
+const CHANGES = /^(New|Add|Delete|Produce|Change|Reset|Skip|Retry|Discard|Abort)( |$)/
 
 let node: SecuredNode
 let page: Page
@@ -53,7 +55,19 @@ async function servesOneTopic(): Promise<void> {
   await expect.poll(() => page.locator("tbody a").allTextContents()).toEqual([f.topic])
   await open(`topics/${f.topic}`)
   await page.getByText(SECRET).first().waitFor()
+  await expect
+    .poll(() => page.locator("nav li").allInnerTexts())
+    .toEqual(["Cluster", "Topics", "Groups", "Schemas", "Transactions"])
+  expect(await page.getByRole("button", { name: CHANGES }).allInnerTexts()).toEqual([])
+  const grant = { principal: "User:guest", resourceType: "topic", resourceName: f.topic, patternType: "prefixed" }
+  const acls = ["write", "create"].map((operation) => ({ ...grant, operation }))
+  await node.adminAs("root").send("POST /api/CreateAcls", { acls })
+  const { body } = await node.adminAs("guest").send("POST /api/AllowedCalls", { kind: "cluster", name: "" })
+  expect(JSON.parse(body)).toEqual(["CreateTopic"])
+  await page.reload()
   await click("Produce")
+  await page.getByText(`You lack the permission to see whether the subject ${f.topic}-value exists.`).waitFor()
+  await node.adminAs("root").send("POST /api/DeleteAcls", { acls })
   await click("Send")
   await page.getByText('lacks the permission "write" on the topic').waitFor()
   await expectAccessible(page)
@@ -82,22 +96,30 @@ async function servesOneTopic(): Promise<void> {
   expect(await page.evaluate("JSON.stringify([sessionStorage, localStorage])")).not.toMatch(/Basic|guest/)
 }
 
-async function servesReadOnlyUser(): Promise<void> {
-  await signIn("viewer", "viewer-secret")
-  await page.locator("nav").getByText("User:viewer").waitFor()
+async function visitViews(user: "root" | "viewer"): Promise<void> {
+  await signIn(user, `${user}-secret`)
+  await page.locator("nav").getByText(`User:${user}`).waitFor()
   for (const [route, loaded, ...dialogs] of viewsOf(f)) {
     await open(route)
     await page.locator(`main ${loaded}`).first().waitFor()
     if (loaded === ".records li" || loaded === ".traces li") await page.locator(`${loaded} > button`).first().click()
     await expectAccessible(page)
     expect.soft(await page.getByRole("alert").allTextContents(), route).toEqual([])
-    for (const name of dialogs) {
+    const changes = page.getByRole("button", { name: CHANGES }).and(page.locator(":not(.traces *)"))
+    if (user === "viewer") expect.soft(await changes.allInnerTexts(), route).toEqual([])
+    for (const name of dialogs.filter((one) => user === "root" || !CHANGES.test(one))) {
       await click(name)
       await page.locator("dialog[open]").waitFor()
       await expectAccessible(page)
       await click("Close")
     }
   }
+}
+
+async function servesReadOnlyUser(): Promise<void> {
+  await visitViews("root")
+  await click("sign out")
+  await visitViews("viewer")
   await open("requests")
   await click("shortcuts")
   await page.getByLabel("Show").selectOption("in-flight")
@@ -141,7 +163,7 @@ export function signInCases(browser: () => Browser): void {
   })
   it("shows a user with one topic that topic, explains each denial, and signs out", servesOneTopic)
   it(
-    "shows a read-only user every view and dialog, without axe-core violations",
+    "shows a super user every dialog, and a read-only user every view but no action, without axe-core violations",
     { tags: ["full"], timeout: 600_000 },
     servesReadOnlyUser
   )

@@ -1,4 +1,5 @@
 /** The web console in a real browser, against a real node. */
+
 import { createServer, type Server } from "node:http"
 import type { AddressInfo } from "node:net"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
@@ -9,6 +10,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
 import { accessCases } from "./AccessCases.ts"
 import { MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
+import { applyPlan, changeCases } from "./ChangeCases.ts"
 import { recordCases } from "./RecordCases.ts"
 import { schemaCases } from "./SchemaCases.ts"
 import { shareCases } from "./ShareCases.ts"
@@ -84,22 +86,18 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
     await page.getByRole("heading", { name: "No lag" }).waitFor()
     await page.getByRole("button", { name: "Reset" }).click()
     const dialog = page.getByRole("dialog")
-    // The preview appears before the reset.
-    await dialog.locator(".preview td").first().waitFor()
-    await dialog.getByRole("button", { name: "Reset" }).click()
-    await dialog.getByText(/partitions? reset\.$/).waitFor()
-    await dialog.getByRole("button", { name: "Close" }).click()
+    await applyPlan({ page })
     await page.getByRole("heading", { name: "Lag: 1 record" }).waitFor()
     await page.getByText(/^The oldest unread record is at least \d/).waitFor()
 
     await page.goto(`${urlOf(node)}#/topics/orders/partitions`)
     await page.getByRole("button", { name: "Add partitions" }).click()
-    await dialog.getByRole("button", { name: "Add" }).click()
+    await applyPlan({ page })
     await page.getByText("3 partitions, up to 1 record").waitFor()
     await page.getByRole("button", { name: "Delete records" }).click()
     await dialog.getByLabel("Partition").fill(String(partitionOfKey(Buffer.from("k1"), 2)))
     await dialog.getByLabel("Before offset").fill("1")
-    await page.keyboard.press("Enter")
+    await applyPlan({ page })
     await page.getByText("3 partitions, up to 0 records").waitFor()
 
     expect(errors).toEqual([])
@@ -166,6 +164,7 @@ describe("the console", { tags: ["chromium"], timeout: 120_000 }, () => {
     schemaCases(() => session)
     shareCases(() => session)
     accessCases(() => session)
+    changeCases(() => session)
   })
 
   describe("with users", () => signInCases(() => browser))
