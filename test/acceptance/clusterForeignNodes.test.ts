@@ -153,3 +153,33 @@ describe("a cluster rejects", { timeout: PATIENCE_MS }, () => {
     await says(member, "version 99")
   })
 })
+
+it("an empty node with --join-only creates no cluster, and joins the existing one", {
+  timeout: PATIENCE_MS
+}, async () => {
+  const [own, other] = [await freePort(), await freePort()]
+  const joining = new BrokerProcess(await freePort(), temporaryDirectory(), [
+    ...["--node-id", "12", "--peer", `12@127.0.0.1:${own},11@127.0.0.1:${other}`, "--join-only"],
+    ...["--cluster-secret-file", join(secrets, "ours")]
+  ])
+  joining.readyMsMax = PATIENCE_MS
+  const empty = begin(await first(11, other, temporaryDirectory(), `12@127.0.0.1:${own}`))
+  const founder = await first(11, other, temporaryDirectory())
+  try {
+    const joined = joining.start()
+    await Promise.all([
+      says(joining, "waits for a member of an existing cluster"),
+      says(empty, "Node 12 has --join-only")
+    ])
+    await empty.end("SIGKILL")
+    await founder.start()
+    await Promise.all([
+      joined,
+      commandLine(founder.bootstrap, ["cluster", "add-node", "12", "--observer", "--timeout", "200"])
+    ])
+    const { stdout, stderr } = await commandLine(founder.bootstrap, ["cluster", "status"])
+    expect(stdout + stderr).toContain("On node 11: --peer names no other node")
+  } finally {
+    await Promise.all([joining, empty, founder].map((one) => one.dispose()))
+  }
+})

@@ -1,8 +1,10 @@
 /** Old timelines expire, and take with them only what no other timeline uses. */
 import { gunzipSync, gzipSync } from "node:zlib"
 import { stateOf } from "@chronik-effect/core/archive/Expiry.ts"
+import { fenceOff } from "@chronik-effect/server/archive/sweep/Entries.ts"
 import { readHistories } from "@chronik-effect/server/client/archive/Points.ts"
-import { retireTimeline } from "@chronik-effect/server/client/archive/Retire.ts"
+import { cancelRetirement, retireTimeline } from "@chronik-effect/server/client/archive/Retire.ts"
+import { readFacts } from "@chronik-effect/server/client/archive/TimelineFacts.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
@@ -98,6 +100,25 @@ test("an idle cluster is neither replaced by a rehearsal nor retired by mistake"
   await site.node.sync()
   await site.sweep(rehearsal)
   expect(await site.state()).toBe("kept")
+})
+
+test("a canceled retirement expires nothing, even if a sweeper has already decided, and a late cancellation fails", async () => {
+  await using site = await setUp()
+  const { id, stop } = await site.restore()
+  await stop()
+  await site.node.sync()
+  const cancel = () => run(cancelRetirement(site.store, id))
+  await run(retireTimeline(site.store, id))
+  const [, decided] = await run(readFacts(site.store, { id: site.id, document: undefined, head: undefined }))
+  expect(await cancel()).toBe("kept")
+  expect(await run(fenceOff(site.store, decided!, Effect.void))).toBe(false)
+  await site.sweep(site.node)
+  expect(await site.state(id)).toBe("kept")
+  await run(retireTimeline(site.store, id))
+  await expect(cancel()).rejects.toThrow("a cluster has begun to expire it")
+  await run(retireTimeline(site.store, id))
+  await site.sweep(site.node)
+  await expect(cancel()).rejects.toThrow("it has already expired")
 })
 
 test("a retired rehearsal no longer keeps deleted records, or makes a restore ask", async () => {

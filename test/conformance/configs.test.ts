@@ -90,6 +90,7 @@ const ADDED: Readonly<Record<string, string>> = {
   "log.verify.recent.reads": "Kafka never verifies the batches that it serves",
   "super.users": "belongs to Kafka's authorizer, which is a plugin in Kafka",
   "num.tls.threads": "Kafka runs TLS in its network threads",
+  "security.inter.broker.allow.plaintext": "Kafka switches to TLS through a second listener",
   "metadata.acks": "when a cluster acknowledges a config change",
   "remote.log.skip.damaged": "Kafka cannot pass over damaged batches",
   "import.source": "Kafka cannot write records at chosen offsets",

@@ -106,6 +106,7 @@ export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
 /** The files and folders that may import the whole server, and how. */
 export const CLI_SERVER_ENTRY: ReadonlyMap<string, "dynamic" | "static"> = new Map([
   [`${CLI}/commands/ClusterRecover.ts`, "dynamic"],
+  [`${CLI}/commands/Directory.ts`, "dynamic"],
   [`${CLI}/commands/Salvage.ts`, "dynamic"],
   [`${CLI}/commands/Serve.ts`, "dynamic"],
   [`${CLI}/embedded.ts`, "static"],

@@ -1,6 +1,6 @@
 /** Definitions of the commands that inspect the continuous backup of `serve --archive`. */
 import type { Command, Flag, Parsed } from "./args/Command.ts"
-import { JSON_OUTPUT } from "./ClientFlags.ts"
+import { JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
 import { ADMIN } from "./InsightCommands.ts"
 
 const LOCATION = { name: "location", doc: "The archive: s3://bucket/prefix or a directory" }
@@ -67,6 +67,8 @@ export const archive: Command = {
       arguments: [LOCATION],
       flags: [
         { name: "timeline", value: "ID", doc: 'The timeline to retire, from "archive status LOCATION"' },
+        { name: "cancel", doc: "Undo the retirement, if the timeline has not expired yet" },
+        ...PLAN_FLAGS,
         JSON_OUTPUT
       ],
       examples: [

@@ -1,7 +1,7 @@
 /** Definitions of the `cluster` commands. */
 
 import type { Argument, Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, YES } from "./ClientFlags.ts"
 import { ADMIN } from "./InsightCommands.ts"
 import { ARCHIVE_SETTINGS } from "./settings/ArchiveSettings.ts"
 
@@ -187,6 +187,7 @@ export const cluster: Command = {
           name: "execute",
           doc: "Change the data directory. Without this flag, the command only shows what may be lost"
         },
+        YES,
         JSON_OUTPUT
       ],
       examples: [["Preview a recovery", "chronik-effect cluster recover --data-dir /var/lib/chronik"]],

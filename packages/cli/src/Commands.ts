@@ -9,6 +9,7 @@ import type { Argument, Command, Flag } from "./args/Command.ts"
 import { backup, restore, salvage } from "./BackupCommands.ts"
 import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 import { cluster } from "./ClusterCommands.ts"
+import { directory } from "./DirectoryCommands.ts"
 import { group, transaction } from "./GroupCommands.ts"
 import { insight } from "./InsightCommands.ts"
 import { mirror } from "./MirrorCommands.ts"
@@ -251,6 +252,7 @@ export const ROOT: Command = {
     restore,
     mirror,
     salvage,
+    directory,
     user,
     cert,
     config,

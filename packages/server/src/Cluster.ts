@@ -5,6 +5,7 @@
  * This module is loaded only if peers are configured. A standalone node needs none of it.
  */
 
+import { peersUseTls } from "@chronik-effect/core/config/PeerTls.ts"
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
@@ -45,7 +46,7 @@ import { MetadataError } from "./metadata/MetadataState.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
-import { layerPeerSecurity, peersUseTls } from "./network/PeerSecurity.ts"
+import { layerPeerSecurity } from "./network/PeerSecurity.ts"
 import { asIdle } from "./observe/Fibers.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
 import { layerNetworkPartition, layerPartitionedCalls } from "./peer/NetworkPartition.ts"
@@ -79,7 +80,7 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
           identity: () => ({ ...own.current, wallMs: Math.floor(clock.currentTimeMillisUnsafe()) })
         })
     )
-  ).pipe(Layer.provide(peersUseTls(config) ? layerPeerSecurity(config) : Layer.empty))
+  ).pipe(Layer.provide(peersUseTls(config.broker) ? layerPeerSecurity(config) : Layer.empty))
   const Connecting = Layer.effectDiscard(
     Effect.map(Peers, ({ reach }) => reach(peers.filter(({ node }) => node !== config.nodeId)))
   )
@@ -95,7 +96,8 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
     Layer.provideMerge(
       SelfIdentity.layer(
         peers.map(({ node }) => node),
-        config.clusterId
+        config.clusterId,
+        config.joinsOnly
       )
     )
   )
@@ -160,7 +162,9 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
   return Layer.merge(Listening, layerFailovers).pipe(
     Layer.provideMerge(LostHistory.layer),
     Layer.provideMerge(Shared),
-    Layer.provideMerge(ClusterBootstrap.layer({ directory, voters: peers.map(({ node }) => node) })),
+    Layer.provideMerge(
+      ClusterBootstrap.layer({ directory, voters: peers.map(({ node }) => node), joinsOnly: config.joinsOnly })
+    ),
     Layer.provideMerge(ClusterHost.layer),
     Layer.provideMerge(layerPeers(config, peers))
   )

@@ -3,7 +3,6 @@
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { stateOf } from "@chronik-effect/core/archive/Expiry.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
-import { noticesOf } from "@chronik-effect/core/archive/Notices.ts"
 import { SKIP_FLAG } from "@chronik-effect/server/client/archive/LostEntries.ts"
 import {
   type ChosenPoint,
@@ -13,7 +12,7 @@ import {
   type TimelineHistory
 } from "@chronik-effect/server/client/archive/Points.ts"
 import { quickCheck } from "@chronik-effect/server/client/archive/QuickCheck.ts"
-import { retireTimeline } from "@chronik-effect/server/client/archive/Retire.ts"
+import { cancelRetirement, retireTimeline } from "@chronik-effect/server/client/archive/Retire.ts"
 import { reportDamage, type Verification, verifyArchive } from "@chronik-effect/server/client/archive/Verify.ts"
 import type { ObjectStore } from "@chronik-effect/server/client/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
@@ -27,6 +26,7 @@ import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { sizeText } from "../render/units.ts"
 import { readLocation, readPointTime, readTimeline } from "../settings/ArchiveSettings.ts"
+import { confirm } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 
 const OLD_TIMELINES =
@@ -150,16 +150,36 @@ const retirementWarnings = (all: ReadonlyArray<TimelineHistory>, id: string): Re
 
 export async function retire(parsed: Parsed): Promise<number> {
   if (!parsed.flags.has("timeline")) throw usage('Pass --timeline. "archive status LOCATION" lists the timelines.')
-  const { timeline, state, all } = await withArchive(parsed, (store, { timeline = "" }) =>
-    Effect.zipWith(readHistories(store), retireTimeline(store, timeline), (all, state) => ({ timeline, state, all }))
+  if (isSet(parsed, "cancel")) return keep(parsed)
+  const { timeline, state } = await withArchive(
+    parsed,
+    Effect.fnUntraced(function* (store, { timeline = "" }) {
+      const before = yield* retireTimeline(store, timeline, true)
+      const text = `Timeline ${timeline} will lose its restore points, and all records that no other timeline shares.`
+      const effects = before === "retired" || before === "expired" ? [] : [{ kind: "records", text }]
+      const warnings = retirementWarnings(yield* readHistories(store), timeline)
+      const step = yield* confirm(parsed, [{ effects, warnings, unknowns: [] }])
+      return { timeline, state: step && (yield* retireTimeline(store, timeline)) }
+    })
   )
-  for (const message of retirementWarnings(all, timeline)) warn(message)
+  if (state === undefined) return 0
   if (isSet(parsed, "json")) print(JSON.stringify({ timeline, state }))
   else if (state === "expired") print(`Timeline ${timeline} has already expired.`)
   else
     print([
       `Timeline ${timeline} is retired. Another cluster of this archive will delete its points, by default in 2 to 4 hours.`,
-      `To cancel that, run "archive sync" on the timeline's own cluster, or delete the objects ${noticesOf(timeline)}retired-*.`
+      "To undo that, repeat this command with --cancel."
     ])
+  return 0
+}
+
+async function keep(parsed: Parsed): Promise<number> {
+  if (isSet(parsed, "dry-run")) throw usage("--cancel deletes no records, and has no dry run. Remove --dry-run.")
+  const { timeline, state } = await withArchive(parsed, (store, { timeline = "" }) =>
+    Effect.map(cancelRetirement(store, timeline), (state) => ({ timeline, state }))
+  )
+  if (state === "replaced")
+    warn("A restored cluster has replaced the timeline, so it still expires after archive.retention.ms.")
+  print(isSet(parsed, "json") ? JSON.stringify({ timeline, state }) : `Timeline ${timeline} is ${state}.`)
   return 0
 }

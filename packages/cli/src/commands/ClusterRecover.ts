@@ -9,8 +9,9 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { print } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
+import { confirm, warnAbout } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
-import { warnIfRunning } from "./RunningMembers.ts"
+import { runningWarnings } from "./RunningMembers.ts"
 
 /** The data that may be lost for each state of the surviving replica, worst case first. */
 const LOSSES: ReadonlyArray<readonly [ReplicaState, replica: string, loss: string]> = [
@@ -29,11 +30,14 @@ export async function recover(parsed: Parsed): Promise<number> {
   const directory = parsed.flags.get("data-dir")?.[0]
   if (directory === undefined) throw usage("Specify the data directory of the surviving node with --data-dir.")
   const { recoverDirectory } = await import("@chronik-effect/server/cluster/Recovery.ts")
+  const execute = isSet(parsed, "execute")
+  const reviewOthers = Effect.fnUntraced(function* (others: Parameters<typeof runningWarnings>[0]) {
+    const plans = [{ effects: [], warnings: yield* runningWarnings(others), unknowns: [] }]
+    if (execute) yield* confirm(parsed, plans)
+    else warnAbout(plans)
+  })
   const report = await Effect.runPromise(
-    Effect.mapError(
-      recoverDirectory({ directory, execute: isSet(parsed, "execute"), reviewOthers: warnIfRunning }),
-      ({ message }) => new CliFailure(message)
-    )
+    Effect.mapError(recoverDirectory({ directory, execute, reviewOthers }), ({ message }) => new CliFailure(message))
   )
   print(isSet(parsed, "json") ? JSON.stringify(report) : recoveryText(report))
   return 0

@@ -4,7 +4,6 @@ import { connectSocket } from "@chronik-effect/client/io/NetClient.ts"
 import type { BrokerImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"
 import * as Effect from "effect/Effect"
-import { warn } from "../render/Output.ts"
 import { nodeList } from "../render/plural.ts"
 
 const CONNECT_TIMEOUT_MS = 1_000
@@ -21,13 +20,15 @@ const acceptsConnections = ({ endpoints }: Member): Effect.Effect<boolean> => {
   )
 }
 
-export const warnIfRunning = Effect.fnUntraced(function* (others: ReadonlyArray<Member>): Effect.fn.Return<void> {
+export const runningWarnings = Effect.fnUntraced(function* (
+  others: ReadonlyArray<Member>
+): Effect.fn.Return<ReadonlyArray<string>> {
   const running = yield* Effect.filter(others, acceptsConnections, { concurrency: "unbounded" })
-  if (running.length === 0) return
+  if (running.length === 0) return []
   const nodes = running.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
-  warn(
+  return [
     `The peer port of ${nodeList(nodes)} still accepts connections, so the ` +
       'cluster may not be lost. Check it with "chronik-effect cluster status". A recovered node is a separate cluster ' +
       "and cannot rejoin with this directory. Do not let clients use both: each would get only some of the records."
-  )
+  ]
 })

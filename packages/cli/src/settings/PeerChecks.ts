@@ -21,6 +21,9 @@ export function checkPeers(values: NodeConfigValues): ReadonlyArray<string> {
   if (peers === undefined && values.acceptedLoss !== undefined) {
     throw usage('--accept-data-loss is for a node of a cluster. For a damaged single node, see "salvage --help".')
   }
+  if (values.joinsOnly === true && (peers ?? []).every(({ node }) => node === nodeId)) {
+    throw usage("--join-only needs a cluster to join. List this node and at least one other node with --peer.")
+  }
   if (peers === undefined) return []
   const own = peers.find(({ node }) => node === nodeId)
   if (own === undefined) {

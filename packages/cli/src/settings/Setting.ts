@@ -254,6 +254,14 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     }
   },
   {
+    name: "join-only",
+    doc: "Never create a cluster: with an empty data directory, wait for a member of the existing one",
+    show: ({ joinsOnly }) => String(joinsOnly ?? false),
+    read: (text, where, draft) => {
+      draft.joinsOnly = readSwitch(text, where)
+    }
+  },
+  {
     name: "accept-data-loss",
     value: "TOPIC[:PARTITION],...",
     doc:

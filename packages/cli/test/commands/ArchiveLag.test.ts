@@ -5,6 +5,7 @@ import { defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { commandLine } from "./CommandLine.ts"
+import { declining } from "./Declining.ts"
 
 async function start(values: Partial<NodeConfigValues>) {
   const node = await startStandalone({
@@ -153,9 +154,15 @@ it("retires a timeline, but never the last one with a point", async () => {
     if (ids.length > 1)
       expect(await node.kafka("doctor")).toMatchObject({ code: 0, stdout: expect.stringContaining(ids[0]!) })
   }
-  const retire = (id: string) => commandLine("archive", "retire", archive, "--timeline", id)
+  const retire = (id: string, ...flags: ReadonlyArray<string>) =>
+    commandLine("archive", "retire", archive, "--timeline", id, ...flags)
   expect((await commandLine("archive", "retire", archive)).stderr).toContain("Pass --timeline")
   expect(await retire("0".repeat(16))).toMatchObject(failsWith("stderr", "the archive has only"))
+  expect((await retire(ids[1]!, "--dry-run")).stdout).toContain("will lose its restore points")
+  expect(await declining("archive", "retire", archive, "--timeline", ids[1]!)).toMatchObject(
+    failsWith("stderr", "was not made")
+  )
+  expect((await commandLine("archive", "status", archive, "--json")).stdout).not.toContain('"retired"')
   expect(await retire(ids[1]!)).toMatchObject({
     stdout: expect.stringContaining("is retired"),
     stderr: expect.stringContaining("has the archive's newest point")
@@ -165,4 +172,5 @@ it("retires a timeline, but never the last one with a point", async () => {
     timelines: [{ state: "kept" }, { state: "retired" }],
     point: { timeline: ids[0], warnings: [expect.stringContaining("has a later point, but is retired")] }
   })
+  expect(await retire(ids[1]!, "--cancel")).toMatchObject({ code: 0, stdout: `Timeline ${ids[1]} is kept.\n` })
 })

@@ -8,6 +8,7 @@ import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { freePort } from "../../../../test/support/BrokerProcess.ts"
 import { commandLine } from "./CommandLine.ts"
+import { declining } from "./Declining.ts"
 
 const root = mkdtempSync(join(tmpdir(), "mistakes-"))
 let running: Array<RunningNode> = []
@@ -40,6 +41,15 @@ it("cluster remove-node names the node that is down, if it is asked to remove an
   await expect.poll(async () => (await run("cluster status")).stdout).toContain("Node 3, down")
   const stderr = expect.stringContaining("These other nodes are down: 3. Check that node 2 is the one to remove.")
   expect(await run("cluster remove-node 2")).toMatchObject({ code: 1, stderr })
+})
+
+it("cluster recover asks on a terminal before it splits a running cluster", async () => {
+  const stderr = expect.stringMatching(/still accepts connections.*Continue\?.*was not made/s)
+  expect(await declining("cluster", "recover", "--data-dir", join(root, "3"), "--execute")).toMatchObject({
+    code: 1,
+    stderr
+  })
+  expect((await previewRecovery()).stdout).toContain("Removed nodes: 1, 2.")
 })
 
 it("cluster recover warns only while other nodes of the cluster are running", async () => {

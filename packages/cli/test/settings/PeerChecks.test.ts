@@ -69,3 +69,23 @@ it("names --host if the peer port stays on loopback and --peer points elsewhere"
   const { warnings } = settled({ peer: "1@node1:9093", "cluster-secret-file": "long" })
   expect(warnings).toEqual([expect.stringContaining("--host 0.0.0.0")])
 })
+
+it("accepts --join-only only with another node to join", () => {
+  expect(() => settled({ "join-only": "true" })).toThrow("--join-only needs a cluster to join")
+  expect(settled({ "join-only": "true", peer: "1@127.0.0.1:9093,2@127.0.0.1:9193" }).values.joinsOnly).toBe(true)
+})
+
+it("warns while the peer port accepts plaintext beside TLS, and rejects that setting without TLS", () => {
+  const allow = "security.inter.broker.allow.plaintext=true"
+  expect(() => settled({}, [allow])).toThrow("needs security.inter.broker.protocol=SSL")
+  expect(settled({}, [allow, "security.inter.broker.protocol=SSL"]).warnings.join()).toContain(
+    "still accepts connections without TLS"
+  )
+})
+
+it.each(["required", "requested"])("warns if client certificates are %s without a trust store", (mode) => {
+  const flags = { listener: "a=127.0.0.1:9092,protocol=SSL", "cluster-secret-file": "long" }
+  const warnings = (...set: ReadonlyArray<string>) => settled(flags, [`ssl.client.auth=${mode}`, ...set]).warnings
+  expect(warnings()).toEqual([expect.stringContaining("accepts a certificate from any public CA")])
+  expect(warnings("listener.name.a.ssl.truststore.location=ca.pem")).toEqual([])
+})

@@ -99,6 +99,12 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
     { values: ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] }
   ),
   define(
+    "security.inter.broker.allow.plaintext",
+    "boolean",
+    false,
+    "Lets a node with TLS between nodes also communicate with nodes that lack it. Set it only during a rolling switch."
+  ),
+  define(
     "listener.security.protocol.map",
     "string",
     "PLAINTEXT:PLAINTEXT",

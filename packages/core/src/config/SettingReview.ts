@@ -21,6 +21,7 @@ import {
   listenerView,
   parseListenerKey
 } from "./ListenerConfig.ts"
+import { ALLOW_PLAINTEXT, peersUseTls, plaintextWarnings } from "./PeerTls.ts"
 import { heartbeatWarnings } from "./SessionTimeout.ts"
 import { JAAS_FILE, KERBEROS_KEY, verdictOf } from "./SettingRule.ts"
 
@@ -94,7 +95,10 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
   const broker = new BrokerConfig("standalone", values)
   for (const listener of node.listeners ?? []) checkEmptyValues(broker, listener, report)
   const warnings = (node.listeners ?? []).flatMap((listener) => checkListener(broker, listener, report))
-  if (node.hasPeers) warnings.push(...heartbeatWarnings(broker))
+  warnings.push(...(node.listeners ?? []).flatMap((listener) => trustWarnings(broker, listener)))
+  if (broker.boolean(ALLOW_PLAINTEXT) && !peersUseTls(broker))
+    report(ALLOW_PLAINTEXT, `${ALLOW_PLAINTEXT} needs security.inter.broker.protocol=SSL. Set both, or neither.`)
+  if (node.hasPeers) warnings.push(...heartbeatWarnings(broker), ...plaintextWarnings(broker))
   return { values, harmless, warnings, problems }
 }
 
@@ -190,8 +194,8 @@ const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, 
   if (hasPeers && interBrokerListener?.protocol.endsWith("SSL") && !values.has("security.inter.broker.protocol")) {
     report(
       key,
-      `${key} implies TLS between nodes. Set security.inter.broker.protocol=SSL on all nodes at once, or set ` +
-        "it to PLAINTEXT to run without TLS."
+      `${key} implies TLS between nodes. Set security.inter.broker.protocol=SSL, or set it to PLAINTEXT to run ` +
+        `without TLS. To switch one node at a time, also set ${ALLOW_PLAINTEXT}=true.`
     )
   }
 }
@@ -221,6 +225,15 @@ const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Repo
   if (listenerView(broker, listener.name, "OAUTHBEARER").text("sasl.oauthbearer.jwks.endpoint.url")) {
     reject([own(NAME_CLAIM, "OAUTHBEARER"), own(NAME_CLAIM), NAME_CLAIM], "Set it to sub")
   }
+}
+
+const trustWarnings = (broker: BrokerConfig, listener: Listener): ReadonlyArray<string> => {
+  const view = listenerView(broker, listener.name)
+  if (clientAuthOf(broker, listener) === "none" || TRUST_STORE.some((key) => view.text(key))) return []
+  return [
+    `The listener ${listener.name} checks client certificates but has no trust store, so it accepts a certificate ` +
+      "from any public CA. Set ssl.truststore.location to the CA that signs your clients' certificates."
+  ]
 }
 
 /** Reports each claim of a token that must be verified, but has no expected value. */

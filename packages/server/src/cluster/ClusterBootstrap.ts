@@ -4,7 +4,8 @@
  *
  * The layer completes when the cluster is known. A new node waits for the voters that have not responded yet, and logs
  * which ones they are. Nodes create a cluster together only if they all have the same voter list. A node with a
- * different list waits until there is a cluster to join.
+ * different list waits until there is a cluster to join. A node with `--join-only` presents an empty list, so it
+ * creates no cluster, and no other node creates one with it.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { makeUuid, uuidToBytes } from "@chronik-effect/core/base/Uuid.ts"
@@ -39,14 +40,15 @@ export class SelfIdentity extends Context.Service<
    */
   static readonly layer = (
     voters: ReadonlyArray<number>,
-    clusterId?: string
+    clusterId?: string,
+    joinsOnly: boolean = false
   ): Layer.Layer<SelfIdentity, never, NodeIdentity> =>
     Layer.effect(
       SelfIdentity,
       Effect.gen(function* () {
         const { nodeId: node, directoryId, incarnation: starts } = yield* NodeIdentity
         const incarnation = incarnationOf(starts, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1)))
-        const founders = voters.includes(node) ? voters : undefined
+        const founders = joinsOnly ? [] : voters.includes(node) ? voters : undefined
         const current = { node, directoryId, incarnation, clusterId: clusterId ?? null, holdsMetadata: false, founders }
         return { incarnation, current }
       })
@@ -66,6 +68,7 @@ export class ClusterBootstrap extends Context.Service<
   static readonly layer = (options: {
     readonly directory: string
     readonly voters: ReadonlyArray<number>
+    readonly joinsOnly?: boolean | undefined
   }): Layer.Layer<
     ClusterBootstrap,
     ClusterFileRejected | NodeRejected | NodeRemoved | ExistingClusterFound | NodeFileRejected | DiskError,
@@ -110,6 +113,7 @@ const clusterIdOf = (voters: ReadonlyArray<Member>): string => {
 const make = Effect.fnUntraced(function* (options: {
   readonly directory: string
   readonly voters: ReadonlyArray<number>
+  readonly joinsOnly?: boolean | undefined
 }) {
   const identity = yield* NodeIdentity
   const own = yield* SelfIdentity
@@ -130,7 +134,9 @@ const make = Effect.fnUntraced(function* (options: {
   // The node has run alone until now. It becomes the first member of a cluster that other nodes may join.
   if (!identity.fresh && (yield* holdsMetadata)) return yield* adoptCluster(identity.clusterId, [self])
   if (options.voters.every((node) => node === self.node)) yield* failIfClusterExists(self.node)
-  const found = yield* findOrCreateCluster(self, options.voters, configured)
+  // A node that is not among the voters can only join.
+  const voters = options.voters.filter((node) => !options.joinsOnly || node !== self.node)
+  const found = yield* findOrCreateCluster(self, voters, configured, options.joinsOnly)
   yield* writeClusterFile(options.directory, found)
   return yield* adoptCluster(found.clusterId, found.voters)
 })
@@ -165,7 +171,8 @@ const failIfClusterExists = Effect.fnUntraced(function* (node: number) {
 const findOrCreateCluster = Effect.fnUntraced(function* (
   self: Member,
   configuredVoters: ReadonlyArray<number>,
-  ownId?: string
+  ownId?: string,
+  joinsOnly: boolean = false
 ) {
   const peers = yield* PeerSwitch
   const links = yield* Peers
@@ -174,7 +181,9 @@ const findOrCreateCluster = Effect.fnUntraced(function* (
   let logged = ""
   while (true) {
     const identities = [...peers.identities.values()]
-    const mismatched = identities.filter((peer) => hasOtherVoters(peer, configuredVoters))
+    const mismatched = identities.filter((peer) =>
+      joinsOnly ? !peer.holdsMetadata : hasOtherVoters(peer, configuredVoters)
+    )
     const responses = new Map(
       identities.filter((peer) => !mismatched.includes(peer)).map((peer) => [peer.node, responseOf(peer)])
     )
@@ -191,7 +200,8 @@ const findOrCreateCluster = Effect.fnUntraced(function* (
       const clusterId = peers.identities.get(decision.node)?.clusterId
       if (clusterId != null) return { clusterId, voters: EMPTY_CONFIGURATION.voters }
     }
-    const message = waitingMessage(decision._tag === "Wait" ? decision.missing : [], mismatched[0])
+    const missing = decision._tag === "Wait" ? decision.missing : []
+    const message = joinsOnly ? WAITING_TO_JOIN : waitingMessage(missing, mismatched[0])
     const waited = yield* Effect.timeoutOption(Queue.take(greetings), LOG_DELAY_MS)
     if (waited._tag === "Some") continue
     for (const { node } of mismatched) links.reconnect(node)
@@ -208,7 +218,14 @@ const hasOtherVoters = ({ founders }: PeerIdentity, voters: ReadonlyArray<number
   founders !== undefined &&
   !(founders.every((node) => voters.includes(node)) && voters.every((node) => founders.includes(node)))
 
+const WAITING_TO_JOIN =
+  "The data directory is empty, so this node waits for a member of an existing cluster. Check --data-dir and that " +
+  "the volume is mounted. To create a new cluster, remove --join-only."
+
 const waitingMessage = (missing: ReadonlyArray<number>, mismatched: PeerIdentity | undefined): string => {
+  if (mismatched?.founders?.length === 0) {
+    return `Node ${mismatched.node} has --join-only, so no new cluster starts. Check --data-dir and that the volumes are mounted.`
+  }
   if (mismatched !== undefined) {
     return (
       `Node ${mismatched.node} is creating a cluster of nodes ${mismatched.founders?.join(", ")}, and this node is waiting ` +

@@ -1,5 +1,6 @@
 /** Builds this node's health report (`core/node/HealthReport`) from its current state, for `cluster status` and the metrics. */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { plaintextWarnings } from "@chronik-effect/core/config/PeerTls.ts"
 import { rateOf, THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { heartbeatWarnings } from "@chronik-effect/core/config/SessionTimeout.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -86,11 +87,16 @@ const throttleWarnings = (broker: BrokerConfig): ReadonlyArray<string> =>
     )
   })
 
+const ONLY_OWN_PEER =
+  "--peer names no other node, so a start with an empty disk could create a second cluster. Add the other nodes " +
+  "to --peer before the next start."
+
 const warningItem = (message: string): HealthItem => ({ item: "warning", message })
 
 /** Reports what `client/ClusterWarnings` needs. A standalone node has neither a session nor reassignments. */
-export const makeWarningReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, MetadataStore> = Effect.gen(
-  function* () {
+export const makeWarningReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, NodeConfig | MetadataStore> =
+  Effect.gen(function* () {
+    const config = yield* NodeConfig
     const metadata = yield* MetadataStore
     const health = yield* NodeHealth
     const extension = yield* Effect.serviceOption(CurrentExtension)
@@ -98,14 +104,15 @@ export const makeWarningReport: Effect.Effect<() => ReadonlyArray<HealthItem>, n
       const limits = health.limitWarnings().map(warningItem)
       if (Option.isNone(extension)) return limits
       const broker = metadata.brokerConfig()
+      const lacksPeers = config.peers?.length === 1 && metadata.image().brokers.size > 1
       return [
         ...limits,
+        ...[...plaintextWarnings(config.broker), ...(lacksPeers ? [ONLY_OWN_PEER] : [])].map(warningItem),
         ...[...heartbeatWarnings(broker), ...throttleWarnings(broker)].map(warningItem),
         { item: "session", timeoutMs: broker.integer("broker.session.timeout.ms"), extensionMs: extension.value.ms }
       ]
     }
-  }
-)
+  })
 
 /** The report is empty without the storage services. */
 export const makeDiskReport: Effect.Effect<() => ReadonlyArray<HealthItem>, never, Partitions> = Effect.gen(

@@ -13,7 +13,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 
 export class HistoryForked extends Data.TaggedError("HistoryForked")<{ readonly directory: string }> {
   override get message() {
-    return `The cluster has lost metadata that this node knows to be committed, probably because another node was restored from a snapshot, or the other nodes were started on empty directories. ${this.directory} may hold acknowledged records that the cluster lacks, and is left as it is. Start the node again. If this error repeats, move the directory aside and start the node with an empty one; "chronik-effect cluster recover" makes the old directory readable as a separate cluster.`
+    return `The cluster has lost metadata that this node knows to be committed, probably because another node was restored from a snapshot, or the other nodes were started on empty directories. ${this.directory} may hold acknowledged records that the cluster lacks, and is left as it is. Start the node again. If this error repeats, keep the directory and start the node with a new --data-dir; "chronik-effect cluster recover" makes the old directory readable as a separate cluster.`
   }
 }
 

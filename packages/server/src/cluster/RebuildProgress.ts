@@ -56,7 +56,7 @@ export const trackRebuilds = Effect.fnUntraced(function* (directory: string) {
     Effect.catch(trackRebuild(directory, id), ({ message }) =>
       Effect.logWarning(
         `Cannot clean up after the rebuild. ${message} When the cluster is healthy, delete ` +
-          `${filesOf(disk, directory, id)} and ${noteName(id)}.`
+          `${filesOf(disk, directory, id)} and ${noteName(id)} with "chronik-effect directory delete".`
       )
     )
   )
@@ -96,7 +96,7 @@ const trackRebuild = Effect.fnUntraced(function* (directory: string, oldId: stri
   })
   if (kept.length === 0) return
   yield* Effect.logWarning(
-    `${kept.join(", ")} may hold records that the cluster does not have. These files stay until you delete them.`
+    `${kept.join(", ")} may hold records that the cluster does not have. These files stay until you delete them with "chronik-effect directory delete".`
   )
 })
 

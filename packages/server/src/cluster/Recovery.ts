@@ -39,8 +39,8 @@ export interface RecoveryOptions {
   /** Whether to change the directory. If false, the command only reports what it would do. */
   readonly execute: boolean
   readonly geometry?: Geometry
-  /** Receives the other nodes of the cluster, before anything is changed. */
-  readonly reviewOthers?: (others: ReadonlyArray<BrokerImage>) => Effect.Effect<void>
+  /** Receives the other nodes of the cluster, before anything is changed. A failure ends the recovery. */
+  readonly reviewOthers?: (others: ReadonlyArray<BrokerImage>) => Effect.Effect<void, { readonly message: string }>
 }
 
 /** Recovers the directory. The caller must hold the directory lock. */

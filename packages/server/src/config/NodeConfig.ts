@@ -105,6 +105,8 @@ interface NodeSettings {
    * that this node last ran on.
    */
   readonly acceptedLoss?: ReadonlyArray<string> | undefined
+  /** Whether a node with an empty data directory must join an existing cluster instead of creating one. */
+  readonly joinsOnly?: boolean | undefined
   /** Whether only an operator may end an upgrade, so that nodes can return to the previous release until then. */
   readonly holdsUpgrade?: boolean | undefined
   /** The bucket URL or the directory of the continuous backup. It contains no credential. */

@@ -91,7 +91,7 @@ export const claimDirectory: (
       if (claimant !== undefined && !claimant.beats && shared && claimant.machine !== machine) {
         const reason =
           `process ${claimant.pid} on another host holds or held the lock and cannot be reached. If that process ` +
-          `has exited, remove ${folder}`
+          'has exited, run "chronik-effect directory unlock"'
         return yield* new LockImpossible({ directory, reason })
       }
       if (claimant !== undefined && (yield* isAlive(folder, number, claimant, own, shared))) {

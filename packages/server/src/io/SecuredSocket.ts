@@ -13,8 +13,11 @@ import { type FeedEvents, feed, type NetSocket } from "./Net.ts"
 import { unshared } from "./SharedCopy.ts"
 import { SlicedWriter } from "./SlicedWriter.ts"
 
+/** A TLS socket, or a plain one if the port also accepts connections without TLS. */
+type Stream = net.Socket & Partial<Pick<TLSSocket, "authorized" | "getPeerX509Certificate">>
+
 /** The result of a handshake: the socket, or else the reason. */
-export type Outcome = (socket: TLSSocket | undefined, reason: string) => void
+export type Outcome<Socket = TLSSocket> = (socket: Socket | undefined, reason: string) => void
 
 /** Below this many buffered bytes, writes count as sent: they are copied, and TLS encrypts them in chunks anyway. */
 const UNSENT_BYTES = 1024 * 1024
@@ -25,8 +28,8 @@ export class SecuredSocket implements NetSocket {
   readonly remoteAddress: string
   readonly remotePort: number
   readonly #plain: NetSocket
-  readonly #handshake: (socket: net.Socket, outcome: Outcome) => void
-  #socket: TLSSocket | undefined
+  readonly #handshake: (socket: net.Socket, outcome: Outcome<Stream>) => void
+  #socket: Stream | undefined
   #isPaused = false
   /** The number of incomplete writes that were not copied. */
   #borrowed = 0
@@ -35,7 +38,7 @@ export class SecuredSocket implements NetSocket {
 
   constructor(
     plain: NetSocket,
-    handshake: (socket: net.Socket, outcome: Outcome) => void,
+    handshake: (socket: net.Socket, outcome: Outcome<Stream>) => void,
     sliceBytes = MEMORY.tlsWriteBytes
   ) {
     this.#sliced = Number.isFinite(sliceBytes)
@@ -66,7 +69,7 @@ export class SecuredSocket implements NetSocket {
     }
     this.#handshake(raw, (socket, reason) => {
       if (socket === undefined) return reject(reason)
-      const presented = socket.authorized ? socket.getPeerX509Certificate() : undefined
+      const presented = socket.authorized ? socket.getPeerX509Certificate?.() : undefined
       const subject = presented && subjectOf(presented.raw)
       if (presented !== undefined && subject === undefined)
         return reject("the subject of its certificate is not valid DER")

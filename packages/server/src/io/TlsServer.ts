@@ -53,6 +53,8 @@ export interface TlsServer {
   readonly clients: ClientCertificates
   /** Wraps a socket of a Kafka listener in TLS. The `onSecured` event reports the end of the handshake. */
   readonly secure: (socket: NetSocket) => NetSocket
+  /** Like `secure`, but leaves a connection in plaintext unless it starts with a TLS handshake. */
+  readonly secureIfOffered: (socket: NetSocket) => NetSocket
   /** Returns the certificate files in use: their current content if it is usable, or else their last usable content. */
   readonly settings: () => TlsFiles
   /** Throws if these files would be rejected as a replacement for the current ones. */
@@ -120,6 +122,7 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
   return {
     clients,
     secure: (socket) => new SecuredSocket(socket, handshake),
+    secureIfOffered: (socket) => new SecuredSocket(socket, ifOffered(handshake)),
     settings: () => {
       reloadIfChanged()
       return presented
@@ -134,6 +137,20 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
       })
   }
 }
+
+/** The first byte of a TLS connection. A peer's first frame starts with 0, the high byte of its length. */
+const TLS_HANDSHAKE = 0x16
+
+const ifOffered =
+  (handshake: (socket: net.Socket, outcome: Outcome) => void) =>
+  (socket: net.Socket, outcome: Outcome<net.Socket>): void => {
+    socket.once("data", (first: Buffer) => {
+      socket.pause().unshift(first)
+      if (first[0] === TLS_HANDSHAKE) handshake(socket, outcome)
+      else outcome(socket.resume(), "")
+    })
+    socket.resume()
+  }
 
 const rejectionReason = (socket: TLSSocket): string => `its certificate was rejected: ${socket.authorizationError}`
 

@@ -236,7 +236,7 @@ const LOST =
 
 const conflictMessage = (disk: Disk["Service"], files: ReadonlyArray<SavedFile>): string => {
   const more = files.length > 1 ? ` and ${files.length - 1} more in that folder` : ""
-  return `${LOST} They are saved in ${disk.absolute(files[0]!.path)}${more}. "chronik-effect cluster conflict FILE" prints them for "produce --json". Move or delete the file to clear this problem.`
+  return `${LOST} They are saved in ${disk.absolute(files[0]!.path)}${more}. "chronik-effect cluster conflict FILE" prints them for "produce --json". Afterward, "chronik-effect directory delete FILE" clears this problem.`
 }
 
 const unsavedMessage = (error: string): string =>

@@ -83,7 +83,7 @@ export const salvage = Effect.fnUntraced(function* (options: SalvageOptions) {
   // The write-ahead log has no vote yet, which fits only term 0.
   yield* SnapshotFile.make(disk, disk.join(target, "metadata")).save({ endOffset, term: 0, configuration, payload })
   for (const name of NOT_COPIED.filter((one) => names.includes(one))) {
-    findings.notes.push(`${disk.join(directory, name)} was not copied. Copy it yourself if you need it.`)
+    findings.notes.push(`${disk.join(directory, name)} was not copied. Keep the old directory if you need it.`)
   }
   const report: SalvageReport = { nodeId, clusterId, whole: findings.losses.length === 0, partitions, ...findings }
   yield* attemptDisk(() => {

@@ -86,6 +86,7 @@ const ADDED: ReadonlyArray<string> = [
   "log.verify.recent.reads",
   "metadata.acks",
   "num.tls.threads",
+  "security.inter.broker.allow.plaintext",
   "schema.registry.enable",
   "schema.registry.port",
   "schema.registry.listener.name",

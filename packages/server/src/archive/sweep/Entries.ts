@@ -1,13 +1,13 @@
 /** Removes expired entries and checkpoints, and ends whole timelines. */
 
-import { lastSequence, type TimelineFacts } from "@chronik-effect/core/archive/Expiry.ts"
+import { isGivenUp, lastSequence, type TimelineFacts } from "@chronik-effect/core/archive/Expiry.ts"
 import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf, parseEntryName, spareOf } from "@chronik-effect/core/archive/Names.ts"
 import { fenceAfter, isFence } from "@chronik-effect/core/archive/Notices.ts"
 import { Effect } from "effect"
 import { listReports } from "../../client/archive/DamageReports.ts"
 import { writeEntry } from "../../client/archive/Journal.ts"
-import { readEnds } from "../../client/archive/TimelineFacts.ts"
+import { readEnds, readNotices } from "../../client/archive/TimelineFacts.ts"
 import type { ObjectStore, StoreError } from "../../client/objects/ObjectStore.ts"
 
 const removeBelow = Effect.fnUntraced(function* (store: ObjectStore, prefix: string, end: number) {
@@ -51,5 +51,7 @@ export const fenceOff = Effect.fnUntraced(function* (
   const fence = { name: formatEntryName(fenceAfter(old.head)), logs: [], packsFrom: 0 }
   for (const copy of [old.id, spareOf(old.id)]) yield* writeEntry(store, PAGED_FORMAT, copy, "journal", fence)
   yield* settle
+  // An operator may have canceled the retirement.
+  if (isGivenUp(old) && !isGivenUp({ ...old, notices: yield* readNotices(store, old.id) })) return false
   return lastSequence(yield* readEnds(store, old.id)) === lastSequence(old)
 })

@@ -1,16 +1,18 @@
 /** Gives up a timeline. This deletes nothing: a cluster's sweeper does that later, unless the timeline is continued. */
 import { isGivenUp, lastSequence, stateOf, type TimelineState } from "@chronik-effect/core/archive/Expiry.ts"
-import { NO_WRITER } from "@chronik-effect/core/archive/Notices.ts"
+import { isFence, NO_WRITER, noticeKeys } from "@chronik-effect/core/archive/Notices.ts"
 import { Clock, Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { ArchiveError } from "./Documents.ts"
+import { listEntries } from "./Journal.ts"
 import { mayHavePoint, readHistories } from "./Points.ts"
-import { readEnds, writeNotice } from "./TimelineFacts.ts"
+import { readEnds, readNotices, writeNotice } from "./TimelineFacts.ts"
 
-/** Returns the timeline's state afterward. */
+/** Returns the timeline's state afterward. A dry run makes the same checks, and writes nothing. */
 export const retireTimeline = Effect.fnUntraced(function* (
   store: ObjectStore,
-  id: string
+  id: string,
+  isDryRun: boolean = false
 ): Effect.fn.Return<TimelineState, ArchiveError | StoreError> {
   const reject = (why: string) =>
     new ArchiveError({ reason: "rejected", message: `Cannot retire timeline ${id} in ${store.location}: ${why}` })
@@ -20,8 +22,34 @@ export const retireTimeline = Effect.fnUntraced(function* (
   if (isGivenUp(old)) return stateOf(old)
   if (mayHavePoint(old) && !all.some((one) => one !== old && one.newest !== undefined && !isGivenUp(one)))
     return yield* reject('no other timeline has a restore point. Run "archive sync" on the cluster that replaces it.')
+  if (isDryRun) return stateOf(old)
   const sequence = lastSequence(yield* readEnds(store, id))
   const timeMs = Math.floor(yield* Clock.currentTimeMillis)
   yield* writeNotice(store, id, { kind: "retired", sequence, timeMs, by: NO_WRITER })
   return "retired"
+})
+
+/**
+ * Returns the timeline's state afterward. A sweeper writes its fence and then reads the notices again, and this function
+ * removes the notices and then looks for a fence. At least one of them therefore sees the other.
+ */
+export const cancelRetirement = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  id: string
+): Effect.fn.Return<TimelineState, ArchiveError | StoreError> {
+  const reject = (why: string) =>
+    new ArchiveError({ reason: "rejected", message: `Cannot keep timeline ${id} in ${store.location}: ${why}` })
+  const all = yield* readHistories(store)
+  const old = all.find((one) => one.id === id)
+  if (old === undefined) return yield* reject(`the archive has only ${all.map((one) => one.id).join(", ")}.`)
+  if (stateOf(old) === "expired") return yield* reject("it has already expired.")
+  const keys = old.notices.flatMap((notice) => (notice.kind === "retired" ? noticeKeys(id, notice) : []))
+  if (keys.length > 0) yield* store.remove(keys)
+  const { head } = yield* readEnds(store, id)
+  const last = yield* listEntries(store, id, "journal", head)
+  if (last.some((name) => isFence(name) && name.sequence > lastSequence({ head })))
+    return yield* reject(
+      'a cluster has begun to expire it. In an hour, "archive status LOCATION" shows whether it has stayed.'
+    )
+  return stateOf({ head, notices: yield* readNotices(store, id) })
 })

@@ -6,7 +6,8 @@
  * the replica. A damaged log that passes the scrub becomes healthy again, since retention may have deleted the damaged
  * file. Records that are only in the WAL are read only for a damaged log, because its damage may be there.
  */
-import { Context, Duration, Effect, Layer, Queue, Random } from "effect"
+import { scrubStart } from "@chronik-effect/core/log/ScrubStart.ts"
+import { Clock, Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -47,7 +48,30 @@ interface Scrubber {
   readonly stats: ScrubStats
 }
 
-const LONG_PASS_SECONDS = 3_600
+/** A log, or the part of it before or after the place where the pass begins. */
+interface Part {
+  readonly store: PartitionStore
+  readonly from?: number
+  readonly end?: number
+}
+
+/** Orders the logs so that a pass begins with the file that has `share` of their bytes before it, and wraps around. */
+const partsFrom = (logs: ReadonlyArray<PartitionStore>, share: number): ReadonlyArray<Part> => {
+  if (share === 0) return logs.map((store) => ({ store }))
+  const parts = logs.toSorted((a, b) => a.logId - b.logId).map((store) => ({ store }))
+  let bytesLeft = share * bytesOf(logs)
+  for (const [i, { store }] of parts.entries()) {
+    for (const { size, baseOffset } of store.segments.files) {
+      bytesLeft -= size
+      if (bytesLeft < 0)
+        return [{ store, from: baseOffset }, ...parts.slice(i + 1), ...parts.slice(0, i), { store, end: baseOffset }]
+    }
+  }
+  return parts
+}
+
+const bytesOf = (logs: ReadonlyArray<PartitionStore>): number =>
+  logs.reduce((bytes, store) => bytes + store.segments.bytes, 0)
 
 const pace = Effect.fnUntraced(function* ({ settings, changed, stats }: Scrubber, bytes: number) {
   stats.bytesRead += bytes
@@ -62,14 +86,14 @@ const fileProblem = ({ segments, context }: PartitionStore, offset: number): str
   return sizeProblem(file, context.disk.exists(file.logPath) ? sizeOnDisk(context.disk, file.logPath) : undefined)
 }
 
-/** Reads all files of a log. Returns an error message if a file is missing or too short, and fails if a read fails. */
-const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: PartitionStore) {
+/** Reads the files of a part. Returns an error message if a file is missing or too short, and fails if a read fails. */
+const verify = Effect.fnUntraced(function* (scrubber: Scrubber, { store, from = 0, end }: Part) {
   const { segments } = store
   const gap = gapProblem(store.manifest, segments.directory)
   if (gap !== undefined) return gap
-  const passEnd = segments.endOffset
+  const passEnd = end ?? segments.endOffset
   // The log may be truncated, compacted or deleted between two reads.
-  for (let offset = store.logStartOffset; offset < Math.min(passEnd, segments.endOffset); ) {
+  for (let offset = Math.max(from, store.logStartOffset); offset < Math.min(passEnd, segments.endOffset); ) {
     const problem = yield* attempt(() => fileProblem(store, offset))
     if (problem !== undefined) return problem
     const { endOffset } = segments.find(offset)
@@ -107,9 +131,11 @@ const repair = (store: PartitionStore): void =>
       )
     : store.repaired()
 
-const scrub = (scrubber: Scrubber, store: PartitionStore): Effect.Effect<void> => {
+const scrub = (scrubber: Scrubber, part: Part): Effect.Effect<void> => {
+  const { store } = part
   const before = store.failure
-  return Effect.match(verify(scrubber, store), {
+  // Only a read of the whole log can show that its damage is gone.
+  return Effect.match(verify(scrubber, before === undefined ? part : { store }), {
     onSuccess: (problem) => {
       if (problem !== undefined) store.fail({ kind: "damaged", reason: problem })
       else if (before?.kind === "damaged" && store.failure === before) repair(store)
@@ -141,15 +167,16 @@ const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscri
   yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
   const stats: ScrubStats = { bytesRead: 0, passes: 0, passBytes: 0, passBytesDone: 0 }
   const scrubber: Scrubber = { settings, changed: Queue.take(changes), stats }
+  let start: number | undefined
   const pass = Effect.gen(function* () {
     const logs = [...stores.all()]
-    stats.passBytes = logs.reduce((bytes, store) => bytes + store.segments.bytes, 0)
-    // In a fixed order, a node that restarts before its pass ends would never reach the last logs.
-    const all = stats.passBytes > settings().bytesPerSecond * LONG_PASS_SECONDS ? yield* Random.shuffle(logs) : logs
+    stats.passBytes = bytesOf(logs)
+    start ??= scrubStart((stats.passBytes / settings().bytesPerSecond) * 1_000, yield* Clock.currentTimeMillis)
     // Failed logs go first, because an operator who has restored a file is waiting for the result.
-    all.sort((a, b) => Number(b.failure !== undefined) - Number(a.failure !== undefined))
+    const failed = logs.filter(({ failure }) => failure !== undefined).map((store) => ({ store }))
+    const healthy = logs.filter(({ failure }) => failure === undefined)
     stats.passBytesDone = 0
-    for (const store of all) if (!store.deleted) yield* scrub(scrubber, store)
+    for (const part of [...failed, ...partsFrom(healthy, start)]) if (!part.store.deleted) yield* scrub(scrubber, part)
     stats.passBytesDone = stats.passBytes
     stats.passes++
   })

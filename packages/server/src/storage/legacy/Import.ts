@@ -56,8 +56,8 @@ export class ImportFailed extends Data.TaggedError("ImportFailed")<{
 }
 
 const UNREADABLE_ADVICE =
-  "Fix the cause and start again. If a file is permanently unreadable, move it out of the data directory; its replica " +
-  "is then reported as damaged."
+  'Fix the cause and start again. If a file is permanently unreadable, run "chronik-effect directory set-aside FILE". ' +
+  "Its replica is then reported as damaged."
 
 const attempt = <A>(directory: string, advice: string, run: () => A): Effect.Effect<A, ImportFailed | CheckpointLost> =>
   Effect.suspend(() => {

@@ -56,7 +56,7 @@ export class KeptLogs {
         disk.rename(path, salvaged)
         disk.syncDirectory(directory)
         warn(
-          `The damaged files of ${partition} may hold records that the partition has lost. They stay in ${salvaged} until you delete them.`
+          `The damaged files of ${partition} may hold records that the partition has lost. They stay in ${salvaged} until you delete them with "chronik-effect directory delete".`
         )
       }
       this.#release(logId)

@@ -2,7 +2,7 @@ import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import * as ScrubModule from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { expect, it } from "@effect/vitest"
-import { Context, Effect, Layer, Random } from "effect"
+import { Context, Effect, Layer } from "effect"
 import { TestClock } from "effect/testing"
 import { appendWaiting, makeBatch, openStream, start } from "../log/PartitionStoreWorld.ts"
 
@@ -62,7 +62,7 @@ it.effect("the scrub reaches every log even if no pass ends before a restart", (
       )
       const built = yield* Layer.build(Layer.provide(layer, Layer.succeed(PartitionStores, world.stores)))
       const { stats } = Context.get(built, ScrubModule.Scrub)
-      yield* TestClock.adjust("61 seconds")
+      yield* TestClock.adjust("15 minutes")
       yield* Effect.repeat(
         Effect.promise(() => new Promise(setImmediate)),
         { until: () => stats.bytesRead > 0 }
@@ -71,5 +71,5 @@ it.effect("the scrub reaches every log even if no pass ends before a restart", (
     })
     expect(new Set(yield* Effect.replicateEffect(Effect.scoped(firstRead), 20))).toEqual(new Set([1, 2, 3]))
     yield* world.close
-  }).pipe(Random.withSeed(1))
+  })
 )

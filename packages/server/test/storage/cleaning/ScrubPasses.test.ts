@@ -312,3 +312,21 @@ it.effect("a stopped scrub no longer listens for settings", () =>
     expect(listeners.size).toBe(0)
   })
 )
+
+it.effect("a long pass begins in the middle of a log, and still reads each file once", () =>
+  Effect.gen(function* () {
+    const node = yield* simulatedNode()
+    const logs = [yield* threeFiles(node, 1), yield* threeFiles(node, 2)]
+    const files = logs.flatMap(({ segments }) => segments.files)
+    const bytes = files.length * files[0]!.size
+    // A pass of 4,000 s has a period of 2 ** 23 ms.
+    yield* TestClock.setTime(0.75 * 2 ** 23)
+    const { stats, configure } = yield* scrubOf(node, 1e12)
+    yield* configure({ bytesPerSecond: bytes / 4_000 })
+    const read = new Set<string>()
+    node.disk.reject = (operation, path) => void (operation === "read" && path.endsWith(".log") && read.add(path))
+    while (stats.passes === 0) yield* elapse(10 * MINUTE_MS)
+    expect([...read]).toEqual([4, 5, 0, 1, 2, 3].map((i) => files[i]!.logPath))
+    expect(stats.bytesRead).toBe(bytes)
+  })
+)

@@ -1,0 +1,15 @@
+/** Runs a command line as if on a terminal whose user answers no. */
+import { Readable } from "node:stream"
+import tty from "node:tty"
+import { vi } from "vitest"
+import { stderr } from "../../src/render/Output.ts"
+import { commandLine, type Printed } from "./CommandLine.ts"
+
+export async function declining(...argv: ReadonlyArray<string>): Promise<Printed> {
+  using _input = vi.spyOn(tty, "isatty").mockReturnValue(true)
+  using _output = vi.spyOn(stderr, "isTerminal", "get").mockReturnValue(true)
+  // The question needs only a readable stream.
+  using _answer = vi.spyOn(process, "stdin", "get").mockReturnValue(Readable.from(["n\n"]) as typeof process.stdin)
+  vi.stubEnv("CI", "")
+  return await commandLine(...argv).finally(() => vi.unstubAllEnvs())
+}

@@ -1,0 +1,131 @@
+/** Three nodes switch to TLS between nodes, one at a time, while a producer writes. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { connect } from "node:net"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { connectSocket } from "@chronik-effect/client/io/NetClient.ts"
+import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
+import { encodeHandshake } from "@chronik-effect/core/peer/Handshake.ts"
+import { startCluster } from "@chronik-effect/server/Cluster.ts"
+import { defaultNodeConfig, makeNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { layerPeerSecurity } from "@chronik-effect/server/network/PeerSecurity.ts"
+import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
+import { HandshakeInitiator } from "@chronik-effect/server/peer/PeerAuthentication.ts"
+import { FrameType, frame } from "@chronik-effect/server/peer/PeerFrames.ts"
+import { Effect, Result } from "effect"
+import { Kafka, logLevel } from "kafkajs"
+import { afterAll, beforeAll, expect, it, vi } from "vitest"
+import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { freePort } from "../support/BrokerProcess.ts"
+
+const root = mkdtempSync(join(tmpdir(), "rolling-tls-"))
+const secret = new TextEncoder().encode("the secret of three nodes")
+const peers: Array<{ node: number; host: string; port: number; kafkaPort: number }> = []
+const PATIENCE = { timeout: 60_000 }
+let nodes: Array<RunningNode> = []
+
+const tls = (ca: string, allowsPlaintext: boolean) => ({
+  "ssl.keystore.location": join(root, `${ca}-node.pem`),
+  "ssl.truststore.location": join(root, `${ca}-ca.pem`),
+  "security.inter.broker.protocol": "SSL",
+  ...(allowsPlaintext && { [ALLOW_PLAINTEXT]: "true" })
+})
+
+const valuesOf = (node: number, configs: Record<string, string>): NodeConfigValues => ({
+  ...defaultNodeConfig,
+  nodeId: node,
+  dataDir: join(root, `${node}`),
+  kafkaPort: peers[node]!.kafkaPort,
+  admin: "off",
+  logLevel: "none",
+  peers,
+  clusterSecret: secret,
+  broker: new Map(Object.entries(configs))
+})
+
+const run = (line: string) => commandLine(...line.split(" "), "-b", nodes[0]!.bootstrap)
+const healthy = () => vi.waitUntil(async () => (await run("cluster status")).code === 0, PATIENCE)
+const output = (line: string) => run(line).then(({ stdout, stderr }) => stdout + stderr)
+
+/** Returns whether a node responds with a frame to a peer's greeting in plaintext. */
+const acceptsPlaintext = (node: number) =>
+  new Promise<boolean>((resolve) => {
+    const identity = () => ({ node: 9, directoryId: "A".repeat(22), clusterId: null, holdsMetadata: false })
+    const hello = new HandshakeInitiator({ secret, identity }, node).hello("requests")
+    const socket = connect(peers[node]!)
+    socket.on("error", () => resolve(false)).on("close", () => resolve(false))
+    socket.on("data", (bytes) => resolve(bytes[0] === 0)).on("data", () => socket.destroy())
+    socket.write(Buffer.concat(frame(FrameType.Handshake, [encodeHandshake(hello)])))
+  })
+
+beforeAll(async () => {
+  for (const ca of ["ours", "other"]) {
+    const made = await signedCertificates([{ file: "node.pem", subject: "CN=node", names: ["127.0.0.1"] }], 30)
+    for (const [file, text] of made) writeFileSync(join(root, `${ca}-${file}`), text)
+  }
+  for (const node of [0, 1, 2])
+    peers.push({ node, host: "127.0.0.1", port: await freePort(), kafkaPort: await freePort() })
+  nodes = await Promise.all(peers.map(({ node }) => startCluster(valuesOf(node, {}))))
+  await healthy()
+  await run("topic create orders --partitions 3 --replication-factor 3")
+})
+afterAll(async () => {
+  await Promise.all(nodes.map((node) => node.close()))
+  rmSync(root, { recursive: true })
+})
+
+async function startWriter() {
+  const retry = { retries: 500, initialRetryTime: 20, maxRetryTime: 100 }
+  const producer = new Kafka({
+    brokers: nodes.map(({ bootstrap }) => bootstrap),
+    retry,
+    logLevel: logLevel.NOTHING
+  }).producer()
+  await producer.connect()
+  const acknowledged: Array<string> = []
+  let isStopped = false
+  const writing = (async () => {
+    for (let i = 0; !isStopped; i++) {
+      const sent = await producer.send({ topic: "orders", messages: [{ partition: i % 3, value: `${i}` }] })
+      if (sent.length > 0) acknowledged.push(`${i}`)
+    }
+  })()
+  return {
+    progress: () => {
+      const wanted = acknowledged.length + 30
+      return Promise.race([writing, vi.waitUntil(() => acknowledged.length >= wanted, PATIENCE)])
+    },
+    acknowledged,
+    [Symbol.asyncDispose]: () => {
+      isStopped = true
+      return writing.finally(() => producer.disconnect())
+    }
+  }
+}
+
+it("switches to TLS in two rolling restarts under writes, and warns until no node accepts plaintext", async () => {
+  await using writer = await startWriter()
+  for (const allowsPlaintext of [true, false]) {
+    for (const { node } of peers) {
+      await nodes[node]!.close()
+      await writer.progress()
+      nodes[node] = await startCluster(valuesOf(node, tls("ours", allowsPlaintext)))
+      await healthy()
+      await writer.progress()
+      expect(await acceptsPlaintext(node)).toBe(allowsPlaintext)
+      const named = [0, 1, 2].filter((one) => (allowsPlaintext ? one <= node : one > node))
+      const warned = /On nodes? ([\d, ]+): The peer port still accepts/.exec(await output("cluster status"))
+      expect(warned?.[1]!.split(", ").map(Number).sort() ?? []).toEqual(named)
+    }
+    expect((await output("doctor")).includes(ALLOW_PLAINTEXT)).toBe(allowsPlaintext)
+  }
+  const acknowledged = new Set(writer.acknowledged)
+  expect(acknowledged.difference(new Set((await run("consume orders")).stdout.split("\n")))).toEqual(new Set())
+}, 300_000)
+
+it("does not fall back to plaintext if a node's certificate is not trusted", async () => {
+  const layer = layerPeerSecurity(Result.getOrThrow(makeNodeConfig(valuesOf(1, tls("other", true)))))
+  const connecting = connectSocket({ ...peers[0]!, timeoutMs: PATIENCE.timeout }, { data: () => {}, closed: () => {} })
+  await expect(Effect.runPromise(Effect.provide(connecting, layer))).rejects.toThrow("not signed by a trusted CA")
+})
