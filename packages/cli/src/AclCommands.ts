@@ -1,6 +1,6 @@
 /** Definitions of the `acl` commands. */
 import type { Argument, Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, USER } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS, USER } from "./ClientFlags.ts"
 
 const RESOURCES: ReadonlyArray<Flag> = [
   { name: "topic", value: "NAME", doc: "Topic", repeated: true },
@@ -74,6 +74,7 @@ export const acl: Command = {
         ...RESOURCES,
         { name: "host", value: "ADDRESS", doc: "Apply only to clients at this address", fallback: "any address" },
         { name: "deny", doc: "Deny the operations. A deny rule overrides any allow rule" },
+        ...PLAN_FLAGS,
         ...COMMON
       ],
       examples: [
@@ -90,7 +91,7 @@ export const acl: Command = {
       doc: "Remove all matching ACLs",
       notes: [PATTERNS, USER_AS_RESOURCE],
       arguments: [PRINCIPAL, { ...OPERATIONS, optional: true }],
-      flags: [...RESOURCES, HOST_FILTER, { name: "deny", doc: "Only ACLs that deny" }, ...COMMON],
+      flags: [...RESOURCES, HOST_FILTER, { name: "deny", doc: "Only ACLs that deny" }, ...PLAN_FLAGS, ...COMMON],
       examples: [
         ["Remove one ACL", "chronik-effect acl remove alice write --topic orders"],
         ["Remove all of bob's ACLs", "chronik-effect acl remove bob"]

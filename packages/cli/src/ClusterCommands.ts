@@ -1,7 +1,7 @@
 /** Definitions of the `cluster` commands. */
 
 import type { Argument, Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, YES } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS, YES } from "./ClientFlags.ts"
 import { ADMIN } from "./InsightCommands.ts"
 import { ARCHIVE_SETTINGS } from "./settings/ArchiveSettings.ts"
 
@@ -52,7 +52,7 @@ export const cluster: Command = {
       notes: [
         "Afterward, the cluster uses the new data format, and no node can return to the previous release. All nodes must be up and run the new release. The command also works on a single node, and you can repeat it."
       ],
-      flags: ADMIN,
+      flags: [...PLAN_FLAGS, ...ADMIN],
       examples: [["Keep the new release", "chronik-effect cluster finish-upgrade"]],
       run: async (parsed) => (await import("./commands/ClusterUpgrade.ts")).finishUpgrade(parsed)
     },
@@ -68,6 +68,7 @@ export const cluster: Command = {
         { name: "observer", doc: "Never make this node a voter" },
         { name: "spread", doc: "After the node joins, move an even share of the existing replicas to it" },
         JSON_OUTPUT,
+        YES,
         ...CLUSTER
       ],
       examples: [["Add node 4 and move replicas to it", "chronik-effect cluster add-node 4 --spread"]],
@@ -83,6 +84,7 @@ export const cluster: Command = {
       flags: [
         { name: "fewer-replicas", doc: "Let a partition lose a replica if no other node can take it" },
         JSON_OUTPUT,
+        ...PLAN_FLAGS,
         ...CLUSTER
       ],
       examples: [["Decommission node 4", "chronik-effect cluster remove-node 4"]],
@@ -112,6 +114,7 @@ export const cluster: Command = {
           doc: "Give every topic at least N replicas, make N the default for new topics, and spread replicas and leaders"
         },
         JSON_OUTPUT,
+        ...PLAN_FLAGS,
         ...CLUSTER
       ],
       examples: [
@@ -150,6 +153,7 @@ export const cluster: Command = {
         },
         { name: "cancel", doc: "Cancel the reassignments in progress and restore the original replicas" },
         JSON_OUTPUT,
+        ...PLAN_FLAGS,
         ...CLUSTER
       ],
       examples: [
@@ -163,6 +167,7 @@ export const cluster: Command = {
       doc: "Recreate a partition that has lost all replicas, or repair its only replica",
       notes: [
         'The partition starts again with an empty log. A replica counts as lost if its node now runs with a new disk, or if its node is down and was removed with "cluster remove-node".',
+        "Stop the consumers first. New records reuse the lost offsets, so the command also moves their groups back.",
         "If the partition has one replica and that is damaged, the command gives up only the damaged batches, and lists their offsets. It reads the whole partition, so a large one needs a longer --timeout."
       ],
       arguments: [TOPIC],
@@ -170,6 +175,7 @@ export const cluster: Command = {
         { name: "partition", alias: "p", value: "N", doc: "Partition to reset (required)" },
         { name: "execute", doc: "Reset the partition. Without this flag, the command only shows what would be lost" },
         JSON_OUTPUT,
+        YES,
         ...CLUSTER
       ],
       examples: [["Preview a reset of partition 0", "chronik-effect cluster reset-partition orders -p 0"]],

@@ -1,6 +1,6 @@
 /** Definitions of the `group` and `transaction` commands. */
 import type { Argument, Command } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
 
 const GROUP: Argument = { name: "group", doc: "Group ID" }
 const DEAD_LETTER = {
@@ -194,7 +194,7 @@ export const transaction: Command = {
         { name: "partition", doc: "Partition number" },
         { name: "offset", doc: "First offset of the transaction" }
       ],
-      flags: CLUSTER,
+      flags: [...PLAN_FLAGS, ...CLUSTER],
       examples: [
         [
           "Abort the transaction that starts at offset 1200 of partition 0",

@@ -1,6 +1,6 @@
 /** Definitions of the `quota` commands. */
 import type { Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
 
 const FLAGS: ReadonlyArray<Flag> = [
   { name: "for-user", value: "NAME", doc: "The user that the quota limits" },
@@ -39,7 +39,7 @@ export const quota: Command = {
         "--user is the user that this command authenticates as. --for-user is the user to limit."
       ],
       arguments: [{ name: "limit", doc: "NAME=VALUE. Other limits stay as they are", repeated: true }],
-      flags: FLAGS,
+      flags: [...PLAN_FLAGS, ...FLAGS],
       examples: [
         ["Limit one user", "chronik-effect quota set --for-user alice producer_byte_rate=10MB"],
         [
@@ -61,7 +61,7 @@ export const quota: Command = {
           repeated: true
         }
       ],
-      flags: FLAGS,
+      flags: [...PLAN_FLAGS, ...FLAGS],
       examples: [["Delete all limits of a client ID", "chronik-effect quota delete --client-id importer"]],
       run: async (parsed) => (await import("./commands/Quota.ts")).remove(parsed)
     }

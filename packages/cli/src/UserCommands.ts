@@ -1,6 +1,6 @@
 /** Definitions of the `user` and `cert` commands. */
 import type { Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
 
 const SET_PASSWORD: ReadonlyArray<Flag> = [
   {
@@ -50,7 +50,7 @@ export const user: Command = {
       doc: "Change a user's password",
       notes: ["The broker closes connections that authenticated with the old password."],
       arguments: NAME,
-      flags: SET_PASSWORD,
+      flags: [...PLAN_FLAGS, ...SET_PASSWORD],
       examples: [
         [
           "Read the new password from a file",
@@ -71,7 +71,7 @@ export const user: Command = {
       name: "remove",
       doc: "Remove a user and close their connections",
       arguments: NAME,
-      flags: CLUSTER,
+      flags: [...PLAN_FLAGS, ...CLUSTER],
       examples: [["Authenticate as admin and remove alice", "chronik-effect user remove alice --user admin"]],
       run: async (parsed) => (await import("./commands/User.ts")).remove(parsed)
     }

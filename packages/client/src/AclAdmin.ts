@@ -1,5 +1,6 @@
 /** Client calls that list, create and delete ACLs, on any Kafka-compatible cluster that has an authorizer. */
 
+import type { AclAsked, AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_DescribeAcls.ts"
@@ -8,9 +9,14 @@ import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteA
 import {
   type Acl,
   type AclFilter,
+  aclWithNames,
+  codeOf,
   EVERY_ACL,
-  type Operation,
-  type ResourceType
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType,
+  WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
 import {
   Authorizer,
@@ -22,6 +28,20 @@ import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import { describeConfigs } from "./ConfigAdmin.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
+
+/** A code that this release does not know has its number as its name. */
+export const aclOfNames = (acl: AclAsked): Acl => ({
+  resourceType: codeOf(ResourceType, acl.resourceType) ?? Number(acl.resourceType),
+  resourceName: acl.resourceName,
+  patternType: acl.patternType === "prefixed" ? PatternType.PREFIXED : PatternType.LITERAL,
+  principal: acl.principal,
+  host: acl.host ?? WILDCARD,
+  operation: codeOf(Operation, acl.operation) ?? Number(acl.operation),
+  permission: acl.permission === "deny" ? Permission.DENY : Permission.ALLOW
+})
+
+/** The cast is safe because the contract derives its names from the same tables as `aclWithNames`. */
+export const viewOf = (acl: Acl): AclView => aclWithNames(acl) as AclView
 
 interface Fields {
   readonly principal: string

@@ -328,25 +328,41 @@ export interface Spreading {
 /** The maximum number of reassignments per request, because a controller processes them one by one. */
 const REASSIGNMENTS_PER_REQUEST = 500
 
+export interface SpreadScope {
+  readonly topic: string
+  readonly factor: number
+}
+
+/** Returns what `spreadReplicas` would do. */
+export function spreadOf(
+  { nodes, partitions, moves: inProgress }: ClusterStatus,
+  only?: SpreadScope,
+  planned?: ReadonlyArray<PlacedPartition>
+): Spreading {
+  const moveOf = ({ topic, partition }: PartitionStatus) =>
+    inProgress?.find((move) => move.topic === topic && move.partition === partition)
+  const selected = partitions.filter(({ topic }) => only === undefined || only.topic === topic)
+  const idle = selected.filter((one) => moveOf(one) === undefined)
+  const live = nodes.filter(({ alive }) => alive)
+  return {
+    moves: planned ?? spread(live, idle, only === undefined ? undefined : () => only.factor),
+    refused: only === undefined ? [] : selected.flatMap((one) => conflictOf(one, moveOf(one), only.factor))
+  }
+}
+
 /**
  * Balances the replicas across the nodes that are up or, with `only`, changes the replication factor of one topic.
  * Partitions that are already being reassigned are skipped, and are reported as rejected if they will end up with a
  * different replication factor. Returns once the cluster has accepted the reassignments; the records are copied
- * afterward.
+ * afterward. With `planned`, it makes exactly those moves.
  */
 export const spreadReplicas = (
   client: KafkaClient,
-  only?: { readonly topic: string; readonly factor: number }
+  only?: SpreadScope,
+  planned?: ReadonlyArray<PlacedPartition>
 ): Effect.Effect<Spreading, ClientError> =>
   Effect.gen(function* () {
-    const { nodes, partitions, moves: inProgress } = yield* clusterStatus(client)
-    const moveOf = ({ topic, partition }: PartitionStatus) =>
-      inProgress?.find((move) => move.topic === topic && move.partition === partition)
-    const selected = partitions.filter(({ topic }) => only === undefined || only.topic === topic)
-    const idle = selected.filter((one) => moveOf(one) === undefined)
-    const live = nodes.filter(({ alive }) => alive)
-    const moves = spread(live, idle, only === undefined ? undefined : () => only.factor)
-    const rejected = only === undefined ? [] : selected.flatMap((one) => conflictOf(one, moveOf(one), only.factor))
+    const { moves, refused: rejected } = spreadOf(yield* clusterStatus(client), only, planned)
     return { moves, refused: [...rejected, ...(yield* startMoves(client, moves))] }
   })
 

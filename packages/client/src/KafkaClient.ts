@@ -6,9 +6,11 @@
  * `dedicated`. The client deliberately has no group membership and no transactions. It fetches metadata on demand,
  * never on a timer.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
+import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -18,6 +20,18 @@ import { brokerError, type ClientError, clientError, notRetriable } from "./Clie
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
 import type { ClientTls, Connect } from "./io/NetClient.ts"
 import { SharedConnection } from "./SharedConnection.ts"
+
+/** A client as the broker sees it. Only a client inside a node knows its `host`. */
+export interface Caller {
+  readonly principal: Principal
+  readonly host?: string
+}
+
+/** Only the broker knows the principal of a token or a certificate. */
+function callerOf({ login, tls }: KafkaClientOptions): Caller | undefined {
+  if (login === undefined) return tls?.cert || tls?.pfx ? undefined : { principal: anonymous }
+  return "user" in login && !login.token ? { principal: userPrincipal(login.user) } : undefined
+}
 
 export interface KafkaClientOptions {
   /** A comma-separated list of `host:port`. The default port is 9092. */
@@ -42,6 +56,8 @@ export interface KafkaClientOptions {
   readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
   readonly login?: ConnectionOptions["login"]
   readonly tls?: ClientTls | undefined
+  /** For a transport that supplies the identity itself. */
+  readonly caller?: Caller
   /** Replaces the TCP transport. */
   readonly connect?: Connect | undefined
   /** Called once, with the current error, when a call has been retried for a second. */
@@ -124,6 +140,7 @@ export const retrying = <A, R>(
 export class KafkaClient {
   readonly timeoutMs: number
   readonly clientId: string
+  readonly caller: Caller | undefined
   private readonly bootstrap: ReadonlyArray<{ host: string; port: number }>
   private readonly waitForBroker: boolean
   private readonly passOverMs: number | undefined
@@ -162,6 +179,7 @@ export class KafkaClient {
   ) {
     this.timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     this.clientId = options.clientId ?? "chronik-effect"
+    this.caller = options.caller ?? callerOf(options)
     this.bootstrap = bootstrap
     this.transport = { login: options.login, tls: options.tls, connect: options.connect }
     this.waitForBroker = options.waitForBroker ?? false

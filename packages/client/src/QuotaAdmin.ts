@@ -1,4 +1,10 @@
 /** Client calls that list and change client quotas. */
+import {
+  type ClientQuota,
+  entityKey,
+  type QuotaEntityType,
+  sortedEntity
+} from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeClientQuotasApi } from "@chronik-effect/core/protocol/messages/48_DescribeClientQuotas.ts"
 import {
@@ -16,6 +22,17 @@ export const listQuotas = (client: KafkaClient) =>
       if (response.errorCode === ErrorCode.NONE) return response.entries ?? []
       return yield* brokerError(response.errorCode, "Listing quotas", response.errorMessage)
     })
+  )
+
+/** Like `listQuotas`, but sorted, and in the form of the metadata. */
+export const clientQuotas = (client: KafkaClient): Effect.Effect<ReadonlyArray<ClientQuota>, ClientError> =>
+  Effect.map(listQuotas(client), (entries) =>
+    entries
+      .map(({ entity, values }) => ({
+        entity: sortedEntity(entity.map(({ entityType, entityName }) => [entityType as QuotaEntityType, entityName])),
+        values: new Map(values.map(({ key, value }) => [key, value]))
+      }))
+      .sort((a, b) => (entityKey(a.entity) < entityKey(b.entity) ? -1 : 1))
   )
 
 export const alterQuotas = (

@@ -50,22 +50,22 @@ export const createToken = (
     })
   )
 
-/** Returns a token's secret, which identifies the token in Kafka's protocol. */
-const secretOf = Effect.fnUntraced(function* (connection: Connection, tokenId: string) {
+/** Returns a token with its secret, which identifies the token in Kafka's protocol. */
+export const findToken = Effect.fnUntraced(function* (connection: Connection, tokenId: string) {
   const token = (yield* listTokens(connection)).find((one) => one.tokenId === tokenId)
   // The message omits the id, because the caller may have passed the secret by mistake.
   return (
-    token?.hmac ??
+    token ??
     (yield* brokerError(ErrorCode.DELEGATION_TOKEN_NOT_FOUND, "Finding a delegation token", "no token has this id."))
   )
 })
 
 export const renewToken = (connection: Connection, tokenId: string, renewPeriodMs = NO_PERIOD) =>
-  Effect.flatMap(secretOf(connection, tokenId), (hmac) =>
+  Effect.flatMap(findToken(connection, tokenId), ({ hmac }) =>
     checked(`Renewing token ${tokenId}`, connection.request(RenewDelegationTokenApi, { hmac, renewPeriodMs }))
   )
 
 export const expireToken = (connection: Connection, tokenId: string, expiryTimePeriodMs = NO_PERIOD) =>
-  Effect.flatMap(secretOf(connection, tokenId), (hmac) =>
+  Effect.flatMap(findToken(connection, tokenId), ({ hmac }) =>
     checked(`Expiring token ${tokenId}`, connection.request(ExpireDelegationTokenApi, { hmac, expiryTimePeriodMs }))
   )

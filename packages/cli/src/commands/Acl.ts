@@ -5,6 +5,10 @@
  */
 
 import * as AclAdmin from "@chronik-effect/client/AclAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { createAcls, deleteAcls } from "@chronik-effect/client/plans/Acls.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   type Acl,
   type AclFilter,
@@ -26,9 +30,10 @@ import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Parsed } from "../args/Command.ts"
-import { usage } from "../CliFailure.ts"
+import { type CliFailure, usage } from "../CliFailure.ts"
 import { print, warn } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
+import { confirm, runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -142,8 +147,10 @@ function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
 
 export async function add(parsed: Parsed): Promise<number> {
   const acls = aclsOf(parsed)
-  await withClient(withSaslUserOnly(parsed), (client) => AclAdmin.createAcls(client, acls))
-  show(parsed, acls, "")
+  const done = await withClient(withSaslUserOnly(parsed), (client) =>
+    runChange(parsed, createAcls, client, { call: "createAcls", acls: acls.map(AclAdmin.viewOf) })
+  )
+  if (done) show(parsed, acls, "")
   return 0
 }
 
@@ -169,9 +176,28 @@ export async function list(parsed: Parsed): Promise<number> {
   return 0
 }
 
+/** Removes exactly the ACLs that the plan has shown. Only a user who may not list ACLs removes them by filter. */
+const removeMatching = Effect.fnUntraced(function* (
+  parsed: Parsed,
+  client: KafkaClient
+): Effect.fn.Return<ReadonlyArray<Acl> | undefined, ClientError | CliFailure> {
+  const filters = filtersOf(parsed)
+  const found = yield* Effect.result(Effect.forEach(filters, (filter) => AclAdmin.listAcls(client, filter)))
+  if (Result.isSuccess(found)) {
+    const acls = found.success.flat().map(AclAdmin.viewOf)
+    return (yield* runChange(parsed, deleteAcls, client, { call: "deleteAcls", acls }))?.result.map(AclAdmin.aclOfNames)
+  }
+  if (found.failure.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return yield* found.failure
+  const effects = [{ kind: "access", text: "All matching ACLs will be removed." }]
+  const unknowns = [`Could not check which ACLs match. ${found.failure.message}`]
+  return (
+    (yield* confirm(parsed, [{ effects, warnings: [], unknowns }])) && (yield* AclAdmin.deleteAcls(client, filters))
+  )
+})
+
 export async function remove(parsed: Parsed): Promise<number> {
-  const removed = await withClient(withSaslUserOnly(parsed), (client) => AclAdmin.deleteAcls(client, filtersOf(parsed)))
-  show(parsed, removed, "No ACLs match. Nothing was removed.")
+  const removed = await withClient(withSaslUserOnly(parsed), (client) => removeMatching(parsed, client))
+  if (removed) show(parsed, removed, "No ACLs match. Nothing was removed.")
   return 0
 }
 

@@ -6,15 +6,16 @@
  */
 
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { clusterStatus, spreadReplicas } from "@chronik-effect/client/ClusterAdmin.ts"
+import { clusterStatus } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import {
   describeQuorum,
   leavingProblem,
-  removalProblem,
   setDesiredMembership,
   transferController
 } from "@chronik-effect/client/MemberAdmin.ts"
+import { nodeRemoval } from "@chronik-effect/client/plans/Nodes.ts"
+import { spreadReplicas } from "@chronik-effect/client/plans/Replicas.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
@@ -23,6 +24,7 @@ import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
 import { print } from "../render/Output.ts"
 import { readInt } from "../settings/Setting.ts"
 import { describeSpread } from "./ClusterMoves.ts"
+import { runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -61,7 +63,8 @@ export async function addNode(parsed: Parsed): Promise<number> {
       })
     })
   )
-  const shared = hasJoined && isSet(parsed, "spread") ? await withClient(parsed, spread) : undefined
+  const shared =
+    hasJoined && isSet(parsed, "spread") ? await withClient(parsed, (client) => spread(parsed, client)) : undefined
   return report(parsed, node, hasJoined, [
     `Node ${node} has joined the cluster. ${shared ?? SPREAD_HINT}`,
     `Node ${node} will join the cluster once it is running. Start it with --node-id ${node} and two --peer ` +
@@ -74,32 +77,31 @@ const SPREAD_HINT =
   'New topics will use it. To move existing replicas to it, run "cluster rebalance --spread". To also give every ' +
   `topic ${SAFE_REPLICAS} replicas, run "cluster rebalance --replication-factor ${SAFE_REPLICAS}".`
 
-const spread = (client: KafkaClient) =>
+const spread = (parsed: Parsed, client: KafkaClient) =>
   Effect.gen(function* () {
-    const { moves, refused: rejected } = yield* spreadReplicas(client)
-    const [first] = rejected
-    if (first === undefined) return describeSpread(moves.length)
+    const done = yield* runChange(parsed, spreadReplicas, client, { call: "spreadReplicas" })
+    const first = done?.result.refused[0]
+    if (first === undefined) return done && describeSpread(done.result.moves)
     const reason = `${first.topic}-${first.partition}: ${first.reason}`
     return yield* Effect.fail(new CliFailure(`Some partitions could not be reassigned. ${reason}`, EXIT_FAILED))
   })
 
 export async function removeNode(parsed: Parsed): Promise<number> {
   const node = nodeOf(parsed)
-  const { isGone: hasLeft, stuck } = await withClient(parsed, (client) =>
+  const change = { call: "removeNode", node, fewerReplicas: isSet(parsed, "fewer-replicas") } as const
+  const outcome = await withClient(parsed, (client) =>
     Effect.gen(function* () {
-      const problem = removalProblem(yield* clusterStatus(client), node, "--fewer-replicas")
-      if (problem !== undefined && !isSet(parsed, "fewer-replicas")) {
-        return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
-      }
-      yield* setDesiredMembership(client, node, "leaving")
+      if (!(yield* runChange(parsed, nodeRemoval("--fewer-replicas"), client, change))) return undefined
       const poll = Effect.all([clusterStatus(client), describeQuorum(client)])
       const hasLeft = yield* until(client, poll, ([{ nodes }, { voters, observers }]) => {
         const takesPart = [...voters, ...observers].includes(node)
         return !takesPart && nodes.every((one) => one.node !== node)
       })
-      return { isGone: hasLeft, stuck: hasLeft ? undefined : leavingProblem(yield* clusterStatus(client), node) }
+      return { hasLeft, stuck: hasLeft ? undefined : leavingProblem(yield* clusterStatus(client), node) }
     })
   )
+  if (outcome === undefined) return 0
+  const { hasLeft, stuck } = outcome
   return report(parsed, node, hasLeft, [
     `Node ${node} has left the cluster, and its process will exit.`,
     stuck ??

@@ -5,14 +5,19 @@
 import { findTopic } from "@chronik-effect/client/Admin.ts"
 import * as ClusterAdmin from "@chronik-effect/client/ClusterAdmin.ts"
 import { defaultFactors, growCluster } from "@chronik-effect/client/ClusterGrowth.ts"
-import type { TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { factorProblem } from "@chronik-effect/client/MemberAdmin.ts"
+import type { ChangeOf, Kind } from "@chronik-effect/client/plans/Plan.ts"
+import * as Replicas from "@chronik-effect/client/plans/Replicas.ts"
+import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "@chronik-effect/client/plans/Versions.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { print, stderr, warn } from "../render/Output.ts"
 import { nodeList, plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
+import { runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -42,6 +47,18 @@ export const describeSpread = (count: number): string =>
 const readFactor = (text: string): number =>
   readInt(text, "--replication-factor", 1, FACTOR_MAX, "a number of replicas")
 
+/** Growth takes several rounds, so its plan cannot list the moves. No partition ends up with fewer replicas. */
+const growth = (
+  onProgress: (moves: number) => void
+): Kind<{ readonly factor: number }, SeenUpgrade, Effect.Success<ReturnType<typeof growCluster>>> => ({
+  observe: (client, _, look) => lookAtUpgrade(client, look),
+  decide: (upgrade, change) => {
+    const text = `Every topic will get at least ${plural(change.factor, "replica")}, and all replicas will be spread.`
+    return { change, effects: [{ kind: "replicas", text }], warnings: upgradeWarnings(upgrade), basis: {} }
+  },
+  perform: (client, { factor }) => growCluster(client, factor, onProgress)
+})
+
 /** Gives all topics, and future ones, at least `factor` replicas. Returns when the replicas and leaders are spread. */
 async function grow(parsed: Parsed, factor: number): Promise<number> {
   let printedMs = Number.NEGATIVE_INFINITY
@@ -54,9 +71,11 @@ async function grow(parsed: Parsed, factor: number): Promise<number> {
     Effect.gen(function* () {
       const problem = factorProblem(yield* ClusterAdmin.clusterStatus(client), "A topic", factor)
       if (problem !== undefined) return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
-      return yield* defaultFactors(client, yield* growCluster(client, factor, onProgress))
+      const done = yield* runChange(parsed, growth(onProgress), client, { factor })
+      return done && (yield* defaultFactors(client, done.result))
     })
   )
+  if (defaults === undefined) return 0
   const lower = defaults.filter((one) => one.factor < factor)
   for (const one of lower) {
     warn(
@@ -72,9 +91,13 @@ export async function rebalance(parsed: Parsed): Promise<number> {
   const factor = parsed.flags.get("replication-factor")?.[0]
   if (factor !== undefined) return grow(parsed, readFactor(factor))
   if (isSet(parsed, "spread")) {
-    const { moves, refused: rejected } = await withClient(parsed, (client) => ClusterAdmin.spreadReplicas(client))
-    return report(parsed, rejected, describeSpread(moves.length))
+    const done = await withClient(parsed, (client) =>
+      runChange(parsed, Replicas.spreadReplicas, client, { call: "spreadReplicas" })
+    )
+    return done ? report(parsed, done.result.refused, describeSpread(done.result.moves)) : 0
   }
+  if (isSet(parsed, "dry-run"))
+    throw usage("--dry-run needs --spread or --replication-factor. An election moves no data.")
   return report(
     parsed,
     await withClient(parsed, ClusterAdmin.electPreferred),
@@ -95,44 +118,30 @@ export async function reassign(parsed: Parsed): Promise<number> {
   const wanted = (parsed.flags.get("partition") ?? []).map((one) =>
     readInt(one, "--partition", 0, PARTITION_MAX, "a partition")
   )
-  const { cancelled, refused: rejected } = await withClient(
+  const change = { call: "reassign", topic, partitions: wanted.length > 0 ? wanted : undefined, replicas } as const
+  const done = await withClient(
     parsed,
     (client) =>
-      Effect.gen(function* () {
-        const { partitions } = yield* findTopic(client, topic)
-        const all = partitions.map(({ partitionIndex }) => partitionIndex)
-        if (cancel && wanted.length === 0) return yield* ClusterAdmin.cancelReassignments(client, topic, all)
-        const rejected = yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
-        const isMoving = (index: number): boolean =>
-          (wanted.length === 0 || wanted.includes(index)) && rejected.every(({ partition }) => partition !== index)
-        if (replicas !== null)
-          warnIfFewer(
-            topic,
-            partitions.filter(({ partitionIndex }) => isMoving(partitionIndex)),
-            replicas
-          )
-        return { cancelled: wanted, refused: rejected }
-      }),
+      Effect.andThen(findTopic(client, topic), runChange(parsed, { ...Replicas.reassign, perform }, client, change)),
     [topic]
   )
+  if (done === undefined) return 0
   const what = wanted.length === 0 ? topic : wanted.map((partition) => `${topic}-${partition}`).join(", ")
   return report(
     parsed,
-    rejected,
-    cancel ? describeCancelled(topic, cancelled) : `Reassigning ${what} to ${nodeList(replicas ?? [])}.`
+    done.result.refused,
+    cancel ? describeCancelled(topic, done.result.cancelled) : `Reassigning ${what} to ${nodeList(replicas ?? [])}.`
   )
 }
 
-/** Warns if `--replicas` lowers the replication factor, because `--replicas 3` is easily taken for three replicas. */
-function warnIfFewer(topic: string, moving: TopicMetadata["partitions"], replicas: ReadonlyArray<number>): void {
-  const most = moving.reduce((count, { replicaNodes }) => Math.max(count, replicaNodes.length), 0)
-  if (most <= replicas.length) return
-  warn(
-    `--replicas lists node IDs, so this leaves ${plural(replicas.length, "replica")} instead of ${most}. To ` +
-      `undo that, run "chronik-effect cluster reassign ${topic}" with --cancel, or with --replication-factor ${most} ` +
-      "once the reassignment has finished."
-  )
-}
+/** Unlike the admin call, this also returns which reassignments were cancelled. */
+const perform = Effect.fnUntraced(function* (client: KafkaClient, change: ChangeOf<"reassign">) {
+  if (change.partitions)
+    return { cancelled: change.partitions, refused: yield* Replicas.reassign.perform(client, change) }
+  assert(change.replicas === null, "the plan of a reassignment must name its partitions")
+  const all = (yield* findTopic(client, change.topic)).partitions.map(({ partitionIndex }) => partitionIndex)
+  return yield* ClusterAdmin.cancelReassignments(client, change.topic, all)
+})
 
 const describeCancelled = (topic: string, partitions: ReadonlyArray<number>): string =>
   partitions.length === 0
@@ -143,20 +152,15 @@ const describeCancelled = (topic: string, partitions: ReadonlyArray<number>): st
 async function resize(parsed: Parsed, topic: string, factor: number): Promise<number> {
   if (parsed.flags.has("partition"))
     throw usage("--replication-factor applies to the whole topic and cannot be combined with --partition.")
-  const { moves, refused: rejected } = await withClient(
-    parsed,
-    (client) =>
-      Effect.gen(function* () {
-        yield* findTopic(client, topic)
-        const problem = factorProblem(yield* ClusterAdmin.clusterStatus(client), topic, factor)
-        if (problem !== undefined) return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
-        return yield* ClusterAdmin.spreadReplicas(client, { topic, factor })
-      }),
-    [topic]
-  )
+  const change = { call: "setReplicationFactor", topic, replicationFactor: factor } as const
+  const done = await withClient(parsed, (client) => runChange(parsed, Replicas.setReplicationFactor, client, change), [
+    topic
+  ])
+  if (done === undefined) return 0
+  const { moves, refused } = done.result
   return report(
     parsed,
-    rejected,
-    moves.length === 0 ? `${topic} already has replication factor ${factor}.` : describeSpread(moves.length)
+    refused,
+    moves === 0 ? `${topic} already has replication factor ${factor}.` : describeSpread(moves)
   )
 }

@@ -1,51 +1,67 @@
 /** `cluster reset-partition`: makes a partition usable again if its replicas are all lost, or its only one is damaged. */
 
-import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { ChangeOf } from "@chronik-effect/client/plans/Plan.ts"
+import { LOSS, ResetRejected, resetPartition } from "@chronik-effect/client/plans/ResetPartition.ts"
 import { REPAIR_PREFIX } from "@chronik-effect/core/protocol/ResetElection.ts"
+import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
-import { EXIT_FAILED, usage } from "../CliFailure.ts"
-import { print } from "../render/Output.ts"
+import { type CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { print, type Text, warn } from "../render/Output.ts"
 import { readInt } from "../settings/Setting.ts"
+import { confirm, planOf, warnAbout } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const PARTITION_MAX = 1_000_000
 
-const INTERNAL: ReadonlyMap<string, string> = new Map([
-  ["__consumer_offsets", "The groups that are stored in this partition lose their committed offsets."],
-  [
-    "__transaction_state",
-    'The transactional producers that are stored in this partition must restart. Their open transactions block read_committed consumers until you abort them: see "transaction find-hanging".'
-  ]
-])
+type Reset = ChangeOf<"resetPartition">
 
-const consequences = (topic: string, partition: number): string =>
-  INTERNAL.get(topic) ??
-  `New records reuse the lost offsets, so a consumer that resumes at its committed offset can skip records. Stop each group, and after the reset run "group reset GROUP --topic ${topic}:${partition} --to-earliest --execute".`
+interface Outcome {
+  readonly possible: boolean
+  readonly done: boolean
+  readonly message: string
+  readonly text: Text
+}
+
+const run = Effect.fnUntraced(function* (
+  parsed: Parsed,
+  client: KafkaClient,
+  change: Reset
+): Effect.fn.Return<Outcome, ClientError | CliFailure> {
+  const prepared = yield* planOf(resetPartition, client, change)
+  const { plan } = prepared
+  const loss = plan.basis[LOSS]!
+  const isRepair = loss.startsWith(REPAIR_PREFIX)
+  const step = isSet(parsed, "execute") ? yield* confirm(parsed, [plan]) : undefined
+  if (step === undefined) {
+    warnAbout([plan])
+    const next = isRepair
+      ? "Restore the damaged files if you have a copy, or add --execute to give up these records."
+      : "Add --execute to reset the partition."
+    const text = [...plan.effects.map((effect) => effect.text), `Nothing has changed. ${next}`]
+    return { possible: true, done: false, message: loss, text }
+  }
+  const { message, warnings } = yield* prepared[step]
+  for (const warning of warnings) warn(warning)
+  const name = `${change.topic}-${change.partition}`
+  const result = isRepair ? "repaired. The node keeps the damaged files with the suffix .stray" : "reset"
+  return { possible: true, done: true, message, text: [`${name}: ${message}`, `${name} has been ${result}.`] }
+})
 
 export async function reset(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const text = parsed.flags.get("partition")?.[0]
   if (text === undefined) throw usage("Specify the partition to reset with --partition.")
   const partition = readInt(text, "--partition", 0, PARTITION_MAX, "a partition")
-  const execute = isSet(parsed, "execute")
-  const { accepted, message } = await withClient(parsed, (client) => resetPartition(client, topic, partition, execute))
-  const name = `${topic}-${partition}`
-  if (isSet(parsed, "json")) {
-    print(JSON.stringify({ topic, partition, possible: accepted, done: accepted && execute, message }))
-  } else if (!accepted) print(`Cannot reset ${name}. ${message}`)
-  else if (message.startsWith(REPAIR_PREFIX)) {
-    print(`${name}: ${message}`)
-    print(
-      execute
-        ? `${name} has been repaired. The node keeps the damaged files with the suffix .stray.`
-        : "Nothing has changed. Restore the damaged files if you have a copy, or add --execute to give up these records."
+  const { text: lines, ...outcome } = await withClient(parsed, (client) =>
+    Effect.catch(run(parsed, client, { call: "resetPartition", topic, partition }), (error) =>
+      error instanceof ResetRejected
+        ? Effect.succeed({ possible: false, done: false, message: error.reason, text: error.message })
+        : Effect.fail(error)
     )
-  } else {
-    print(`${name}: ${message}`)
-    print(consequences(topic, partition))
-    print('If a lost disk returns after the reset, the partition does not use its records. "salvage" can read them.')
-    print(execute ? `${name} has been reset.` : "Nothing has changed. Add --execute to reset the partition.")
-  }
-  return accepted ? 0 : EXIT_FAILED
+  )
+  print(isSet(parsed, "json") ? JSON.stringify({ topic, partition, ...outcome }) : lines)
+  return outcome.possible ? 0 : EXIT_FAILED
 }

@@ -2,8 +2,10 @@
  * Shows the plan of a destructive command, and asks before a likely mistake. Without a person to answer, the command
  * only warns, so that scripts never wait.
  */
+
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { prepare } from "@chronik-effect/client/plans/Engine.ts"
+import { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { type Prepared, prepare } from "@chronik-effect/client/plans/Engine.ts"
 import type { Kind, Plan } from "@chronik-effect/client/plans/Plan.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
@@ -55,6 +57,16 @@ export const confirm = Effect.fnUntraced(function* (
   return yield* Effect.fail(new CliFailure("Cancelled. This change was not made."))
 })
 
+/** Connects first, because a plan does not wait for a broker that is still starting, and would know nothing. */
+export const planOf = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  change: NoInfer<C>
+): Effect.fn.Return<Prepared<Result, E, C>, E | ClientError> {
+  if (target instanceof KafkaClient) yield* target.atAny(() => target.metadata([]))
+  return yield* prepare(kind, target, change)
+})
+
 /** Plans, confirms and makes one change. Returns undefined in a dry run. */
 export const runChange = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   parsed: Parsed,
@@ -62,7 +74,7 @@ export const runChange = Effect.fnUntraced(function* <C, Seen, Result, Target, E
   target: Target,
   change: NoInfer<C>
 ): Effect.fn.Return<{ readonly plan: Plan<C>; readonly result: Result } | undefined, E | ClientError | CliFailure> {
-  const prepared = yield* prepare(kind, target, change)
+  const prepared = yield* planOf(kind, target, change)
   const step = yield* confirm(parsed, [prepared.plan])
   return step && { plan: prepared.plan, result: yield* prepared[step] }
 })

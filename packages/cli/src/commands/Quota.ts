@@ -1,56 +1,39 @@
 /** `quota list | set | delete`, for any Kafka-compatible cluster. */
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { alterQuotas, listQuotas } from "@chronik-effect/client/QuotaAdmin.ts"
+
+import { alterQuotas } from "@chronik-effect/client/plans/Quotas.ts"
+import { entityText, loginsOf, quotaWarnings } from "@chronik-effect/client/plans/QuotaWarnings.ts"
+import { clientQuotas } from "@chronik-effect/client/QuotaAdmin.ts"
 import {
   type ClientQuota,
   entityKey,
   type QuotaEntity,
-  type QuotaEntityType,
-  sortedEntity
+  type QuotaKey
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure } from "../CliFailure.ts"
 import { print, warn } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
+import { runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
-import { canonical, entityText, keyOf, limitsOf, limitText, requiredEntity, typedEntity } from "./QuotaText.ts"
-import { loginsOf, quotaWarnings } from "./QuotaWarnings.ts"
+import { canonical, keyOf, limitsOf, limitText, requiredEntity, typedEntity } from "./QuotaText.ts"
 import { withClient } from "./WithClient.ts"
 
 const COLUMNS = ["USER", "CLIENT-ID", "IP", "LIMIT", "VALUE"].map((title) => ({ title }))
-
-const quotasOf = (client: KafkaClient): Effect.Effect<ReadonlyArray<ClientQuota>, ClientError> =>
-  Effect.map(listQuotas(client), (entries) =>
-    entries
-      .map(({ entity, values }) => ({
-        entity: sortedEntity(entity.map(({ entityType, entityName }) => [entityType as QuotaEntityType, entityName])),
-        values: new Map(values.map(({ key, value }) => [key, value]))
-      }))
-      .sort((a, b) => (entityKey(a.entity) < entityKey(b.entity) ? -1 : 1))
-  )
 
 /** Also finds an address that is stored in another spelling, such as Java's. */
 const find = (all: ReadonlyArray<ClientQuota>, entity: QuotaEntity): ClientQuota | undefined =>
   all.find((one) => entityKey(one.entity) === entityKey(entity)) ??
   all.find((one) => one.entity[0]?.[0] === "ip" && entityKey(canonical(one.entity)) === entityKey(entity))
 
-const alter = (
-  client: KafkaClient,
-  { entity, values }: ClientQuota,
-  remove: boolean
-): Effect.Effect<void, ClientError> =>
-  alterQuotas(client, {
-    entity: entity.map(([entityType, entityName]) => ({ entityType, entityName })),
-    ops: Array.from(values, ([key, value]) => ({ key, value, remove }))
-  })
+const fieldsOf = (entity: QuotaEntity): Readonly<Record<string, string | null>> =>
+  Object.fromEntries(entity.map(([type, name]) => [type === "client-id" ? "clientId" : type, name]))
 
 /** The same form as in the admin API. */
 const jsonOf = (quotas: ReadonlyArray<ClientQuota>): string =>
   JSON.stringify(
     quotas.map(({ entity, values }) => ({
-      entity: Object.fromEntries(entity.map(([type, name]) => [type === "client-id" ? "clientId" : type, name])),
+      entity: fieldsOf(entity),
       values: Object.fromEntries(values)
     }))
   )
@@ -67,7 +50,7 @@ const tableOf = (quotas: ReadonlyArray<ClientQuota>): ReadonlyArray<string> =>
 
 export async function list(parsed: Parsed): Promise<number> {
   const wanted = canonical(typedEntity(parsed))
-  const [all, logins] = await withClient(parsed, (client) => Effect.all([quotasOf(client), loginsOf(client)]))
+  const [all, logins] = await withClient(parsed, (client) => Effect.all([clientQuotas(client), loginsOf(client)]))
   const found = all.filter(({ entity }) =>
     wanted.every(([type, name]) => new Map(canonical(entity)).get(type) === name)
   )
@@ -82,24 +65,18 @@ export async function list(parsed: Parsed): Promise<number> {
 export async function set(parsed: Parsed): Promise<number> {
   const wanted = canonical(requiredEntity(parsed))
   const values = limitsOf(parsed.arguments, wanted)
-  const changeIn = (all: ReadonlyArray<ClientQuota>): ClientQuota => ({
-    entity: find(all, wanted)?.entity ?? wanted,
-    values
-  })
-  // Apache Kafka applies a change asynchronously, so the result is computed from the state before it.
-  const [before, logins] = await withClient(parsed, (client) =>
-    Effect.tap(Effect.all([quotasOf(client), loginsOf(client)]), ([all]) => alter(client, changeIn(all), false))
+  await withClient(
+    parsed,
+    Effect.fnUntraced(function* (client) {
+      const previous = find(yield* clientQuotas(client), wanted)
+      const entity = previous?.entity ?? wanted
+      const change = { call: "alterQuotas", entity: fieldsOf(entity), set: Object.fromEntries(values) } as const
+      if (!(yield* runChange(parsed, alterQuotas, client, change))) return
+      // Apache Kafka applies a change asynchronously, so the result is computed from the state before it.
+      const result = { entity, values: new Map([...(previous?.values ?? []), ...values]) }
+      print((isSet(parsed, "json") ? jsonOf : tableOf)([result]))
+    })
   )
-  const [previous, change] = [find(before, wanted), changeIn(before)]
-  const result = { ...change, values: new Map([...(previous?.values ?? []), ...change.values]) }
-  print((isSet(parsed, "json") ? jsonOf : tableOf)([result]))
-  const others = before.filter((one) => one !== previous)
-  const after = [result, ...others]
-  // Comparing every other quota with every user would take quadratic time.
-  const withoutUsers = logins === "none" ? logins : "unknown"
-  const known = new Set(quotaWarnings(others, before, withoutUsers))
-  for (const warning of [...quotaWarnings([change], after, logins), ...quotaWarnings(others, after, withoutUsers)])
-    if (!known.has(warning)) warn(warning)
   return 0
 }
 
@@ -108,7 +85,7 @@ export async function remove(parsed: Parsed): Promise<number> {
   const keys = parsed.arguments.flatMap((text) => text.split(",")).map((text) => keyOf(text, typed))
   const removed = await withClient(parsed, (client) =>
     Effect.gen(function* () {
-      const all = yield* quotasOf(client)
+      const all = yield* clientQuotas(client)
       const found = find(all, typed) ?? find(all, canonical(typed))
       const missing = keys.find((key) => !found?.values.has(key))
       if (found === undefined || missing !== undefined) {
@@ -119,9 +96,18 @@ export async function remove(parsed: Parsed): Promise<number> {
         ...found,
         values: new Map([...found.values].filter(([key]) => keys.length === 0 || keys.includes(key)))
       }
-      return yield* Effect.as(alter(client, change, true), change)
+      // The cast is safe because the cluster has listed these keys, and the plan only passes them back.
+      const reset = [...change.values.keys()] as Array<QuotaKey>
+      return (
+        (yield* runChange(parsed, alterQuotas, client, {
+          call: "alterQuotas",
+          entity: fieldsOf(found.entity),
+          reset
+        })) && change
+      )
     })
   )
+  if (removed === undefined) return 0
   print(
     isSet(parsed, "json")
       ? jsonOf([removed])

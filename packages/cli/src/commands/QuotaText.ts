@@ -1,5 +1,7 @@
 /** Reads and words the entities and limits of the `quota` commands. */
+
 import { isIP } from "node:net"
+import { entityText } from "@chronik-effect/client/plans/QuotaWarnings.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { QUOTA_KEYS, type QuotaEntity, type QuotaEntityType } from "@chronik-effect/core/metadata/ClientQuotas.ts"
@@ -7,14 +9,6 @@ import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
 import { sizeText } from "../render/units.ts"
 import { isSet } from "./Flags.ts"
-
-const NOUNS = { "client-id": "client ID", ip: "IP address", user: "user" } as const
-
-export const entityText = (entity: QuotaEntity): string =>
-  entity
-    .toReversed()
-    .map(([type, name]) => (name === null ? `the default ${NOUNS[type]}` : `${NOUNS[type]} ${name}`))
-    .join(" with ")
 
 /** Returns the entity as it was typed, which may be empty. */
 export const typedEntity = (parsed: Parsed): QuotaEntity =>

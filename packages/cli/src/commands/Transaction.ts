@@ -6,14 +6,14 @@
  * hanging transactions; older Kafka clusters may.
  */
 
+import { abortTransaction } from "@chronik-effect/client/plans/AbortTransaction.ts"
 import * as TransactionAdmin from "@chronik-effect/client/TransactionAdmin.ts"
-import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
-import { CliFailure } from "../CliFailure.ts"
 import { print } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
+import { runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -70,23 +70,8 @@ export async function abort(parsed: Parsed): Promise<number> {
   const [topic, ...numbers] = parsed.arguments as [string, string, string]
   const partition = readInt(numbers[0], "The partition", 0, 0x7fff_ffff, "a partition number")
   const offset = readInt(numbers[1], "The offset", 0, Number.MAX_SAFE_INTEGER, "an offset")
-  await withClient(parsed, (client) =>
-    Effect.gen(function* () {
-      const open = yield* TransactionAdmin.openTransactions(client, topic, partition)
-      const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
-      if (found === undefined) {
-        const others = open.map(({ producer }) => producer.currentTxnStartOffset)
-        const known =
-          others.length === 0
-            ? "The partition has no open transactions."
-            : `Open transactions start at: ${others.join(", ")}.`
-        return yield* Effect.fail(
-          new CliFailure(`No open transaction starts at offset ${offset} of ${topic}-${partition}. ${known}`)
-        )
-      }
-      yield* TransactionAdmin.abortTransaction(client, found)
-    })
-  )
-  print(`Aborted the transaction at offset ${offset} of ${topic}-${partition}.`)
+  const change = { call: "abortTransaction", topic, partition, offset } as const
+  const done = await withClient(parsed, (client) => runChange(parsed, abortTransaction, client, change), [topic])
+  if (done) print(`Aborted the transaction at offset ${offset} of ${topic}-${partition}.`)
   return 0
 }

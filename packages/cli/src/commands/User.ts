@@ -3,6 +3,7 @@
  * chronik-effect broker.
  */
 
+import { deleteUser, setPassword } from "@chronik-effect/client/plans/Logins.ts"
 import * as UserAdmin from "@chronik-effect/client/UserAdmin.ts"
 import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
 import type { Parsed } from "../args/Command.ts"
@@ -11,6 +12,7 @@ import { CliFailure, usage } from "../CliFailure.ts"
 import { print } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
+import { runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { readPasswordFile } from "./InputFiles.ts"
 import { writePendingUser } from "./PendingUser.ts"
@@ -49,7 +51,9 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
   const iterations = iterationsOf(parsed)
   const directory = parsed.flags.get("data-dir")?.[0]
   if (directory === "") throw usage("--data-dir is empty. Set it to the broker's data directory, or omit it.")
+  const isDryRun = isSet(parsed, "dry-run")
   if (directory !== undefined) {
+    if (isDryRun) throw usage("--dry-run needs a running cluster, so it cannot be combined with --data-dir.")
     print(await writePendingUser(directory, name, await newPassword(parsed, name), iterations))
     return 0
   }
@@ -62,9 +66,14 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
         : `User ${name} already exists. Change the password with "chronik-effect user passwd ${name}".`
     )
   }
-  const password = await newPassword(parsed, name)
-  await withClient(parsed, (client) => UserAdmin.setPassword(client, name, password, iterations))
-  print(exists ? `Changed the password of user ${name}.` : `User ${name} can now authenticate.`)
+  const password = isDryRun ? "" : await newPassword(parsed, name)
+  const change = { call: "setPassword", user: name, password, iterations } as const
+  if (!exists) {
+    await withClient(parsed, (client) => setPassword.perform(client, change))
+    print(`User ${name} can now authenticate.`)
+  } else if (await withClient(parsed, (client) => runChange(parsed, setPassword, client, change))) {
+    print(`Changed the password of user ${name}.`)
+  }
   return 0
 }
 
@@ -81,7 +90,9 @@ export async function list(parsed: Parsed): Promise<number> {
 
 export async function remove(parsed: Parsed): Promise<number> {
   const name = nameOf(parsed)
-  await withClient(parsed, (client) => UserAdmin.removeUserByName(client, name))
-  print(`User ${name} removed.`)
+  const done = await withClient(parsed, (client) =>
+    runChange(parsed, deleteUser, client, { call: "deleteUser", user: name })
+  )
+  if (done) print(`User ${name} removed.`)
   return 0
 }

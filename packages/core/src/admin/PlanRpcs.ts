@@ -1,7 +1,7 @@
 /** Admin calls that show the effects of a destructive call, and then make exactly that change. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { CreateAcls, DeleteAcls, DeleteUser } from "./AccessRpcs.ts"
+import { CreateAcls, DeleteAcls, DeleteUser, SetPassword } from "./AccessRpcs.ts"
 import { ResourceError } from "./AdminErrors.ts"
 import { ForgetNode, Reassign, RemoveNode, ResetPartition, SetReplicationFactor, UpdateFeature } from "./ClusterRpcs.ts"
 import { AlterConfigs } from "./ConfigRpcs.ts"
@@ -17,6 +17,9 @@ import { AbortTransaction } from "./TransactionRpcs.ts"
 const change = <const Call extends string, const Fields extends Schema.Struct.Fields>(call: Call, fields: Fields) =>
   Schema.Struct({ call: Schema.Literal(call), ...fields })
 
+const moves = Schema.optional(
+  Schema.Array(Schema.Struct({ topic: Schema.String, partition: Schema.Int, replicas: Schema.Array(Schema.Int) }))
+)
 const Move = Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset: Schema.Int })
 
 /**
@@ -47,15 +50,24 @@ export const Change = Schema.Union([
   change("setCompatibility", SetCompatibility.payloadSchema.fields),
 
   change("deleteUser", DeleteUser.payloadSchema.fields),
+  change("setPassword", {
+    ...SetPassword.payloadSchema.fields,
+    /** A plan omits the password, so add it to the plan's change before you apply the plan. */
+    password: Schema.optional(Schema.String)
+  }),
   change("createAcls", CreateAcls.payloadSchema.fields),
   change("deleteAcls", DeleteAcls.payloadSchema.fields),
   change("alterQuotas", AlterQuotas.payloadSchema.fields),
   change("expireDelegationToken", ExpireDelegationToken.payloadSchema.fields),
   change("reassign", Reassign.payloadSchema.fields),
-  change("setReplicationFactor", SetReplicationFactor.payloadSchema.fields),
+  change("setReplicationFactor", { ...SetReplicationFactor.payloadSchema.fields, moves }),
+  change("spreadReplicas", { moves }),
   change("removeNode", RemoveNode.payloadSchema.fields),
   change("forgetNode", ForgetNode.payloadSchema.fields),
-  change("resetPartition", ResetPartition.payloadSchema.fields),
+  change("resetPartition", {
+    ...ResetPartition.payloadSchema.fields,
+    groups: Schema.optional(Schema.Array(Schema.String))
+  }),
   change("updateFeature", UpdateFeature.payloadSchema.fields),
   change("finishUpgrade", {}),
   change("abortTransaction", AbortTransaction.payloadSchema.fields)

@@ -2,39 +2,22 @@
 
 import * as AclAdmin from "@chronik-effect/client/AclAdmin.ts"
 import * as UserAdmin from "@chronik-effect/client/UserAdmin.ts"
-import type { AclAsked, AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import {
   type Acl,
-  aclWithNames,
   cliNameOf,
   codeOf,
   EVERY_ACL,
   Operation,
   operationsOf,
-  PatternType,
-  Permission,
-  ResourceType,
-  WILDCARD
+  ResourceType
 } from "@chronik-effect/core/security/Acl.ts"
 import { type Principal, parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import type { InternalClient } from "./InternalClient.ts"
 
-const aclOf = ({ permission = "allow", patternType = "literal", host = WILDCARD, ...asked }: AclAsked): Acl => ({
-  ...asked,
-  host,
-  resourceType: codeOf(ResourceType, asked.resourceType)!,
-  operation: codeOf(Operation, asked.operation)!,
-  patternType: codeOf(PatternType, patternType)!,
-  permission: codeOf(Permission, permission)!
-})
-
-/** The cast is safe because the contract derives its names from the same tables as `aclWithNames`. */
-const viewOf = (acl: Acl) => aclWithNames(acl) as AclView
-
-const viewsOf = (acls: ReadonlyArray<Acl>) => acls.map(viewOf)
+const viewsOf = (acls: ReadonlyArray<Acl>) => acls.map(AclAdmin.viewOf)
 
 export const principalOf = (text: string): Effect.Effect<Principal, InvalidInput> =>
   Effect.mapError(Effect.fromResult(parsePrincipal(text)), (message) => new InvalidInput({ message }))
@@ -55,9 +38,9 @@ export const accessHandlers = (kafka: InternalClient) => ({
       Effect.map(AclAdmin.listAcls(client, { ...EVERY_ACL, principal: principal ?? null }), viewsOf)
     ),
   CreateAcls: ({ acls }: Input<"CreateAcls">) =>
-    kafka.request((client) => AclAdmin.createAcls(client, acls.map(aclOf))),
+    kafka.request((client) => AclAdmin.createAcls(client, acls.map(AclAdmin.aclOfNames))),
   DeleteAcls: ({ acls }: Input<"DeleteAcls">) =>
-    kafka.request((client) => Effect.map(AclAdmin.deleteAcls(client, acls.map(aclOf)), viewsOf)),
+    kafka.request((client) => Effect.map(AclAdmin.deleteAcls(client, acls.map(AclAdmin.aclOfNames)), viewsOf)),
   TestAcl: Effect.fnUntraced(function* ({ host = "127.0.0.1", resourceName, ...request }: Input<"TestAcl">) {
     const principal = yield* principalOf(request.principal)
     const operation = codeOf(Operation, request.operation)!
@@ -71,6 +54,10 @@ export const accessHandlers = (kafka: InternalClient) => ({
     const rule = yield* kafka.request((client) =>
       AclAdmin.explainAccess(client, { principal, host }, operation, { resourceType, resourceName })
     )
-    return { allowed: rule.allowed, rule: rule._tag, ...(rule._tag === "Acl" ? { acl: viewOf(rule.acl) } : {}) }
+    return {
+      allowed: rule.allowed,
+      rule: rule._tag,
+      ...(rule._tag === "Acl" ? { acl: AclAdmin.viewOf(rule.acl) } : {})
+    }
   })
 })

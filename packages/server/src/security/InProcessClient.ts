@@ -34,6 +34,7 @@ export const inProcessClients = Effect.fnUntraced(function* (
     ...others,
     bootstrap: `${LOCAL_HOST}:${listener.port}`,
     connect,
+    caller: user ?? { principal },
     reach: (broker) => (broker.nodeId === nodeId ? thisNode : others.reach(broker))
   }).pipe(Effect.orDie)
   return { thisNode, make }

@@ -1,14 +1,28 @@
 /** Finds quotas that a broker accepts, but that limit no client. */
-import { listenersIn } from "@chronik-effect/client/ClusterAdmin.ts"
-import { describeConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { listUsers } from "@chronik-effect/client/UserAdmin.ts"
+
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { type ClientQuota, entityKey, type QuotaKey, quotaOf } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import {
+  type ClientQuota,
+  entityKey,
+  type QuotaEntity,
+  type QuotaKey,
+  quotaOf
+} from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
-import { canonicalName, entityText } from "./QuotaText.ts"
+import { listenersIn } from "../ClusterAdmin.ts"
+import { describeConfigs } from "../ConfigAdmin.ts"
+import type { KafkaClient } from "../KafkaClient.ts"
+import { listUsers } from "../UserAdmin.ts"
+
+const NOUNS = { "client-id": "client ID", ip: "IP address", user: "user" } as const
+
+export const entityText = (entity: QuotaEntity): string =>
+  entity
+    .toReversed()
+    .map(([type, name]) => (name === null ? `the default ${NOUNS[type]}` : `${NOUNS[type]} ${name}`))
+    .join(" with ")
 
 const CHECK_MS_MAX = 3_000
 
@@ -34,8 +48,8 @@ const nameWarnings = ({ entity }: ClientQuota, logins: Logins): ReadonlyArray<st
     const start = `The quota of ${entityText(entity)}`
     if (/\*|^(<default>|default)$/.test(name) || (type === "ip" && ["0.0.0.0", "::"].includes(name)))
       return `${start} matches only "${name}" itself, because quotas have no wildcards. Use --default-${type}.`
-    if (type === "user" && name !== canonicalName(type, name))
-      return `${start} does not match ${canonicalName(type, name)}. Delete it and set it again.`
+    if (type === "user" && name.startsWith("User:"))
+      return `${start} does not match ${name.slice("User:".length)}. Delete it and set it again.`
     if (type === "client-id" && name.includes(","))
       return `${start} matches only "${name}" itself. Set one quota per client ID.`
     if (type !== "user" || name === anonymous.name || logins === "unknown") return []

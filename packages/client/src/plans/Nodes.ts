@@ -1,0 +1,77 @@
+/** The plans for removing a node, and for forgetting one. */
+import * as Effect from "effect/Effect"
+import { clientError } from "../ClientError.ts"
+import { type ClusterStatus, clusterStatus, unregisterNode } from "../ClusterAdmin.ts"
+import { leavingProblem, removalProblem, setDesiredMembership } from "../MemberAdmin.ts"
+import { digestOf } from "./Digest.ts"
+import { type Basis, type ChangeOf, counted, type Kind, type PlanEffect } from "./Plan.ts"
+import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
+
+interface Seen {
+  readonly status: ClusterStatus | undefined
+  readonly upgrade: SeenUpgrade
+}
+
+const basisOf = (status: ClusterStatus | undefined): Basis => ({
+  "the set of nodes": status && digestOf(status.nodes.map(({ node }) => node)),
+  "the set of nodes that are up": status && digestOf(status.nodes.flatMap(({ node, alive }) => (alive ? [node] : [])))
+})
+
+function replicaEffects({ nodes, partitions }: ClusterStatus, node: number): ReadonlyArray<PlanEffect> {
+  const remaining = nodes.filter((one) => one.node !== node && one.alive).length
+  const held = partitions.filter(({ replicas }) => replicas.includes(node))
+  return Array.from(
+    Map.groupBy(held, ({ topic }) => topic),
+    ([topic, own]) => {
+      const lost = own.filter(({ replicas }) => replicas.length > remaining).length
+      const outcome = lost === 0 ? "Other nodes will take over." : `No running node can replace ${lost} of them.`
+      const text = `Topic ${topic} will lose ${counted(own.length, "replica")} on node ${node}. ${outcome}`
+      return { kind: "replicas", topic, count: own.length, text }
+    }
+  )
+}
+
+function removalWarnings(status: ClusterStatus, node: number): ReadonlyArray<string> {
+  const down = status.nodes.filter(({ alive }) => !alive).map((one) => one.node)
+  const mixUp = `These other nodes are down: ${down.join(", ")}. Check that node ${node} is the one to remove.`
+  return [down.length > 0 && !down.includes(node) ? mixUp : [], leavingProblem(status, node) ?? []].flat()
+}
+
+/** `option` is the caller's name for `fewerReplicas`. */
+export const nodeRemoval = (option: string): Kind<ChangeOf<"removeNode">, Seen> => ({
+  observe: Effect.fnUntraced(function* (client, { node, fewerReplicas }, look) {
+    const status = yield* fewerReplicas ? look("the node's replicas", clusterStatus(client)) : clusterStatus(client)
+    const problem = fewerReplicas ? undefined : status && removalProblem(status, node, option)
+    if (problem !== undefined) return yield* clientError("unsupported", problem)
+    return { status, upgrade: yield* lookAtUpgrade(client, look) }
+  }),
+  decide: ({ status, upgrade }, change) => ({
+    change,
+    effects: [
+      { kind: "replicas", text: `Node ${change.node} will leave the cluster.` },
+      ...(status ? replicaEffects(status, change.node) : [])
+    ],
+    warnings: [...(status ? removalWarnings(status, change.node) : []), ...upgradeWarnings(upgrade)],
+    basis: basisOf(status)
+  }),
+  perform: (client, { node }) => setDesiredMembership(client, node, "leaving")
+})
+
+export const forgetNode: Kind<ChangeOf<"forgetNode">, ClusterStatus | undefined> = {
+  observe: (client, _, look) => look("the nodes", clusterStatus(client)),
+  decide: (status, change) => {
+    const { node } = change
+    const found = status?.nodes.find((one) => one.node === node)
+    const isInUse = found !== undefined && (found.alive || found.replicas > 0)
+    return {
+      change,
+      effects:
+        status && !found ? [] : [{ kind: "replicas", text: `The registration of node ${node} will be deleted.` }],
+      warnings: isInUse
+        ? [`Node ${node} is up or has replicas, so this will be rejected. Remove the node instead.`]
+        : [],
+      basis: basisOf(status)
+    }
+  },
+  perform: (client, { node }) => unregisterNode(client, node)
+}
