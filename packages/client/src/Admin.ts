@@ -2,6 +2,7 @@
  * Client calls that create, list, describe and delete topics, and look up partition offsets.
  */
 
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { CreateTopicsApi, type CreateTopicsResponse } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
@@ -48,6 +49,10 @@ export interface ConfigEntry {
 export const EARLIEST = -2
 export const EARLIEST_LOCAL = -4
 export const LATEST = -1
+
+/** Returns the first timestamp at or after a time. It keeps -1 and -2, which mean the end and the start in Kafka. */
+export const timestampOf = (timeMs: number): number =>
+  timeMs === -1 || timeMs === -2 ? timeMs : Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, Math.ceil(timeMs)))
 
 const TOPIC_RESOURCE = 2
 const BROKER_DEFAULT = -1
@@ -109,10 +114,15 @@ const requestTopic = (
   )
 
 /** Raises the number of partitions to `count`. */
-export const addPartitions = (client: KafkaClient, name: string, count: number): Effect.Effect<void, ClientError> =>
+export const addPartitions = (
+  client: KafkaClient,
+  name: string,
+  count: number,
+  validateOnly = false
+): Effect.Effect<void, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const request = { topics: [{ name, count, assignments: null }], timeoutMs: client.timeoutMs, validateOnly: false }
+      const request = { topics: [{ name, count, assignments: null }], timeoutMs: client.timeoutMs, validateOnly }
       const response = yield* connection.request(CreatePartitionsApi, request, client.timeoutMs)
       const result = response.results[0]
       const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
@@ -122,16 +132,19 @@ export const addPartitions = (client: KafkaClient, name: string, count: number):
     })
   )
 
-export const deleteTopic = (client: KafkaClient, name: string): Effect.Effect<void, ClientError> =>
+/** With `topicId`, a broker that has topic ids spares a newer topic of the same name. */
+export const deleteTopic = (client: KafkaClient, name: string, topicId = ZERO_UUID): Effect.Effect<void, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
       const version = connection.versionOf(DeleteTopicsApi)
       if (typeof version !== "number") return yield* version
-      const named = version >= 6 ? { topics: [{ name }] } : { topicNames: [name] }
+      const named =
+        version >= 6 ? { topics: [topicId === ZERO_UUID ? { name } : { name: null, topicId }] } : { topicNames: [name] }
       const request = { ...named, timeoutMs: client.timeoutMs }
       const response = yield* connection.requestIn(DeleteTopicsApi, version, request, client.timeoutMs)
       const deleted = response.responses[0]
-      const code = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      const returned = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      const code = returned === ErrorCode.UNKNOWN_TOPIC_ID ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : returned
       if (code === ErrorCode.NONE) return
       const error = brokerError(code, `Deleting topic ${name}`, deleted?.errorMessage)
       // A caller that waits for a topic to appear retries UNKNOWN_TOPIC_OR_PARTITION, but for a deletion that error is

@@ -143,6 +143,7 @@ export type ResetTarget =
   | { readonly _tag: "Earliest" }
   | { readonly _tag: "Latest" }
   | { readonly _tag: "Offset"; readonly offset: number }
+  | { readonly _tag: "Each"; readonly offsetOf: (place: TopicPartition) => number }
   | { readonly _tag: "Shift"; readonly by: number }
   | { readonly _tag: "Time"; readonly timestampMs: number }
 
@@ -168,6 +169,8 @@ const targetOffset = (
         return end
       case "Offset":
         return Math.min(end, Math.max(start, target.offset))
+      case "Each":
+        return Math.min(end, Math.max(start, target.offsetOf({ topic, partition })))
       case "Shift":
         return Math.min(end, Math.max(start, (from ?? start) + target.by))
       case "Time": {

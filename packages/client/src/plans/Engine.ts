@@ -3,15 +3,30 @@
  *
  * Kafka's protocol has no conditional changes, so another client can act between the last check and the change.
  */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import { type ClientError, clientError } from "../ClientError.ts"
+import * as Predicate from "effect/Predicate"
+import { ClientError, clientError } from "../ClientError.ts"
 import { RetryMsMax } from "../KafkaClient.ts"
+import type { Attempts } from "./Attempts.ts"
 import { type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
 
 const LOOK_MS = 4_000
 const ALL_LOOKS_MS = 8_000
+const GLANCE_MS = 2_000
 const RETRY_MS = 1_000
+
+const MISSING: ReadonlyArray<number> = [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.GROUP_ID_NOT_FOUND]
+
+const stale = (reason: string): ClientError =>
+  clientError("stale", `The plan is out of date: ${reason}. Nothing was changed. Make a new plan.`)
+
+/** A schema registry's error has the kind `missing`. */
+const isMissing = (error: unknown): boolean =>
+  error instanceof ClientError
+    ? MISSING.includes(error.code)
+    : Predicate.hasProperty(error, "kind") && error.kind === "missing"
 
 /** A plan, with the means to apply it. `apply` and `perform` together act at most once. */
 export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"]> {
@@ -25,10 +40,12 @@ export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"]>
 const decideNow = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
-  change: C
+  change: C,
+  allLooksMs: number = ALL_LOOKS_MS
 ) {
   const unknowns = new Set<string>()
-  const endMs = (yield* Clock.currentTimeMillis) + ALL_LOOKS_MS
+  const endMs = (yield* Clock.currentTimeMillis) + allLooksMs
+  const retryMs = Math.min(RETRY_MS, yield* RetryMsMax)
   const late = Effect.fail({ message: "The cluster did not respond in time." })
   const look: Look = (what, observation) =>
     Clock.currentTimeMillis.pipe(
@@ -36,7 +53,7 @@ const decideNow = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
       Effect.flatMap((duration) =>
         duration > 0 ? Effect.timeoutOrElse(observation, { duration, orElse: () => late }) : late
       ),
-      Effect.provideService(RetryMsMax, RETRY_MS),
+      Effect.provideService(RetryMsMax, retryMs),
       Effect.catch(({ message }) =>
         Effect.sync(() => void unknowns.add(`Could not check ${what}. ${message.replace(/(?<![.?])$/, ".")}`))
       )
@@ -46,20 +63,21 @@ const decideNow = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
 })
 
 /** Fails unless the plan's basis still holds. The error of a stale plan has the kind `stale`. */
-export const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   plan: Pick<Plan<C>, "change" | "basis">
 ): Effect.fn.Return<void, E | ClientError> {
-  const { basis, unknowns } = yield* decideNow(kind, target, plan.change)
+  const { basis, unknowns } = yield* Effect.mapError(decideNow(kind, target, plan.change), (error) =>
+    isMissing(error) ? stale("what it would change no longer exists") : error
+  )
   const verdict = verdictOf(plan.basis, basis)
   if (verdict._tag === "Current") return
   if (verdict._tag === "Unverified" && unknowns.length > 0) {
     const message = `Nothing was changed, because the plan depends on ${verdict.fact}. ${unknowns.join(" ")} Try again.`
     return yield* clientError("timeout", message)
   }
-  const reason = verdict._tag === "Stale" ? verdict.reason : `${verdict.fact} changed`
-  return yield* clientError("stale", `The plan is out of date: ${reason}. Nothing was changed. Make a new plan.`)
+  return yield* stale(verdict._tag === "Stale" ? verdict.reason : `${verdict.fact} changed`)
 })
 
 /** Returns the plan of a change, without changing anything. */
@@ -68,6 +86,7 @@ export const prepare = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   target: Target,
   asked: NoInfer<C>
 ): Effect.fn.Return<Prepared<Result, E, C>, E> {
+  if (kind.validate) yield* kind.validate(target, asked)
   const { change, shown = change, effects, warnings, unknowns, basis: facts } = yield* decideNow(kind, target, asked)
   const basis = Object.fromEntries(
     Object.entries(facts).flatMap(([fact, value]) => (value === undefined ? [] : [[fact, value] as const]))
@@ -79,3 +98,38 @@ export const prepare = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
     perform
   }
 })
+
+/** Applies a plan that comes from another process. Calls with the same `key` must not overlap. */
+export const applyOnce = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  plan: Pick<Plan<C>, "change" | "basis">,
+  attempts: Attempts,
+  key: string
+): Effect.fn.Return<{ readonly repeated: boolean; readonly result: unknown }, E | ClientError> {
+  const earlier = attempts.find(key)
+  if (earlier?._tag === "Finished") return { repeated: true, result: earlier.result }
+  if (earlier !== undefined) {
+    const message = "An earlier attempt to apply this plan did not finish. Make a new plan to see what remains to do."
+    return yield* clientError("stale", message)
+  }
+  yield* checkPlan(kind, target, plan)
+  attempts.begin(key)
+  const result = (yield* kind.perform(target, plan.change)) ?? null
+  attempts.finish(key, result)
+  return { repeated: false, result }
+})
+
+/** Returns the warnings that a short observation finds, for a change that is made without a plan. */
+export const warningsOf = <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  change: C
+): Effect.Effect<ReadonlyArray<string>> =>
+  decideNow(kind, target, change, GLANCE_MS).pipe(
+    Effect.map(({ warnings }) => warnings),
+    Effect.provideService(RetryMsMax, 0),
+    Effect.timeout(GLANCE_MS + RETRY_MS),
+    // The change itself reports what is wrong with it.
+    Effect.catch((error) => Effect.as(Effect.logDebug("Cannot check a change for likely mistakes.", error), []))
+  )

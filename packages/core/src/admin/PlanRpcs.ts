@@ -24,7 +24,8 @@ const Move = Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset
 
 /**
  * The name of a destructive call, with the request of that call. Some changes have further fields, with which a plan
- * fixes their scope. `deleteRecords` takes either one `partition` or a list of `offsets`.
+ * fixes their scope. `deleteRecords` takes either one `partition` or a list of `offsets`. For `setCompatibility`, a
+ * null `subject` means the registry's default level.
  */
 export const Change = Schema.Union([
   change("deleteTopic", { ...DeleteTopic.payloadSchema.fields, topicId: Schema.optional(Schema.String) }),
@@ -47,7 +48,7 @@ export const Change = Schema.Union([
   change("discard", { ...Discard.payloadSchema.fields, endOffsets: Schema.optional(Schema.Array(Schema.Int)) }),
   change("deleteSubject", DeleteSubject.payloadSchema.fields),
   change("deleteSchemaVersion", DeleteSchemaVersion.payloadSchema.fields),
-  change("setCompatibility", SetCompatibility.payloadSchema.fields),
+  change("setCompatibility", { ...SetCompatibility.payloadSchema.fields, subject: Schema.NullOr(Schema.String) }),
 
   change("deleteUser", DeleteUser.payloadSchema.fields),
   change("setPassword", {

@@ -25,7 +25,7 @@ export const durationInWords = (ms: number): string => {
 }
 
 /** Returns the limit that is in effect, or infinity. */
-const limitOf = (rules: RetentionRules, name: "retentionMs" | "retentionBytes"): number =>
+export const limitOf = (rules: RetentionRules, name: "retentionMs" | "retentionBytes"): number =>
   rules.deletes && rules[name] >= 0 ? rules[name] : Number.POSITIVE_INFINITY
 
 /** Returns the records that the new rules delete and the old ones kept, or undefined if there are none. */
@@ -37,6 +37,16 @@ export const newlyDeleted = (before: RetentionRules, after: RetentionRules): str
     ...(after.compacts && !before.compacts ? ["all but the newest record of each key, and records without a key"] : [])
   ]
   return kinds.length === 0 ? undefined : kinds.join(", and ")
+}
+
+const SHORT_RETENTION_MS = 3_600_000
+
+/** Returns a warning if a retention time, as the user wrote it, is probably meant in another unit. */
+export function unitWarning(name: string, text: string | undefined): string | undefined {
+  if (/\d\s*M$/.test(text ?? ""))
+    return `${name}=${text} means minutes. If you meant months, use days, as in ${name}=30d.`
+  if (text === undefined || !/^\d+$/.test(text) || Number(text) >= SHORT_RETENTION_MS) return undefined
+  return `${name}=${text} keeps records for only ${durationInWords(Number(text))}. If you meant another unit, add it, as in ${name}=7d.`
 }
 
 const NAMED_MAX = 10

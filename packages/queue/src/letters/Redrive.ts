@@ -49,12 +49,26 @@ const findLetters = Effect.fnUntraced(function* (
   return yield* notFound(ErrorCode.RESOURCE_NOT_FOUND, `Group ${group.name} has no dead job "${id}". ${advice}`)
 })
 
-const run = Effect.fnUntraced(function* (
+type Selection = RedriveOptions & {
+  readonly all?: boolean | undefined
+  /** Spares the letters from these offsets on, by partition. */
+  readonly endOffsets?: ReadonlyArray<number> | undefined
+}
+
+export interface Letters {
+  readonly group: JobGroup
+  readonly topic: string
+  readonly topicId: string
+  readonly ranges: ReadonlyArray<Range>
+  readonly endOffsets: ReadonlyArray<number>
+}
+
+/** Returns where the selected letters are, including those that are marked already. */
+export const selectLetters = Effect.fnUntraced(function* (
   client: KafkaClient,
-  action: Action,
   name: string,
-  { id, deadLetter }: RedriveOptions
-) {
+  { id, deadLetter, endOffsets }: Selection
+): Effect.fn.Return<Letters, ClientError> {
   const group = yield* findJobGroup(client, name)
   const topic = yield* findDeadLetterTopic(client, name, deadLetter)
   if (topic === undefined) {
@@ -62,8 +76,16 @@ const run = Effect.fnUntraced(function* (
     return yield* notFound(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message)
   }
   const { topicId } = yield* client.atAny(() => client.placement(topic))
-  const all = yield* rangesOf(client, topic)
+  const all = (yield* rangesOf(client, topic)).map((range) => {
+    const end = endOffsets ? Math.min(range.end, endOffsets[range.partition] ?? 0) : range.end
+    return { ...range, end: Math.max(range.from, end) }
+  })
   const ranges = id === undefined ? all : yield* findLetters(client, group, all, id)
+  return { group, topic, topicId, ranges, endOffsets: all.map(({ end }) => end) }
+})
+
+const run = Effect.fnUntraced(function* (client: KafkaClient, action: Action, name: string, selection: Selection) {
+  const { group, topic, topicId, ranges } = yield* selectLetters(client, name, selection)
   return yield* new RedriveShell(client, { action, group, topic, topicId, ranges }, yield* Effect.scope).run
 }, Effect.scoped)
 
@@ -81,8 +103,6 @@ export const redrive = (
   group: string,
   options: RedriveOptions = {}
 ): Effect.Effect<Redriven, ClientError> => inTurn(client, run(client, "redrive", group, options))
-
-type Selection = RedriveOptions & { readonly all?: boolean | undefined }
 
 /** A missing id must never discard all jobs. */
 export const selectsOneOrAll = ({ id, all }: Selection): boolean => (id === undefined) === (all === true)

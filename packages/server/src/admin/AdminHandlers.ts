@@ -5,7 +5,7 @@ import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { Archive } from "../archive/Archive.ts"
-import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
+import { type NodeRegistry, nodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { Upgrade } from "../cluster/Upgrade.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { ShareGroups } from "../share/ShareGroups.ts"
@@ -20,7 +20,7 @@ import { makeInternalClient } from "./InternalClient.ts"
 import { jobHandlers } from "./JobHandlers.ts"
 import { memberHandlers } from "./MemberHandlers.ts"
 import { nodeHandlers } from "./NodeHandlers.ts"
-import { planHandlers } from "./PlanHandlers.ts"
+import { planHandlers, withWarnings } from "./PlanHandlers.ts"
 import { produceHandlers } from "./ProduceHandlers.ts"
 import { quotaHandlers } from "./QuotaHandlers.ts"
 import { type OpenStreams, recordHandlers, streamLimit } from "./RecordHandlers.ts"
@@ -47,13 +47,13 @@ export const handlersFor = Effect.fnUntraced(function* (
   const kafka = yield* makeInternalClient(user)
   const unrestricted = user === undefined ? kafka : yield* makeInternalClient()
   const allows: Allows = user === undefined ? () => true : allowsOf((yield* AccessControl).authorizer, user)
-  return AdminRpcs.of({
+  const handlers = AdminRpcs.of({
     ...(yield* statusHandlers(user)),
     ...clusterHandlers(kafka),
     ...archiveHandlers(yield* Archive),
     ...upgradeHandlers(yield* Upgrade),
     ...(yield* topicHandlers(kafka, allows)),
-    ...planHandlers(kafka),
+    ...(yield* planHandlers(kafka, registry, user)),
     ...configHandlers(kafka),
     ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows, yield* NodeConfig),
     ...jobHandlers(kafka),
@@ -74,6 +74,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...(yield* allowedCallHandlers(user, allows, registry)),
     ...(yield* devHandlers)
   })
+  return yield* withWarnings(handlers, unrestricted, registry?.kind === "built-in" ? yield* nodeRegistry : registry)
 })
 
 /** The node services that the handlers require. */

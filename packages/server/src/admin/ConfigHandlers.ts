@@ -5,6 +5,7 @@ import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { CONFIG_TYPES, type ConfigsAsked, type ConfigValue } from "@chronik-effect/core/admin/ConfigRpcs.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { Effect } from "effect"
+import { alterConfigs } from "../client/plans/ConfigKind.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
 type Source = (typeof ConfigValue.Type)["source"]
@@ -35,11 +36,6 @@ export const configHandlers = (kafka: InternalClient) => ({
           doc: documentation
         }))
     ),
-  AlterConfigs: ({ kind, name, set = {}, reset = [] }: Input<"AlterConfigs">) =>
-    kafka((client) =>
-      ConfigAdmin.alterConfigs(client, { kind, name }, [
-        ...textsOf(set).map(([key, value]) => ({ _tag: "Set" as const, name: key, value })),
-        ...reset.map((key) => ({ _tag: "Unset" as const, name: key }))
-      ])
-    )
+  AlterConfigs: (request: Input<"AlterConfigs">) =>
+    kafka((client) => alterConfigs.perform(client, { ...request, call: "alterConfigs" }))
 })

@@ -2,27 +2,18 @@
 
 import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
 import { withLagTimes } from "@chronik-effect/client/GroupLagTimes.ts"
-import {
-  groupPositions,
-  planReset,
-  positionsOf,
-  type ResetTarget,
-  resolveGroup,
-  storeOffsets
-} from "@chronik-effect/client/GroupPositions.ts"
+import { groupPositions, positionsOf } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { LagTimes } from "@chronik-effect/client/LagTimes.ts"
-import { deleteShareOffsets } from "@chronik-effect/client/ShareGroupAdmin.ts"
-import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
-import type { ResetTo } from "@chronik-effect/core/admin/GroupRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { deleteGroupAndRetries } from "@chronik-effect/queue/letters/GroupDeletion.ts"
-import { withoutRetryTopics } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { Effect } from "effect"
+import { deleteOffsets } from "../client/plans/GroupKinds.ts"
+import { movesOf, resetGroup } from "../client/plans/ResetKind.ts"
 import type { ShareGroups } from "../share/ShareGroups.ts"
-import { type InternalClient, pageOf, partitionsOf, timestampOf } from "./InternalClient.ts"
+import { type InternalClient, pageOf } from "./InternalClient.ts"
 import { knownLag, shareProgress } from "./ShareProgress.ts"
 import { consumersOf } from "./TopicUsage.ts"
 import { type Allows, onGroup } from "./users/Permissions.ts"
@@ -32,13 +23,6 @@ const CONCURRENCY = 4
 /** The offset that Kafka's protocol uses for an unknown offset. */
 const UNKNOWN_OFFSET = -1
 const LAG_LIMITS = { readsPerLeader: 500, timeoutMs: 2_000 }
-
-const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
-  if (to === "earliest") return { _tag: "Earliest" }
-  if (to === "latest") return { _tag: "Latest" }
-  if ("offset" in to) return { _tag: "Offset", offset: to.offset }
-  return "shift" in to ? { _tag: "Shift", by: to.shift } : { _tag: "Time", timestampMs: timestampOf(to.timeMs) }
-}
 
 const lagOfGroup = (kafka: InternalClient, group: string, topic: string | undefined) =>
   Effect.map(
@@ -126,19 +110,6 @@ const details = Effect.fnUntraced(function* (client: KafkaClient, shares: Shares
   }
 })
 
-const deleteOffsets = Effect.fnUntraced(function* (
-  kafka: InternalClient,
-  { group, topic, partitions }: Input<"DeleteOffsets">
-) {
-  const chosen = yield* partitionsOf(kafka, topic, partitions)
-  const { isShare } = yield* kafka((client) => resolveGroup(client, group, false))
-  if (!isShare) return yield* kafka((client) => GroupAdmin.deleteOffsets(client, group, topic, chosen))
-  if (partitions === undefined) return yield* kafka((client) => deleteShareOffsets(client, group, topic))
-  return yield* new InvalidInput({
-    message: `The offsets of share group "${group}" can be deleted only for a whole topic. Leave out "partitions".`
-  })
-})
-
 /** The handlers of a node's users share what they have read. `withLagTimes` checks each user's permission. */
 const lagTimes = new WeakMap<object, LagTimes>()
 
@@ -168,23 +139,14 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: All
         return { groups, leftOut }
       }),
     Group: ({ group }: { readonly group: string }) => kafka((client) => details(client, shares, times, group)),
-    ResetGroup: ({ group, to, topics, dryRun = false, share = false }: Input<"ResetGroup">) =>
-      Effect.gen(function* () {
-        if (topics?.length === 0 || topics?.some(({ partitions }) => partitions?.length === 0)) {
-          const message = 'A list of "topics" or "partitions" is empty. To reset all of them, leave out the list.'
-          return yield* new InvalidInput({ message })
-        }
-        for (const { topic, partitions } of topics ?? []) if (partitions) yield* partitionsOf(kafka, topic, partitions)
-        const scopes = (topics ?? []).map(({ topic: name, partitions = [] }) => ({ name, partitions }))
-        const ref = yield* kafka((client) => resolveGroup(client, group, share))
-        const plan = yield* kafka((client) => planReset(client, ref, scopes, targetOf(to), withoutRetryTopics))
-        if (!dryRun && plan.length > 0) {
-          yield* rejectWithMembers(kafka, group)
-          yield* kafka((client) => storeOffsets(client, ref, plan))
-        }
-        return plan.map(({ topic, partition, from, offset }) => ({ topic, partition, from: from ?? null, to: offset }))
-      }),
-    DeleteOffsets: (request: Input<"DeleteOffsets">) => deleteOffsets(kafka, request),
+    ResetGroup: (request: Input<"ResetGroup">) =>
+      kafka((client) =>
+        request.dryRun
+          ? Effect.map(movesOf(client, request), ({ moves }) => moves)
+          : resetGroup.perform(client, { ...request, call: "resetGroup" })
+      ),
+    DeleteOffsets: (request: Input<"DeleteOffsets">) =>
+      kafka((client) => deleteOffsets.perform(client, { ...request, call: "deleteOffsets" })),
     DeleteGroup: ({ group }: Input<"DeleteGroup">) =>
       kafka((client) =>
         Effect.flatMap(deleteGroupAndRetries(client, group), (warning) =>
@@ -193,17 +155,3 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: All
       )
   }
 }
-
-/**
- * Fails if the group has members. The broker would return UNKNOWN_MEMBER_ID, which does not tell the user what to do.
- */
-const rejectWithMembers = (kafka: InternalClient, group: string) =>
-  Effect.gen(function* () {
-    const members = (yield* kafka((client) => GroupAdmin.lookUpGroup(client, group)))?.members.length ?? 0
-    if (members === 0) return
-    return yield* new InvalidInput({
-      message:
-        `Cannot reset the offsets of group "${group}": it has ${members} active ` +
-        `${members === 1 ? "member" : "members"}. Stop its consumers first.`
-    })
-  })

@@ -102,10 +102,6 @@ export const partitionsOf = Effect.fnUntraced(function* (
   return yield* new NotFound({ message, code: "UNKNOWN_TOPIC_OR_PARTITION" })
 })
 
-/** Returns the first timestamp at or after a time. It keeps -1 and -2, which mean the end and the start in Kafka. */
-export const timestampOf = (timeMs: number): number =>
-  timeMs === -1 || timeMs === -2 ? timeMs : Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, Math.ceil(timeMs)))
-
 const LIMIT = 100
 
 /**

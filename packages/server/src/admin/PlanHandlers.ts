@@ -1,21 +1,116 @@
-/** Admin handlers that make and apply plans, with the caller's identity. */
-import { checkPlan, prepare } from "@chronik-effect/client/plans/Engine.ts"
-import type { Change, Kind } from "@chronik-effect/client/plans/Plan.ts"
+/** Admin handlers that make and apply plans with the caller's identity, and the warnings for calls without a plan. */
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { Attempts } from "@chronik-effect/client/plans/Attempts.ts"
+import { applyOnce, prepare, warningsOf } from "@chronik-effect/client/plans/Engine.ts"
+import { type Change, fingerprint, type Kind } from "@chronik-effect/client/plans/Plan.ts"
+import { finishUpgrade } from "@chronik-effect/client/plans/Versions.ts"
+import type { ResourceError } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
+import { capitalize } from "effect/String"
 import { KINDS } from "../client/plans/Kinds.ts"
-import type { InternalClient } from "./InternalClient.ts"
+import { SCHEMA_KINDS } from "../client/plans/SchemaKinds.ts"
+import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
+import { Upgrade } from "../cluster/Upgrade.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { adminErrorOf, type InternalClient } from "./InternalClient.ts"
+import { fromRegistry, withRegistry } from "./SchemaHandlers.ts"
+import { inTurn } from "./Turns.ts"
+import { upgradeHandlers } from "./UpgradeHandlers.ts"
 
-const kinds: Readonly<Record<string, Kind<Change, unknown, unknown>>> = KINDS
+type Use<A> = <Target, E>(
+  kind: Kind<Change, unknown, unknown, Target, E>,
+  target: Target
+) => Effect.Effect<A, E | ClientError>
 
-export const planHandlers = (kafka: InternalClient) => ({
-  Plan: (change: Change) =>
-    kafka((client) => Effect.map(prepare(kinds[change.call]!, client, change), ({ plan }) => plan)),
-  ApplyPlan: (plan: Input<"ApplyPlan">) =>
-    kafka((client) =>
-      checkPlan(kinds[plan.change.call]!, client, plan).pipe(
-        Effect.andThen(() => kinds[plan.change.call]!.perform(client, plan.change)),
-        Effect.map((result) => ({ repeated: false, result: result ?? null }))
+/** Runs a function with the kind of a call, and with the client that this kind works on. */
+type WithKind = <A>(call: Change["call"], use: Use<A>) => Effect.Effect<A, typeof ResourceError.Type>
+
+const isSchemaCall = (call: string): call is keyof typeof SCHEMA_KINDS => Object.hasOwn(SCHEMA_KINDS, call)
+
+const kindsOver = Effect.fnUntraced(function* (kafka: InternalClient, registry: NodeRegistry | undefined) {
+  const { FinishUpgrade } = upgradeHandlers(yield* Upgrade)
+  const perform = () =>
+    Effect.mapError(FinishUpgrade(), ({ _tag, message }) =>
+      clientError(_tag === "Unavailable" ? "timeout" : "unsupported", message)
+    )
+  const kinds = { ...KINDS, finishUpgrade: { ...finishUpgrade, perform } }
+  const withKind: WithKind = (call, use) => {
+    if (!isSchemaCall(call)) return kafka((client) => use(kinds[call], client))
+    return Effect.flatMap(withRegistry(registry, Effect.succeed), (client) =>
+      Effect.mapError(use(SCHEMA_KINDS[call], client), (error) =>
+        error._tag === "ClientError" ? adminErrorOf(error) : fromRegistry(error)
       )
     )
+  }
+  return withKind
+})
+
+/** Plans for the same resource take turns, so that the second one sees what the first one has changed. */
+function resourceOf(change: Change): string {
+  if ("group" in change) return `group ${change.group}`
+  if ("topic" in change) return `topic ${change.topic}`
+  if ("subject" in change) return `subject ${change.subject}`
+  return change.call === "alterConfigs" ? `${change.kind} ${change.name}` : "cluster"
+}
+
+/** Each call of a user has new handlers, so the attempts belong to the node. */
+const attemptsByNode = new WeakMap<object, Attempts>()
+
+export const planHandlers = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  registry: NodeRegistry | undefined,
+  user: Requester | undefined
+) {
+  const [withKind, node] = [yield* kindsOver(kafka, registry), yield* NodeConfig]
+  const attempts = attemptsByNode.get(node) ?? new Attempts()
+  attemptsByNode.set(node, attempts)
+  return {
+    Plan: (change: Change) =>
+      withKind(change.call, (kind, target) => Effect.map(prepare(kind, target, change), ({ plan }) => plan)),
+    ApplyPlan: (plan: Input<"ApplyPlan">) => {
+      const { id, change } = plan
+      const key = JSON.stringify([user?.principal, id, resourceOf(change), fingerprint(change)])
+      return inTurn(
+        resourceOf(change),
+        withKind(change.call, (kind, target) => applyOnce(kind, target, plan, attempts, key))
+      )
+    }
+  }
+})
+
+type Handler = (request: { readonly dryRun?: boolean } | undefined) => Effect.Effect<unknown, unknown>
+
+/** The call `resetPartition` describes its own loss. */
+const WARNED = Object.keys({ ...KINDS, ...SCHEMA_KINDS }).filter((call) => call !== "resetPartition")
+
+/**
+ * Makes each destructive call log the warnings that its plan would have shown. The clients must be the node's, so that
+ * the audit log shows no denial of something that the user never asked for.
+ */
+export const withWarnings = Effect.fnUntraced(function* <Handlers extends object>(
+  handlers: Handlers,
+  kafka: InternalClient,
+  registry: NodeRegistry | undefined
+) {
+  const withKind = yield* kindsOver(kafka, registry)
+  const warning = (call: string, handler: Handler): Handler =>
+    Effect.fnUntraced(function* (request) {
+      if (request?.dryRun) return yield* handler(request)
+      // A change is the name of a call with the request of that call.
+      const change = { ...request, call } as Change
+      const warnings = yield* withKind(change.call, (kind, target) => warningsOf(kind, target, change))
+      const result = yield* handler(request)
+      if (warnings.length > 0)
+        yield* Effect.logWarning(printable(`The admin call ${call} may be a mistake. ${warnings.join(" ")}`))
+      return result
+    })
+  const wrapped = WARNED.map((call) => [
+    capitalize(call),
+    warning(call, Reflect.get(handlers, capitalize(call)) as Handler)
+  ])
+  const all: Handlers = { ...handlers, ...Object.fromEntries(wrapped) }
+  return all
 })

@@ -19,7 +19,7 @@ import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { type Decoded, type DecodedParts, decodedViewOf, RecordDecoder } from "../client/schemas/RecordDecoder.ts"
 import { RegistryClient } from "../client/schemas/RegistryClient.ts"
 import { MEMORY } from "../io/MemoryBudgets.ts"
-import { adminErrorOf, type InternalClient, partitionsOf, timestampOf } from "./InternalClient.ts"
+import { adminErrorOf, type InternalClient, partitionsOf } from "./InternalClient.ts"
 import { RecordSearch } from "./RecordSearch.ts"
 
 /** The number of partitions whose start offsets are looked up concurrently. */
@@ -32,7 +32,9 @@ const startOf = (from: typeof ReadFrom.Type): StartAt => {
   if (from === "earliest") return { _tag: "Time", timestampMs: Admin.EARLIEST }
   if (from === "latest") return { _tag: "Time", timestampMs: Admin.LATEST }
   if ("offset" in from) return { _tag: "Offset", offset: from.offset }
-  return "last" in from ? { _tag: "Last", count: from.last } : { _tag: "Time", timestampMs: timestampOf(from.timeMs) }
+  return "last" in from
+    ? { _tag: "Last", count: from.last }
+    : { _tag: "Time", timestampMs: Admin.timestampOf(from.timeMs) }
 }
 
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })

@@ -2,7 +2,7 @@
  * The admin handlers behind the console's record browser. Each call is short and keeps no state, so a tab holds no
  * connection, and continues at the same offsets after a restart.
  */
-import { EARLIEST, LATEST } from "@chronik-effect/client/Admin.ts"
+import { EARLIEST, LATEST, timestampOf } from "@chronik-effect/client/Admin.ts"
 import { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
 import { ConnectionPurpose, type KafkaClient, RetryMsMax } from "@chronik-effect/client/KafkaClient.ts"
@@ -16,7 +16,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Clock, Effect } from "effect"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import type { RecordDecoder } from "../client/schemas/RecordDecoder.ts"
-import { type InternalClient, partitionsOf, timestampOf } from "./InternalClient.ts"
+import { type InternalClient, partitionsOf } from "./InternalClient.ts"
 import { decodedViewsOf, decoderOf, readErrorOf, type streamLimit, viewOf } from "./RecordHandlers.ts"
 import { RecordSearch } from "./RecordSearch.ts"
 

@@ -15,7 +15,7 @@ const CONCURRENCY = 8
 const NO_REGISTRY =
   "This node has no schema registry. Start it with --schema-registry, or set the broker config schema.registry.url."
 
-const adminErrorOf = ({ kind, message }: RegistryError): InvalidInput | NotFound | Unavailable => {
+export const fromRegistry = ({ kind, message }: RegistryError): InvalidInput | NotFound | Unavailable => {
   if (kind === "missing") return new NotFound({ message })
   if (kind === "rejected") return new InvalidInput({ message })
   const advice = kind === "login" ? " Check the broker config schema.registry.basic.auth.user.info." : ""
@@ -28,7 +28,7 @@ export const withRegistry = <A>(
 ): Effect.Effect<A, InvalidInput | NotFound | Unavailable> =>
   registry === undefined
     ? Effect.fail(new InvalidInput({ message: NO_REGISTRY }))
-    : Effect.mapError(call(new RegistryClient(registry.transport)), adminErrorOf)
+    : Effect.mapError(call(new RegistryClient(registry.transport)), fromRegistry)
 
 const bodyOf = ({ schema, type = inferType(schema), references = [] }: Input<"RegisterSchema">): SchemaBody => ({
   type,

@@ -1,7 +1,6 @@
 /** Every kind of change that goes through Kafka's protocol, by the name of its admin call. */
 import { abortTransaction } from "@chronik-effect/client/plans/AbortTransaction.ts"
 import { createAcls, deleteAcls } from "@chronik-effect/client/plans/Acls.ts"
-import { addPartitions } from "@chronik-effect/client/plans/AddPartitions.ts"
 import { deleteUser, expireDelegationToken, setPassword } from "@chronik-effect/client/plans/Logins.ts"
 import { forgetNode, nodeRemoval } from "@chronik-effect/client/plans/Nodes.ts"
 import type { Change, ChangeOf, Kind } from "@chronik-effect/client/plans/Plan.ts"
@@ -9,9 +8,20 @@ import { alterQuotas } from "@chronik-effect/client/plans/Quotas.ts"
 import { reassign, setReplicationFactor, spreadReplicas } from "@chronik-effect/client/plans/Replicas.ts"
 import { resetPartition } from "@chronik-effect/client/plans/ResetPartition.ts"
 import { updateFeature } from "@chronik-effect/client/plans/Versions.ts"
+import { alterConfigs } from "./ConfigKind.ts"
+import { deleteGroup, deleteOffsets, discard } from "./GroupKinds.ts"
+import { resetGroup } from "./ResetKind.ts"
+import { addPartitions, deleteRecords, deleteTopic } from "./TopicKinds.ts"
 
 export const KINDS = {
+  deleteTopic,
+  deleteRecords,
   addPartitions,
+  alterConfigs,
+  resetGroup,
+  deleteOffsets,
+  deleteGroup,
+  discard,
   deleteUser,
   setPassword,
   createAcls,

@@ -28,13 +28,18 @@ import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/message
 import { DeleteShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/92_DeleteShareGroupOffsets.ts"
 import { nameOf, Operation, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 
+type TopicName = (id: string) => string | undefined
+
 interface Change {
   readonly key: number
   /** Returns the names of the affected resources, or undefined if this request is not logged. */
-  readonly about: (request: never) => ReadonlyArray<string> | undefined
+  readonly about: (request: never, topicName?: TopicName) => ReadonlyArray<string> | undefined
 }
 
-const change = <Req>(api: Api<Req, unknown>, about: (request: Req) => ReadonlyArray<string> | undefined): Change => ({
+const change = <Req>(
+  api: Api<Req, unknown>,
+  about: (request: Req, topicName?: TopicName) => ReadonlyArray<string> | undefined
+): Change => ({
   key: api.key,
   about: about as Change["about"]
 })
@@ -65,8 +70,8 @@ const configs = (
 
 const CHANGES: ReadonlyArray<Change> = [
   change(CreateTopicsApi, ({ topics }) => names(topics)),
-  change(DeleteTopicsApi, ({ topics, topicNames }) => [
-    ...topics.map(({ name, topicId }) => name ?? topicId),
+  change(DeleteTopicsApi, ({ topics, topicNames }, topicName) => [
+    ...topics.map(({ name, topicId }) => name ?? topicName?.(topicId) ?? topicId),
     ...topicNames
   ]),
   change(DeleteRecordsApi, ({ topics }) => names(topics)),
@@ -136,11 +141,14 @@ export const isFrequentChange = (apiKey: number): boolean => apiKey === OffsetCo
 const NAMED_MAX = 20
 
 /** Returns the function that describes a request, or undefined if the API changes nothing that is audited. */
-export const describeChange = (apiKey: number): ((request: never) => string | undefined) | undefined => {
+export const describeChange = (
+  apiKey: number,
+  topicName?: TopicName
+): ((request: never) => string | undefined) | undefined => {
   const found = BY_KEY.get(apiKey)
   if (found === undefined) return undefined
   return (request) => {
-    const about = found.about(request)
+    const about = found.about(request, topicName)
     if (about === undefined) return undefined
     const more = about.length > NAMED_MAX ? ` and ${about.length - NAMED_MAX} more` : ""
     return about.slice(0, NAMED_MAX).map(displayText).join(", ") + more

@@ -53,7 +53,7 @@ export const guarded = (handler: AnyHandler): Effect.Effect<AnyHandler, never, M
     const guard = guardOf(handler.api)
     const allowed =
       authorizer === undefined || guard === undefined ? handler : withGuard(handler, guard, authorizer, audit, store)
-    return audit === undefined ? allowed : withAudit(allowed, audit)
+    return audit === undefined ? allowed : withAudit(allowed, audit, (id) => store.image().topicById(id)?.name)
   })
 
 const withGuard = (
@@ -84,9 +84,9 @@ const withGuard = (
   return { ...handler, handle }
 }
 
-const withAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
+const withAudit = (handler: AnyHandler, audit: Audit, topicName: (id: string) => string | undefined): AnyHandler => {
   const { api, handle } = handler
-  const describe = describeChange(api.key)
+  const describe = describeChange(api.key, topicName)
   if (describe === undefined) return handler
   return {
     ...handler,
