@@ -1,6 +1,30 @@
 # The number of nodes: 1, or at least 3. Change it with "helm upgrade", which also moves the records.
 replicas: 3
 
+# Lets an upgrade restart the pods of an unhealthy cluster, which may stop writes. Set it only for one repair.
+allowUnhealthyUpgrade: false
+# The IDs of nodes whose pods stay idle from their next start, so that you can run "salvage" on their volumes.
+maintenance: []
+
+zones:
+  # Makes each node's zone its broker.rack, so that a partition's replicas are in different zones. Kubernetes tells a
+  # pod its zone from version 1.35. A broker.rack in config or env takes precedence.
+  enabled: true
+  # For older versions, or for another label: reads this label of the pod's host, such as topology.kubernetes.io/zone.
+  # The chart then creates a ClusterRole that lets the pods get Nodes.
+  nodeLabel: ""
+
+# Topics, users, ACLs and quotas, in the format of the "apply" command: a map, or text from "--set-file apply=FILE".
+# A Job applies them after each installation and upgrade.
+apply:
+applyJob:
+  # Names of Secrets with passwords. Each key is a variable for passwordEnv, and a relative path for passwordFile.
+  secrets: []
+  # Also deletes what the document does not list. It needs allowDeletion.
+  prune: false
+  # Confirms changes that delete something, such as a shorter retention. Otherwise the Job fails without a change.
+  allowDeletion: false
+
 image:
   repository: chronik-effect
   # The default is the chart's appVersion.
@@ -23,6 +47,9 @@ resources:
 config: {}
 # More variables for the nodes, in the format of a container's "env".
 env: []
+# More files for the nodes, such as the CA of an object store, in the formats of "volumes" and "volumeMounts".
+extraVolumes: []
+extraVolumeMounts: []
 
 # A Secret with the keys cluster-secret, admin-key, metrics-key and, with auth.enabled, admin-password.
 # By default, the first installation generates the Secret RELEASE-keys.
@@ -34,9 +61,11 @@ auth:
 
 tls:
   # A Secret with the keys tls.crt, tls.key and ca.crt. It enables TLS for clients and between nodes. The certificate
-  # must allow server and client authentication, and name RELEASE.NAMESPACE.svc, *.RELEASE-nodes.NAMESPACE.svc and
-  # external.host.
+  # must allow server and client authentication, and name RELEASE.NAMESPACE.svc and *.RELEASE-nodes.NAMESPACE.svc.
+  # Without external.tlsSecret, it must also name external.host.
   existingSecret: ""
+  # A Secret with the key ca.crt, if your issuer leaves that key out of existingSecret.
+  caSecret: ""
 
 # A listener for clients outside Kubernetes, with one Service per node.
 external:
@@ -48,6 +77,9 @@ external:
   # The port of node 0. Node 1 has the next port, and so on.
   firstPort: 30092
   annotations: {}
+  # A Secret with the keys tls.crt and tls.key, for TLS on this listener. The certificate needs to name only the host,
+  # so it can come from a public issuer.
+  tlsSecret: ""
   # Allows this listener without auth.enabled.
   allowAnonymous: false
 
@@ -95,6 +127,8 @@ monitoring:
 
 # For the pods of the nodes and of the hooks.
 podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
 # On OpenShift, which assigns the IDs, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
@@ -105,5 +139,12 @@ podSecurityContext:
   seccompProfile: { type: RuntimeDefault }
 nodeSelector: {}
 tolerations: []
-# By default, the nodes prefer separate hosts and zones, but do not require them.
+
+# Unless you set podAntiAffinity, the nodes prefer separate hosts and zones, but do not require them.
 affinity: {}
+# By default, the nodes prefer an even spread over the zones. A constraint without a labelSelector selects the nodes.
+topologySpreadConstraints: []
+
+# For the pods of the hooks and of the apply Job. podAnnotations, podLabels, priorityClassName, nodeSelector and
+# tolerations replace the values above. resources, affinity, env, extraVolumes and extraVolumeMounts are never inherited.
+hooks: {}

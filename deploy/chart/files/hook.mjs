@@ -7,14 +7,16 @@ import { randomBytes } from "node:crypto"
 import { readFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
 
-const { phase, name, helmName, namespace, labels, kept, replicas, fixed, retention, storage, generatedSecret } =
-  JSON.parse(process.env.RELEASE)
+const release = JSON.parse(process.env.RELEASE)
+const { phase, name, helmName, namespace, labels, kept, replicas, fixed, retention, storage, generatedSecret } = release
+const IS_IN_MAINTENANCE = release.maintenance?.length > 0
 const CORE = `/api/v1/namespaces/${namespace}`
 const STATE = `${CORE}/configmaps/${name}-state`
 const STATEFUL_SET = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${name}`
 /** Annotations of the state, which record the finished steps of a resize. */
 const REPLICATED = "chronik-effect/replicated"
 const SPREAD_OVER = "chronik-effect/spread-over"
+const RACKS = "chronik-effect/racks"
 const OBSTACLE_MS = 30_000
 const NODES = Array.from({ length: replicas }, (_, node) => node)
 
@@ -203,12 +205,62 @@ async function removeNextNode() {
   return `node ${node} to leave`
 }
 
+/** The image is compared too, because "kubectl set image" leaves the hash as it is. */
+const restartsPods = (statefulSet) =>
+  statefulSet?.metadata.annotations?.["chronik-effect/pod-hash"] !== release.podHash ||
+  statefulSet.spec.template.spec.containers[0].image !== release.image
+
+/** Returns why no further node may stop. What is wrong only with the node `excused` does not count. */
+function findingsOf({ healthy, controller, problems, behind, rejectingWrites }, excused) {
+  if (healthy) return []
+  const lagging = new Set(behind.flatMap((partition) => partition.behind))
+  const unwritable = rejectingWrites.filter((partition) => !partition.replicas.includes(excused))
+  const findings = new Set([
+    ...(controller < 0 ? ["there is no controller"] : []),
+    ...problems
+      .filter(({ node }) => node !== excused)
+      .map(({ node, kind }) => `node ${node} ${["down", "unreachable"].includes(kind) ? "is" : "reports"} ${kind}`),
+    ...[...lagging].filter((node) => node !== excused).map((node) => `node ${node} has replicas that are out of sync`),
+    ...(unwritable.length > 0 ? [`the topic ${unwritable[0].topic} rejects writes`] : [])
+  ])
+  return findings.size === 0 && excused === undefined ? ["leaders are changing"] : [...findings]
+}
+
+function obstaclesToRestart(statefulSet) {
+  const { readyReplicas = 0, updatedReplicas = 0, currentRevision, updateRevision } = statefulSet?.status ?? {}
+  // An update that is stuck at its first pod can be corrected, because Kubernetes replaces that pod first again.
+  const isStuck = currentRevision !== updateRevision && updatedReplicas <= 1 && statefulSet.spec.replicas === replicas
+  try {
+    return findingsOf(chronik("cluster status --timeout 10"), isStuck ? replicas - 1 : undefined)
+  } catch (error) {
+    // If no node runs, there is none to stop.
+    return readyReplicas === 0 ? [] : [`its status cannot be read (${error.message})`]
+  }
+}
+
+/** With parallel pod management, Kubernetes stops the last pod even while another one is down. */
+async function rejectUnhealthyRestart() {
+  if (release.allowUnhealthyUpgrade) return console.log("allowUnhealthyUpgrade is set, so the health was not checked.")
+  const statefulSet = await kubernetes("GET", STATEFUL_SET, { tolerated: 404 })
+  const obstacles = restartsPods(statefulSet) ? obstaclesToRestart(statefulSet) : []
+  if (obstacles.length === 0) return
+  throw new Error(
+    `The cluster is unhealthy: ${obstacles.join(", ")}. This change would restart its pods, which may stop writes. ` +
+      'Try again once "chronik-effect cluster status" passes. If this change is the repair, run "helm upgrade" with ' +
+      '"--set allowUnhealthyUpgrade=true".'
+  )
+}
+
 async function before() {
   rejectInvalidConfig()
   const state = (await kubernetes("GET", STATE, { tolerated: 404 }))?.data
   if (state !== undefined) rejectUnsafeChange(state)
   if (generatedSecret !== "") await generateSecret()
   if (state === undefined) return
+  if (IS_IN_MAINTENANCE && Number(state.replicas) !== replicas) {
+    fail(`The cluster cannot be resized during maintenance. Keep replicas=${state.replicas} until it has ended.`)
+  }
+  if (Number(state.replicas) > 1) await repeat(rejectUnhealthyRestart)
   try {
     const statefulSet = await kubernetes("GET", STATEFUL_SET, { tolerated: 404 })
     if (statefulSet === undefined) throw new Error("The StatefulSet does not exist.")
@@ -221,6 +273,8 @@ async function before() {
   }
   await repeat(addNodes)
   await repeat(removeNextNode)
+  // The removals may have taken hours.
+  if (Number(state.replicas) > replicas) await repeat(rejectUnhealthyRestart)
 }
 
 async function awaitPods() {
@@ -245,15 +299,32 @@ function awaitMoves() {
   return moves.length > 0 ? `${moves.length} reassignments` : undefined
 }
 
+/** Only starts the moves, so that an ordinary upgrade does not time out when the nodes first learn their zones. */
+async function spreadOverRacks(spreadRacks) {
+  const { nodes, moves } = status()
+  const racks = nodes.map(({ rack }) => rack)
+  const { size } = new Set(racks)
+  if (size === 1 || size === replicas || racks.join() === spreadRacks) return undefined
+  if (moves.length > 0) return `${moves.length} reassignments`
+  console.log(`Spreading the replicas over ${size} zones.`)
+  chronik("cluster rebalance --spread")
+  await annotate({ [RACKS]: racks.join() })
+}
+
 /** Changes no membership, because after a timeout it may still be running when the next upgrade begins. */
 async function after() {
+  if (IS_IN_MAINTENANCE) return console.log("maintenance is set, so the pods were not checked.")
   await repeat(awaitPods)
   await repeat(checkMembers)
   const { annotations = {} } = (await kubernetes("GET", STATE)).metadata
-  if (replicas === 1 || annotations[SPREAD_OVER] === String(replicas)) return
+  if (replicas > 1 && annotations[SPREAD_OVER] !== String(replicas)) await spreadOverNodes(annotations[REPLICATED])
+  if (replicas > 3) await repeat(() => spreadOverRacks(annotations[RACKS]))
+}
+
+async function spreadOverNodes(isReplicated) {
   await repeat(awaitMoves)
   console.log(`Spreading the replicas over ${replicas} nodes.`)
-  await repeat(() => void chronik(`cluster rebalance ${annotations[REPLICATED] ? "--spread" : "-r 3"}`))
+  await repeat(() => void chronik(`cluster rebalance ${isReplicated ? "--spread" : "-r 3"}`))
   await repeat(awaitMoves)
   await repeat(() => void chronik("cluster rebalance"))
   await annotate({ [REPLICATED]: "true", [SPREAD_OVER]: String(replicas) })

@@ -7,6 +7,26 @@ if [ "$node" -ge "$REPLICAS" ]; then
   exit 1
 fi
 
+state=/etc/chronik/state
+if grep -qsw "$node" $state/maintenance; then
+  exec node $state/maintenance.mjs "$node" $state/maintenance
+fi
+
+# The volume keeps the zone, so that a node also restarts while the Kubernetes API is down.
+if [ -n "${ZONE_LABEL:-}" ]; then
+  saved=$CHRONIK_DATA_DIR.zone
+  if POD_ZONE=$(NODE_EXTRA_CA_CERTS=/var/run/secrets/kubernetes.io/serviceaccount/ca.crt node $state/zone.mjs); then
+    echo "$POD_ZONE" >"$saved" || echo "The zone was not saved in $saved." >&2
+  else
+    [ -s "$saved" ] || exit 1
+    POD_ZONE=$(cat "$saved")
+    echo "The node keeps its previous zone, $POD_ZONE." >&2
+  fi
+fi
+if [ -n "${POD_ZONE:-}" ]; then
+  export CHRONIK_BROKER_BROKER_RACK="${CHRONIK_BROKER_BROKER_RACK:-$POD_ZONE}"
+fi
+
 # A removed node can return only with an empty directory.
 if grep -qs '"removed": *true' "$CHRONIK_DATA_DIR/cluster.json"; then
   aside=$(mktemp -d "$CHRONIK_DATA_DIR.removed.XXXXXX")

@@ -82,48 +82,119 @@ argocd.argoproj.io/sync-options: Prune=false,Delete=false
 {{ .Values.storage.size }}{{ with .Values.storage.className }} of class {{ . }}{{ end }}
 {{- end }}
 
+{{- define "chronik.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion | toJson | trimAll "\"" }}
+{{- end }}
+
+{{- define "chronik.externalProtocol" -}}
+{{ include "chronik.protocol" . | replace "PLAINTEXT" (empty .Values.external.tlsSecret | ternary "PLAINTEXT" "SSL") }}
+{{- end }}
+
+{{- define "chronik.caFile" -}}
+/etc/chronik/{{ empty .Values.tls.caSecret | ternary "tls" "ca" }}/ca.crt
+{{- end }}
+
+{{/* Not empty if the nodes take their racks from their zones. */}}
+{{- define "chronik.usesZones" -}}
+{{ if and (dig "enabled" true (.Values.zones | default dict)) (not (hasKey (include "chronik.config" . | fromYaml) "broker.rack")) }}true{{ end }}
+{{- end }}
+
+{{/* The values as the Jobs' pods see them. */}}
+{{- define "chronik.jobValues" -}}
+{{- $values := omit .Values "apply" "affinity" "env" "extraVolumes" "extraVolumeMounts" }}
+{{- $_ := set $values "resources" (fromYaml "{ requests: { cpu: 50m, memory: 128Mi }, limits: { memory: 512Mi } }") }}
+{{- range $key, $value := .Values.hooks }}
+{{- $_ := set $values $key $value }}
+{{- end }}
+{{- toJson $values }}
+{{- end }}
+
+{{/* Takes the values and the chart's own labels. Ends within the spec, so that a caller can add more. */}}
 {{- define "chronik.pod" -}}
-# A Service named "chronik-admin" would otherwise set CHRONIK_ADMIN_PORT.
-enableServiceLinks: false
-securityContext: {{ toJson .Values.podSecurityContext }}
-{{- with .Values.nodeSelector }}
-nodeSelector: {{ toJson . }}
-{{- end }}
-{{- with .Values.tolerations }}
-tolerations: {{ toJson . }}
-{{- end }}
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ quote . }}
+{{- $values := first . -}}
+metadata:
+  labels: {{ merge (last . | fromYaml) ($values.podLabels | default dict) | toJson }}
+  {{- with $values.podAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  # A Service named "chronik-admin" would otherwise set CHRONIK_ADMIN_PORT.
+  enableServiceLinks: false
+  securityContext: {{ toJson $values.podSecurityContext }}
+  {{- range $key := list "nodeSelector" "tolerations" "priorityClassName" }}
+  {{- with get $values $key }}
+  {{ $key }}: {{ toJson . }}
+  {{- end }}
+  {{- end }}
+  {{- with $values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
   {{- end }}
 {{- end }}
-{{- end }}
 
-{{/* Takes the root context, and whether the Secrets may be missing. */}}
+{{/* Takes the root context, the values, and whether the Secrets may be missing. */}}
 {{- define "chronik.volumes" -}}
+{{- $values := index . 1 -}}
 - { name: tmp, emptyDir: {} }
-- name: keys
-  secret: { secretName: {{ include "chronik.secret" (first .) | quote }}, defaultMode: 288, optional: {{ last . }} }
-{{- with (first .).Values.tls.existingSecret }}
-- name: tls
-  secret: { secretName: {{ quote . }}, defaultMode: 288, optional: {{ last $ }} }
+{{- range $name, $secret := dict "keys" (include "chronik.secret" (first .)) "tls" $values.tls.existingSecret "tls-ca" $values.tls.caSecret }}
+{{- if $secret }}
+- name: {{ $name }}
+  secret: { secretName: {{ quote $secret }}, defaultMode: 288, optional: {{ last $ }} }
+{{- end }}
+{{- end }}
+{{- range $values.extraVolumes }}
+- {{ toJson . }}
 {{- end }}
 {{- end }}
 
-{{/* Ends with the mounts, so that a caller can add more. */}}
+{{/* Takes the root context and the values. Ends with the mounts, so that a caller can add more. */}}
 {{- define "chronik.container" -}}
-{{- $tag := .Values.image.tag | default .Chart.AppVersion -}}
-image: {{ printf "%s:%s" .Values.image.repository (toJson $tag | trimAll "\"") | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- $values := last . -}}
+image: {{ include "chronik.image" (first .) | quote }}
+imagePullPolicy: {{ $values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+resources: {{ toJson $values.resources }}
 volumeMounts:
   - { name: tmp, mountPath: /tmp }
   - { name: keys, mountPath: /etc/chronik/keys, readOnly: true }
-  {{- if .Values.tls.existingSecret }}
+  {{- if $values.tls.existingSecret }}
   - { name: tls, mountPath: /etc/chronik/tls, readOnly: true }
   {{- end }}
+  {{- if $values.tls.caSecret }}
+  - { name: tls-ca, mountPath: /etc/chronik/ca, readOnly: true }
+  {{- end }}
+  {{- range $values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+
+{{/* A Job's spec. Ends within the pod's spec. */}}
+{{- define "chronik.job" -}}
+backoffLimit: 0
+ttlSecondsAfterFinished: 86400
+template:
+  {{- include "chronik.pod" (list (include "chronik.jobValues" . | fromJson) (include "chronik.labels" .)) | nindent 2 }}
+    {{- with (.Values.hooks).affinity }}
+    affinity: {{ toJson . }}
+    {{- end }}
+    restartPolicy: Never
+    # A hook that Helm replaces must not work against its successor.
+    terminationGracePeriodSeconds: 1
+{{- end }}
+
+{{- define "chronik.jobEnv" -}}
+{{- $bootstrap := list }}
+{{- range until (int (min 3 .Values.replicas)) }}
+{{- $bootstrap = append $bootstrap (printf "%s-%d.%s:9092" (include "chronik.name" $) . (include "chronik.domain" $)) }}
+{{- end -}}
+- { name: CHRONIK_BOOTSTRAP_SERVER, value: {{ join "," $bootstrap | quote }} }
+{{- include "chronik.clientEnv" . }}
+{{- range (.Values.hooks).env }}
+- {{ toJson . }}
+{{- end }}
 {{- end }}
 
 {{/* The variables with which commands authenticate. */}}
@@ -133,6 +204,6 @@ volumeMounts:
 - { name: CHRONIK_PASSWORD_FILE, value: /etc/chronik/keys/admin-password }
 {{- end }}
 {{- if .Values.tls.existingSecret }}
-- { name: CHRONIK_TLS_CA, value: /etc/chronik/tls/ca.crt }
+- { name: CHRONIK_TLS_CA, value: {{ include "chronik.caFile" . }} }
 {{- end }}
 {{- end }}

@@ -9,7 +9,33 @@
 {{- fail "Two nodes reject writes while either one is down. Set replicas to 1, or to at least 3." }}
 {{- end }}
 
+{{- range .Values.maintenance }}
+{{- if ge (int .) (int $.Values.replicas) }}
+{{- fail (printf "maintenance lists node %d, but the IDs of the nodes end at %d." (int .) (sub $.Values.replicas 1)) }}
+{{- end }}
+{{- end }}
+{{- if and (.Values.zones).nodeLabel (not (include "chronik.usesZones" .)) }}
+{{- fail "zones.nodeLabel has no effect with zones.enabled=false, or with broker.rack in config. Remove one of them." }}
+{{- end }}
+{{- range $key, $_ := include "chronik.selector" . | fromYaml }}
+{{- if or (hasKey ($.Values.podLabels | default dict) $key) (hasKey (($.Values.hooks).podLabels | default dict) $key) }}
+{{- fail (printf "The chart selects its pods by the label %s. Remove it from podLabels." $key) }}
+{{- end }}
+{{- end }}
+{{- if and (.Values.applyJob | default dict | values | compact) (not .Values.apply) }}
+{{- fail "applyJob is set, but there is nothing to apply. Set apply, or pass --set-file apply=FILE." }}
+{{- end }}
+{{- if and (kindIs "string" .Values.apply) (regexMatch "^\\S+\\.(ya?ml|json)$" (toString .Values.apply)) }}
+{{- fail "apply takes a file's content, not its name. Pass --set-file apply=FILE." }}
+{{- end }}
+{{- if and .Values.tls.caSecret (not .Values.tls.existingSecret) }}
+{{- fail "tls.caSecret alone does not enable TLS. Set tls.existingSecret." }}
+{{- end }}
+
 {{- with .Values.external }}
+{{- if and .tlsSecret (not .enabled) }}
+{{- fail "external.tlsSecret needs the external listener. Set external.enabled." }}
+{{- end }}
 {{- if and .enabled (not .host) }}
 {{- fail "Set external.host to the host that outside clients connect to." }}
 {{- end }}

@@ -13,10 +13,7 @@ annotations:
 {{- end }}
 
 {{- $name := include "chronik.name" . }}
-{{- $bootstrap := list }}
-{{- range until (int (min 3 .Values.replicas)) }}
-{{- $bootstrap = append $bootstrap (printf "%s-%d.%s:9092" $name . (include "chronik.domain" $)) }}
-{{- end }}
+{{- $values := include "chronik.jobValues" . | fromJson }}
 {{- $release := include "chronik.guarded" . | fromYaml }}
 {{- $_ := set $release "name" $name }}
 {{- $_ = set $release "helmName" .Release.Name }}
@@ -25,6 +22,9 @@ annotations:
 {{- $_ = set $release "generatedSecret" (empty .Values.existingSecret | ternary (include "chronik.secret" .) "") }}
 {{- $_ = set $release "kept" (include "chronik.kept" . | fromYaml) }}
 {{- $_ = set $release "storage" (include "chronik.storage" .) }}
+{{- $_ = set $release "image" (include "chronik.image" .) }}
+{{- $_ = set $release "podHash" (include "chronik.nodeHash" .) }}
+{{- $_ = merge $release (pick .Values "allowUnhealthyUpgrade" "maintenance") }}
 {{- range $order, $phase := list "rollback" "pre" "post" }}
 {{- $hook := printf "%s-%s-hook" $name $phase }}
 ---
@@ -54,23 +54,11 @@ metadata:
   {{- include "chronik.hookMetadata" (list $ $phase (add 2 $order)) | nindent 2 }}
     helm.sh/hook-output-log-policy: hook-failed
 spec:
-  backoffLimit: 0
-  ttlSecondsAfterFinished: 86400
-  template:
-    metadata:
-      labels: {{- include "chronik.labels" $ | nindent 8 }}
-      {{- with $.Values.podAnnotations }}
-      annotations: {{ toJson . }}
-      {{- end }}
-    spec:
-      {{- include "chronik.pod" $ | nindent 6 }}
+  {{- include "chronik.job" $ | nindent 2 }}
       serviceAccountName: {{ $hook }}
-      restartPolicy: Never
-      # A hook that Helm replaces must not work against its successor.
-      terminationGracePeriodSeconds: 1
       containers:
         - name: hook
-          {{- include "chronik.container" $ | nindent 10 }}
+          {{- include "chronik.container" (list $ $values) | nindent 10 }}
           command:
             - node
             - --input-type=module
@@ -80,8 +68,6 @@ spec:
             - { name: RELEASE, value: {{ set $release "phase" $phase | toJson | quote }} }
             - { name: CONFIG, value: {{ include "chronik.config" $ | fromYaml | toJson | replace "$" "$$" | quote }} }
             - { name: NODE_EXTRA_CA_CERTS, value: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt }
-            - { name: CHRONIK_BOOTSTRAP_SERVER, value: {{ join "," $bootstrap | quote }} }
-            {{- include "chronik.clientEnv" $ | indent 12 }}
-          resources: { requests: { cpu: 50m, memory: 128Mi }, limits: { memory: 512Mi } }
-      volumes: {{- include "chronik.volumes" (list $ (ne $phase "post")) | nindent 8 }}
+            {{- include "chronik.jobEnv" $ | nindent 12 }}
+      volumes: {{- include "chronik.volumes" (list $ $values (ne $phase "post")) | nindent 8 }}
 {{- end }}

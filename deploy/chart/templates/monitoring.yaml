@@ -20,7 +20,13 @@ spec:
       scheme: https
       tlsConfig:
         serverName: {{ $metadata.name }}.{{ $.Release.Namespace }}.svc
-        ca: { secret: { name: {{ quote . }}, key: ca.crt } }
+        ca: { secret: { name: {{ $.Values.tls.caSecret | default . | quote }}, key: ca.crt } }
+      {{- else }}
+      {{- if .Values.external.tlsSecret }}
+      # The admin port presents the node's only certificate.
+      scheme: https
+      tlsConfig: { serverName: {{ replace "{node}" "0" .Values.external.host | quote }} }
+      {{- end }}
       {{- end }}
 {{- end }}
 {{- if .Values.monitoring.alerts }}

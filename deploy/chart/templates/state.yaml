@@ -14,3 +14,5 @@ data:
   {{- range $key, $value := include "chronik.guarded" . | fromYaml }}
   {{ $key }}: {{ toJson $value | quote }}
   {{- end }}
+  maintenance: {{ join " " .Values.maintenance | quote }}
+  {{- (.Files.Glob "files/{maintenance,zone}.mjs").AsConfig | nindent 2 }}

@@ -3,7 +3,7 @@
  *
  * Each topic is balanced on its own first, because load follows topics. The remainders are then evened out by each
  * node's total replica count. Finally, leadership is balanced by reordering replicas, which moves no data. A partition
- * never ends up in fewer racks than before.
+ * ends up in as many racks as possible, even if that leaves the nodes uneven.
  *
  * A replica on a node that is not in `nodes` (down or leaving) is not moved. Other modules decide where it goes.
  */
@@ -43,6 +43,7 @@ export const spread = (
   for (const topic of plan.topics.values()) {
     for (const place of topic) plan.resize(place, topic, factorOf(place.was))
   }
+  for (const topic of plan.topics.values()) plan.useAllRacks(topic)
   // Repeat until stable, because a move in one topic may enable a move in another.
   while (plan.eachTopic((topic) => plan.evenOut(topic))) {}
   while (plan.eachTopic((topic) => plan.balanceLeaders(topic))) {}
@@ -113,6 +114,21 @@ class Plan {
       }
       place.replicas = place.replicas.filter((node) => node !== removed)
       this.#recordMove(topicCounts, removed, undefined)
+    }
+  }
+
+  /** Moves each follower that shares a rack with an earlier replica to a rack that its partition does not use yet. */
+  useAllRacks(topic: ReadonlyArray<Placement>): void {
+    const topicCounts = replicaCountsOf(topic)
+    for (const place of topic) {
+      for (const [index, from] of place.replicas.entries()) {
+        const racks = place.replicas.map((node) => this.#rackOf(node))
+        if (racks.indexOf(this.#rackOf(from)) === index) continue
+        const to = this.#byLoad(topicCounts).find((node) => !racks.includes(this.#rackOf(node)))
+        if (to === undefined) break
+        place.replicas = place.replicas.with(index, to)
+        this.#recordMove(topicCounts, from, to)
+      }
     }
   }
 

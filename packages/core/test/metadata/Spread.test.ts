@@ -111,6 +111,14 @@ describe("spreading replicas", () => {
     )
   })
 
+  it("spreads a balanced topic over racks that were set after its creation", () => {
+    const rackOf = (node: number) => `r${Math.ceil(node / 2)}`
+    const before = topic("a", 12, 3, 6)
+    const placed = after(before, spread(nodes(6, rackOf), before))
+    expect(placed.map(({ replicas }) => new Set(replicas.map(rackOf)).size)).toEqual(before.map(() => 3))
+    expect([...tally(placed, (replicas) => replicas).values()]).toEqual([6, 6, 6, 6, 6, 6])
+  })
+
   it("plans ten thousand partitions on a hundred nodes with bounded work", () => {
     const before = Array.from({ length: 100 }, (_, i) => topic(`t${i}`, 100, 3, 90)).flat()
     const calls = countCalls(() => expect(spread(nodes(100), before).length).toBeGreaterThan(1_000))
