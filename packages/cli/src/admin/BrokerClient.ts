@@ -10,7 +10,10 @@ import type { Link } from "./InProcess.ts"
 /** A registered symbol, because the Effect client reads it from another bundle. */
 const LINK = Symbol.for("chronik-effect/admin/Link")
 
-export const linkOf = (client: AdminApi): Link => Reflect.get(client, LINK)
+export const linkOf = (client: object): Link => Reflect.get(client, LINK)
+
+export const withLink = <Client>(client: Client, link: Link): Client =>
+  Object.defineProperty(client, LINK, { value: link })
 
 /** Promises, serializers and test frameworks probe an object for these members. */
 const isProbe = (name: string): boolean =>

@@ -44,7 +44,8 @@ const hasLogin = ({ key, user, password }: AdminOptions): boolean =>
   key === undefined && (user ?? password) !== undefined
 
 /** One of the two fields alone may be the program's own. An empty or undefined one must not fall back to the key. */
-const isUser = (options: AdminOptions): boolean => hasLogin(options) && "user" in options && "password" in options
+export const isUser = (options: AdminOptions): boolean =>
+  hasLogin(options) && "user" in options && "password" in options
 
 const keyOf = (options: AdminOptions): string | undefined =>
   isUser(options) ? undefined : (options.key ?? variable("CHRONIK_ADMIN_KEY"))
@@ -74,7 +75,7 @@ const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {
 const OPTIONS = ["address", "key", "timeoutMs", "httpClient"]
 
 /** A misspelled `address` would send the calls to the default node. */
-const optionsProblem = (options: AdminOptions): string | undefined => {
+export const optionsProblem = (options: AdminOptions): string | undefined => {
   if (typeof options !== "object" || options instanceof URL) {
     return 'The options must be an object, such as { address: "127.0.0.1:9094" }.'
   }

@@ -12,11 +12,13 @@
  * `AdminClient` is an `RpcClient` over the group `AdminRpcs`. Both run on the caller's `effect`.
  */
 import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
 import type * as HttpClient from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
 import type { AdminApi, AdminOptions } from "./AdminApi.ts"
-import { linkOf } from "./BrokerClient.ts"
+import { linkOf, withLink } from "./BrokerClient.ts"
 import { type AdminEffects, makeClient } from "./Client.ts"
+import { viaContext } from "./ContextBroker.ts"
 import { overHttp } from "./Http.ts"
 import { inProcess } from "./InProcess.ts"
 
@@ -38,15 +40,29 @@ export interface AdminClient extends AdminEffects {}
 const make = (options: AdminClientOptions = {}): AdminClient =>
   makeClient(overHttp(options, options.httpClient), options.timeoutMs)
 
+const makeInContext = (options: AdminClientOptions): Effect.Effect<AdminClient> =>
+  Effect.map(Effect.context<never>(), (context) =>
+    makeClient(
+      viaContext(options, context, (located) => overHttp(located, options.httpClient)),
+      options.timeoutMs
+    )
+  )
+
 export const AdminClient: Context.Service<AdminClient, AdminClient> & {
-  /** Provides the client. It connects on the first call and holds no resources that need closing. */
+  /**
+   * Provides the client. It connects on the first call and holds no resources that need closing. Without `address`, it
+   * uses the `Broker`, `TestBroker` or `TestCluster` in its context, if there is one.
+   */
   readonly layer: (options?: AdminClientOptions) => Layer.Layer<AdminClient>
   /** Creates a client without a layer, for programs that connect to several nodes. */
   readonly make: (options?: AdminClientOptions) => AdminClient
   /** Creates a client that can reach only the given broker from `startBroker`. It needs no admin port. */
   readonly forBroker: (broker: { readonly adminClient: AdminApi }) => AdminClient
 } = Object.assign(Context.Service<AdminClient>("chronik-effect/AdminClient"), {
-  layer: (options?: AdminClientOptions) => Layer.sync(AdminClient, () => make(options)),
+  layer: (options: AdminClientOptions = {}) => Layer.effect(AdminClient, makeInContext(options)),
   make,
-  forBroker: (broker: { readonly adminClient: AdminApi }) => makeClient(inProcess(linkOf(broker.adminClient)))
+  forBroker: (broker: { readonly adminClient: AdminApi }) => {
+    const link = linkOf(broker.adminClient)
+    return withLink(makeClient(inProcess(link)), link)
+  }
 })

@@ -1,9 +1,11 @@
 /** A test's admin client reaches only the test's broker. */
 import { format } from "node:util"
-import { Effect } from "effect"
+import { Effect, Layer } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { AdminClient } from "../../src/admin/index.ts"
 import { type AdminApi, connectAdmin } from "../../src/admin/promises.ts"
+import { layerMemory } from "../../src/index.ts"
+import { TestBroker, TestCluster } from "../../src/testing/effect.ts"
 import { startBroker } from "../../src/testing.ts"
 
 const topicsOf = async (admin: AdminApi) =>
@@ -69,4 +71,35 @@ it("an undefined address selects the default address, unless it may be that of a
   })
   expect(await topicsOf(other.adminClient)).toEqual([])
   expect((await connectAdmin().status()).nodes[0]!.kafka).toBe(other.bootstrap)
+})
+
+const createOrders = (layer: Layer.Layer<AdminClient, unknown>) =>
+  Effect.runPromise(
+    Effect.provide(
+      AdminClient.use((admin) => admin.createTopic({ topic: "orders" })),
+      layer
+    )
+  )
+
+it.each<[string, Layer.Layer<AdminClient, unknown>]>([
+  ["a provided Broker", Layer.provide(AdminClient.layer(), layerMemory())],
+  ["a merged Broker", Layer.merge(AdminClient.layer({ timeoutMs: 60_000 }), layerMemory())],
+  ["a TestBroker", Layer.provide(AdminClient.layer({ address: undefined }), TestBroker.layer())],
+  ["a TestCluster", Layer.provide(AdminClient.layer(), TestCluster.layer())]
+])("AdminClient.layer() uses %s, and not the default address", async (_, layer) => {
+  const other = await defaultBroker()
+  await createOrders(layer)
+  expect(await topicsOf(other.adminClient)).toEqual([])
+})
+
+it("AdminClient.layer() obeys an address and a login, and guesses no broker", async () => {
+  const other = await defaultBroker()
+  const both = Layer.provide(AdminClient.layer(), [layerMemory(), TestBroker.layer()])
+  await expect(createOrders(both)).rejects.toThrow("more than one embedded broker")
+  const login = AdminClient.layer({ user: "alice", password: "wrong" })
+  await expect(createOrders(Layer.provide(login, layerMemory()))).rejects.toThrow("has no admin port")
+  const secured = TestBroker.layer({ adminPort: 0, users: { alice: "secret" } })
+  await expect(createOrders(Layer.provide(login, secured))).rejects.toMatchObject({ _tag: "Unauthorized" })
+  await createOrders(Layer.provide(AdminClient.layer({ address: other.admin }), layerMemory()))
+  expect(await topicsOf(other.adminClient)).toEqual(["orders"])
 })
