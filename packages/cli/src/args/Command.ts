@@ -106,6 +106,25 @@ function findSubcommand(root: Command, words: ReadonlyArray<string>): { command:
   return { command, path }
 }
 
+/** The flags of Kafka's tools and of other servers. The first replacement that a command has is suggested. */
+const REPLACEMENTS: ReadonlyArray<readonly [written: RegExp, flag: string, value: string, example?: string]> = [
+  [/^(from-)?(beginning|earliest|start)$/, "from", "POSITION", "earliest"],
+  [/^offset$/, "from", "POSITION"],
+  [/^max-messages$/, "count", "N"],
+  [/^port$/, "kafka-port", "PORT"],
+  [/^(port|host|brokers?|broker-list|zookeeper)$/, "bootstrap-server", "HOST:PORT"],
+  [/^(port|host)$/, "admin", "HOST:PORT"]
+]
+
+function suggestionFor(written: string, flags: ReadonlyArray<Flag>): string {
+  for (const [pattern, name, value, example = value] of REPLACEMENTS) {
+    if (pattern.test(written) && flags.some((flag) => flag.name === name && flag.value === value))
+      return ` Did you mean "--${name} ${example}"?`
+  }
+  const names = flags.map(({ name }) => name)
+  return didYouMean(names.includes(`${written}-file`) ? `${written}-file` : written, names, "--")
+}
+
 function flagOf(command: Command, path: ReadonlyArray<string>, word: string): { flag: Flag; negated: boolean } {
   const all = [...command.flags, HELP]
   if (!word.startsWith("--")) {
@@ -120,9 +139,7 @@ function flagOf(command: Command, path: ReadonlyArray<string>, word: string): { 
       : undefined
     if (switched !== undefined) return { flag: switched, negated: true }
   }
-  const names = all.map((known) => known.name)
-  const written = word.replace(/^-+/, "")
-  const suggestion = didYouMean(names.includes(`${written}-file`) ? `${written}-file` : written, names, "--")
+  const suggestion = suggestionFor(word.replace(/^-+/, ""), all)
   throw usage(`"${fullName(path)}" has no flag "${word}".${suggestion} See "${fullName([...path, "--help"])}".`)
 }
 

@@ -1,5 +1,6 @@
 /** `consume --share`: reads as a member of a share group, and accepts each record once it is printed. */
 
+import { fstatSync } from "node:fs"
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import { resolveGroup } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
@@ -14,6 +15,7 @@ import { warn } from "../render/Output.ts"
 
 /** The most records that the command holds at a time. */
 const RECORDS_MAX = 500
+const UNREAD = 'even if the reader, such as "head", never reads them. To take only some records, use --count.'
 
 export interface ShareRun {
   readonly group: string
@@ -48,6 +50,8 @@ export const consumeShared = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, ClientError | CliFailure, Scope.Scope> {
   const { group, topic, count, follow, timeoutMs } = run
   yield* resolveGroup(client, group, true)
+  if (count === Number.POSITIVE_INFINITY && fstatSync(1).isFIFO())
+    warn(`Records are accepted once they are in the pipe, ${UNREAD}`)
   let isNew = !(yield* shareOffsets(client, group)).some((one) => one.topic === topic)
   const fatal = Deferred.makeUnsafe<never, ClientError>()
   let lastError = clientError("timeout", `Share group ${group} could not fetch from ${topic} in time (--timeout).`)
@@ -72,7 +76,11 @@ export const consumeShared = Effect.fnUntraced(function* (
       )
     }
     if (deliveries.length === 0 && !follow) return
-    yield* printAndAccept(run, deliveries)
+    yield* Effect.tapError(printAndAccept(run, deliveries), ({ exitCode }) =>
+      Effect.sync(() => {
+        if (exitCode === 0 && printed > 0) warn(`The pipe was closed. The records in it stay accepted, ${UNREAD}`)
+      })
+    )
     printed += deliveries.length
   }
 })

@@ -2,6 +2,7 @@ import { didYouMean, editDistance, nearest } from "@chronik-effect/core/base/Sug
 import { describe, expect, it } from "vitest"
 import { type Command, parse } from "../../src/args/Command.ts"
 import { CliFailure, EXIT_USAGE } from "../../src/CliFailure.ts"
+import { ROOT } from "../../src/Commands.ts"
 import { renderHelp } from "../../src/render/help.ts"
 
 const examples: Command["examples"] = [["Start", "chronik-effect serve"]]
@@ -101,3 +102,12 @@ describe("help", () => {
     expect(page).toMatch(/--set <NAME=VALUE> +Config \(repeatable\)/)
   })
 })
+
+it.each([
+  ["consume t --from-beginning", "--from earliest"],
+  ["consume t --max-messages 1", "--count N"],
+  ["serve --port=1", "--kafka-port PORT"],
+  ["cluster dev --port 1", "--kafka-port PORT"],
+  ["topic list --port 1", "--bootstrap-server HOST:PORT"],
+  ["top --port 1", "--admin HOST:PORT"]
+])("%s suggests %s", (line, flag) => expect(() => parse(ROOT, line.split(" "))).toThrow(`Did you mean "${flag}"?`))
