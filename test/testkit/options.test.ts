@@ -14,7 +14,7 @@ import { readOptions } from "../../packages/cli/src/embedding/OptionReading.ts"
 import * as Chronik from "../../packages/cli/src/index.ts"
 import { applyKitOptions } from "../../packages/cli/src/testing/KitOptions.ts"
 import { BROKER_CHECKS } from "../../packages/cli/src/testing/OptionChecks.ts"
-import { startBroker, startCluster } from "../../packages/cli/src/testing.ts"
+import { clientSettings, startBroker, startCluster } from "../../packages/cli/src/testing.ts"
 import { connectTo } from "./FaultWire.ts"
 
 // The casts stand for callers that have no type checker.
@@ -141,6 +141,11 @@ test.for([
   await expect
     .poll(() => coordinator.ask(JoinGroupApi, 5, joining))
     .toMatchObject({ errorCode: strict ? ErrorCode.INVALID_SESSION_TIMEOUT : ErrorCode.MEMBER_ID_REQUIRED })
+  const { kafkajs, confluent } = clientSettings
+  for (const sessionTimeoutMs of [kafkajs.consumer.sessionTimeout, confluent.consumer["session.timeout.ms"]]) {
+    const { errorCode } = await coordinator.ask(JoinGroupApi, 5, { ...joining, sessionTimeoutMs })
+    expect(errorCode).toBe(ErrorCode.MEMBER_ID_REQUIRED)
+  }
   const resources = [{ resourceType: 4, resourceName: "1", configurationKeys: null }]
   const { results } = await ask(DescribeConfigsApi, 4, { resources })
   expect(Object.fromEntries(results[0]!.configs.map(({ name, value }) => [name, value]))).toMatchObject({

@@ -2,10 +2,10 @@
  * Short timers for Kafka clients. A client notices a rebalance, a new leader or a dead connection only when one of its
  * own timers fires, and no broker can shorten those.
  */
+import { SHORT_SESSION_MS } from "@chronik-effect/core/testing/ShortSession.ts"
 
 const HEARTBEAT_MS = 50
-/** Long enough that a busy host does not evict a healthy member, and short enough to wait for within a test. */
-const SESSION_MS = 3_000
+const REBALANCE_MS = 3_000
 /** Also how long KafkaJS sleeps if it has no partition to fetch from a node. */
 const FETCH_WAIT_MS = 50
 const RETRY_MS = 10
@@ -69,7 +69,7 @@ export interface ClientSettings {
 }
 
 const retry = { initialRetryTime: RETRY_MS, maxRetryTime: RETRY_MS_MAX, retries: RETRIES }
-const group = { heartbeatInterval: HEARTBEAT_MS, sessionTimeout: SESSION_MS, rebalanceTimeout: SESSION_MS }
+const group = { heartbeatInterval: HEARTBEAT_MS, sessionTimeout: SHORT_SESSION_MS, rebalanceTimeout: REBALANCE_MS }
 /** This client's delay does not grow. */
 const platformatic = { retries: RETRIES * 2, retryDelay: RETRY_MS_MAX / 2, metadataMaxAge: METADATA_AGE_MS }
 
@@ -103,7 +103,7 @@ export const clientSettings: ClientSettings = {
     producer: { "linger.ms": 0 },
     consumer: {
       "heartbeat.interval.ms": HEARTBEAT_MS,
-      "session.timeout.ms": SESSION_MS,
+      "session.timeout.ms": SHORT_SESSION_MS,
       "fetch.wait.max.ms": FETCH_WAIT_MS,
       "fetch.error.backoff.ms": RETRY_MS,
       "auto.commit.interval.ms": HEARTBEAT_MS

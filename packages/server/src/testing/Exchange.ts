@@ -25,6 +25,7 @@ import type { ApiName, Outcome } from "@chronik-effect/core/testing/LoggedReques
 import { fieldOf, matchingParts, type Part, type Struct, textOf, withOnly } from "@chronik-effect/core/testing/Parts.ts"
 import type { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
 import type { ShareSessionMirror } from "@chronik-effect/core/testing/ShareSessionMirror.ts"
+import { SHORT_SESSION_MS } from "@chronik-effect/core/testing/ShortSession.ts"
 import { fitsWhere } from "@chronik-effect/core/testing/Where.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import type { Request } from "../network/RequestHandler.ts"
@@ -56,6 +57,7 @@ export interface Decoded {
 }
 
 const LENGTH_BYTES = 4
+const KAFKA_SESSION_MS_MIN = 6_000
 /** Even if all parts fail, a Metadata response must list the brokers, and a session must advance its epoch. */
 const ALWAYS_HANDLED: ReadonlySet<string> = new Set(["Metadata", "Fetch", "ShareFetch", "ShareAcknowledge"])
 
@@ -226,9 +228,17 @@ export class Exchange implements QueuedRequest {
   #remaining(): Struct {
     const { api, body } = this.#decoded
     if (api.name === "ShareFetch") return this.#remainingShareFetch(body as ShareFetchRequest)
-    if (this.#failures.length === 0) return body
+    if (this.#failures.length === 0) return api.name === "JoinGroup" ? this.#withAllowedSession(body) : body
     // Kafka does not delay a Fetch that has an error.
     return api.name === "Fetch" ? { ...body, maxWaitMs: 0 } : withOnly(this.#entry.api, body, this.#parts)
+  }
+
+  /** A strict broker lengthens the session of `clientSettings`, unless the test has chosen its own minimum. */
+  #withAllowedSession(body: Struct): Struct {
+    const { isStrict, nodes } = this.#node.harness
+    if (!isStrict || body.sessionTimeoutMs !== SHORT_SESSION_MS) return body
+    if (nodes.some(({ values }) => values.broker.has("group.min.session.timeout.ms"))) return body
+    return { ...body, sessionTimeoutMs: KAFKA_SESSION_MS_MIN }
   }
 
   /** Also shortens the wait, because a consumer's acknowledgements queue up behind its pending ShareFetch. */
