@@ -2,10 +2,12 @@
 groups:
   - name: chronik-effect
     rules:
-      # A node that is down exports nothing, so its target is recognized by what it exported during the last day. The
-      # name of the job matters only for a target that has not responded within that time.
+      # A node that is down exports nothing, so its target is recognized by what it exported during the last day. Once
+      # the alert is active, it lasts until the node returns. A target that has never responded needs the label or the name.
       - alert: ChronikNodeDown
-        expr: up == 0 and on (job, instance) (last_over_time(chronik_node_info[1d]) or up{job=~"(?i).*chronik.*"})
+        expr: >-
+          up == 0 and on (job, instance) (last_over_time(chronik_node_info[1d]) or ALERTS{alertname="ChronikNodeDown"}
+          or up{app="chronik-effect"} or up{job=~"(?i).*chronik.*"})
         for: 1m
         labels: { severity: critical }
         annotations:

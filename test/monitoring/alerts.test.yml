@@ -34,6 +34,18 @@ tests:
         eval_time: 8m
         exp_samples: [{ labels: '{alertname="ChronikClusterDown",cluster="a"}', value: 1 }]
 
+  - name: under any job name, a node is down for over a day, and a labeled one has never responded
+    interval: 1m
+    input_series:
+      - { series: 'up{job="log",instance="a1"}', values: 1 0+0x1500 }
+      - { series: 'chronik_node_info{job="log",instance="a1",node="1",cluster="a"}', values: 1 stale }
+      - { series: 'up{job="log",instance="a2",app="chronik-effect"}', values: 0+0x1500 }
+      - { series: 'up{job="log",instance="web"}', values: 0+0x1500 }
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="ChronikNodeDown",alertstate="firing"})
+        eval_time: 25h
+        exp_samples: [{ labels: '{instance="a1"}', value: 1 }, { labels: '{instance="a2"}', value: 1 }]
+
   - name: the only node has never responded
     interval: 1m
     input_series:
