@@ -97,6 +97,20 @@ beforeAll(async () => {
 })
 
 describe("each listener has its own", () => {
+  it("pair of tls.crt and tls.key, which can be renewed", async () => {
+    const issue = (from: string) => {
+      write("tls.key", read(from))
+      return write("tls.crt", new X509Certificate(read(from)).toString())
+    }
+    await using broker = await startWith(
+      { A: "SSL" },
+      { "listener.name.a.ssl.keystore.location": issue("a-broker.pem") }
+    )
+    expect(await servedBy(portOf(broker, "A"))).toBe(serialOf("a-broker.pem"))
+    issue("b-broker.pem")
+    await expect.poll(() => servedBy(portOf(broker, "A"))).toBe(serialOf("b-broker.pem"))
+  })
+
   it("key store, trust store and client authentication setting", async () => {
     await using broker = await startWith(
       { A: "SSL", B: "SSL", OPEN: "SSL", LOGIN: "SASL_SSL", BOTH: "SASL_SSL" },

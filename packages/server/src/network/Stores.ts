@@ -14,7 +14,7 @@ import { listenerKey, listenerView } from "@chronik-effect/core/config/ListenerC
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
-import { bytesOfFile } from "../io/FileText.ts"
+import { bytesOfFile, isSmallFile } from "../io/FileText.ts"
 import { readJavaStore } from "../io/JavaStores.ts"
 import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD } from "../io/Pem.ts"
 import { CertificateRejected, type TlsFiles } from "../io/TlsServer.ts"
@@ -47,6 +47,14 @@ const sourceOf = (
   if (!text) return file ? { name: file, bytes: bytesOfFile(file) } : undefined
   const bytes = Buffer.from(text)
   return { name: inline, bytes: () => bytes }
+}
+
+/** Returns `NAME.key` for a file `NAME.crt` that holds no key. A TLS Secret in Kubernetes has such a pair. */
+const keyFileBeside = (chain: Source | undefined): string | undefined => {
+  if (chain === undefined || !chain.name.endsWith(".crt")) return undefined
+  const file = chain.name.replace(/crt$/, "key")
+  if (!isSmallFile(file) || storeFormat(chain.bytes()) !== "PEM") return undefined
+  return lenientText(chain.bytes()).includes("PRIVATE KEY") ? undefined : file
 }
 
 const isWrongPassword = (error: unknown): boolean => /password|Cannot recover key|is encrypted/i.test(reasonOf(error))
@@ -126,7 +134,7 @@ export const storeReader = (config: NodeConfigShape, listener: string, live: Sto
   const view = viewOf(config, listener, live)
   const keyFile = view.dynamicOwn.has("ssl.keystore.location") ? undefined : config.tlsKeyFile
   const chain = sourceOf(view, "ssl.keystore.certificate.chain", "ssl.keystore.location")
-  const key = sourceOf(view, "ssl.keystore.key", "ssl.keystore.location", keyFile) ?? chain
+  const key = sourceOf(view, "ssl.keystore.key", "ssl.keystore.location", keyFile ?? keyFileBeside(chain)) ?? chain
   const trusted = sourceOf(view, "ssl.truststore.certificates", "ssl.truststore.location")
   let last: { readonly from: ReadonlyArray<Buffer | undefined>; readonly files: TlsFiles } | undefined
   return () => {
