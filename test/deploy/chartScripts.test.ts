@@ -40,7 +40,11 @@ async function shrink({
   phase = "pre",
   from = {},
   to = {},
-  storage = "10Gi"
+  storage = "10Gi",
+  values = {},
+  pods = {},
+  health = {},
+  isReachable = true
 }) {
   let nodes = [0, 1, 2, 3, 4].map((node) => ({ node, alive: node !== down, replicas: 1 }))
   let [nowMs, movesLeft] = [0, 0]
@@ -56,16 +60,28 @@ async function shrink({
       movesLeft = 3
     }
     if (verb !== "status") return "{}"
+    if (!isReachable) return ""
     if (movesLeft > 0 && --movesLeft === 0) nodes = nodes.filter((one) => !outcome.removed.includes(one.node))
-    return JSON.stringify({ controller: 0, nodes, moves: Array(movesLeft).fill({}) })
+    const problems = down < 0 ? [] : [{ node: down, kind: "down" }]
+    const findings = { healthy: down < 0, controller: 0, problems, behind: [], rejectingWrites: [], ...health }
+    return JSON.stringify({ ...findings, nodes, moves: Array(movesLeft).fill({}) })
   }
   const release = { phase, storage, name: "kafka", replicas, fixed: { auth }, retention: to, generatedSecret: "" }
   const state = { replicas: "5", fixed: '{"auth":true}', retention: JSON.stringify(from) }
+  const statefulSet = {
+    metadata: { annotations: { "chronik-effect/storage": "10Gi", "chronik-effect/pod-hash": "old" } },
+    spec: { replicas: 5, template: { spec: { containers: [{ image: "old" }] } } },
+    status: { readyReplicas: 4, ...pods }
+  }
   const source = readFileSync(join(FILES, "hook.mjs"), "utf8").replace(/^import .*/gm, "")
   const exit = new Error("exit")
   await runInNewContext(`(async () => {${source}})()`, {
     process: {
-      env: { RELEASE: JSON.stringify(release), CONFIG: "{}", KUBERNETES_SERVICE_HOST: "" },
+      env: {
+        RELEASE: JSON.stringify({ ...release, podHash: "old", image: "old", ...values }),
+        CONFIG: "{}",
+        KUBERNETES_SERVICE_HOST: ""
+      },
       exit: () => {
         throw exit
       }
@@ -77,7 +93,7 @@ async function shrink({
       expect(nowMs).toBeLessThan(600_000)
     },
     readFileSync: () => "token",
-    fetch: async () => Response.json({ data: state, metadata: { annotations: { "chronik-effect/storage": "10Gi" } } }),
+    fetch: async () => Response.json({ data: state, ...statefulSet }),
     spawnSync: (_: string, words: ReadonlyArray<string>) => ({ stdout: outputOf(words), stderr: "" })
   }).catch((error: unknown) => expect(error).toBe(exit))
   return outcome
@@ -93,6 +109,7 @@ it.each([
 it.each([
   [{ down: 4 }, "cannot shrink while node 4 is down"],
   [{ down: 0 }, "cannot shrink while node 0 is down"],
+  [{ values: { maintenance: [1] } }, "cannot be resized during maintenance"],
   [{ factor: 4 }, "orders has more than 3 replicas"],
   [{ replicas: 1 }, "cannot shrink to one"],
   [{ storage: "20Gi" }, "storage cannot change from 10Gi to 20Gi"],
@@ -112,4 +129,31 @@ it.each([
   expect((await shrink({ phase: "rollback", from, to })).error).toContain("This rollback may delete data")
   expect((await shrink({ phase: "rollback", from: to, to: from })).error).toBe("")
   expect((await shrink({ from, to })).error).toBe("")
+})
+
+const RESTART = { replicas: 5, values: { podHash: "new" } }
+const STUCK = { currentRevision: "a", updateRevision: "b", updatedReplicas: 1 }
+
+it.each([
+  [{ down: 0 }, "node 0 is down"],
+  [{ down: 4 }, "node 4 is down"],
+  [{ down: 0, values: { image: "new" } }, "node 0 is down"],
+  [{ down: 0, pods: STUCK }, "node 0 is down"],
+  [{ down: 3, pods: { ...STUCK, updatedReplicas: 2 } }, "node 3 is down"],
+  [{ health: { healthy: false, controller: -1 } }, "there is no controller"],
+  [{ health: { healthy: false, behind: [{ behind: [1] }] } }, "node 1 has replicas that are out of sync"],
+  [{ health: { healthy: false, problems: [{ node: 2, kind: "disk-full" }] } }, "node 2 reports disk-full"],
+  [{ isReachable: false }, "its status cannot be read"]
+])("the pods do not restart with %j", async (change, reason) => {
+  expect((await shrink({ ...RESTART, ...change })).error).toContain(`The cluster is unhealthy: ${reason}`)
+})
+
+it.each([
+  ["the cluster is healthy", {}],
+  ["it restarts no pod", { down: 0, values: {} }],
+  ["the values allow it", { down: 0, values: { podHash: "new", allowUnhealthyUpgrade: true } }],
+  ["it corrects an update that is stuck at its first pod", { down: 4, pods: STUCK }],
+  ["no node runs", { isReachable: false, pods: { readyReplicas: 0 } }]
+])("an upgrade proceeds if %s", async (_, change) => {
+  expect((await shrink({ ...RESTART, ...change })).error).toBe("")
 })

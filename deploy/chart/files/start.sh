@@ -23,8 +23,8 @@ if [ -n "${ZONE_LABEL:-}" ]; then
     echo "The node keeps its previous zone, $POD_ZONE." >&2
   fi
 fi
-if [ -n "${POD_ZONE:-}" ]; then
-  export CHRONIK_BROKER_BROKER_RACK="${CHRONIK_BROKER_BROKER_RACK:-$POD_ZONE}"
+if [ -n "${POD_ZONE:-}" ] && [ -z "${CHRONIK_BROKER_BROKER_RACK:-}" ]; then
+  set -- "$@" "--set=broker.rack=$POD_ZONE"
 fi
 
 # A removed node can return only with an empty directory.

@@ -2,7 +2,7 @@
  * Stands in for the container runtime. A container gets its own network, mount and PID namespaces, its user, and a read-only
  * root with the host's programs and the built package. Resource limits and seccomp profiles are not applied.
  */
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs"
+import { cpSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { API_PORT, type ApiObject, api, CORE, HOST } from "./ControlPlane.ts"
 import { retry, run } from "./Programs.ts"
@@ -21,14 +21,20 @@ export async function buildImage(): Promise<void> {
   writeFileSync("image/etc/hosts", "")
 }
 
-async function filesOf({ spec }: ApiObject, { secret, projected }: ApiObject): Promise<Record<string, string>> {
+async function filesOf(pod: ApiObject, { secret, configMap, projected }: ApiObject): Promise<Record<string, string>> {
+  const { spec } = pod
+  if (configMap !== undefined) return (await api(`${CORE}/configmaps/${configMap.name}`))?.data ?? {}
+  if (projected?.sources.every((source: ApiObject) => source.serviceAccountToken === undefined)) {
+    return Object.assign({}, ...(await Promise.all(projected.sources.map((source: ApiObject) => filesOf(pod, source)))))
+  }
   if (projected !== undefined) {
     const { status } = await api(`${CORE}/serviceaccounts/${spec.serviceAccountName}/token`, "POST", { spec: {} })
     return { token: status.token, "ca.crt": readFileSync("api.crt", "utf8") }
   }
   if (secret === undefined) return {}
-  const found = await api(`${CORE}/secrets/${secret.secretName}`)
-  if (found === undefined && !secret.optional) throw new Error(`The Secret ${secret.secretName} does not exist.`)
+  const name = secret.secretName ?? secret.name
+  const found = await api(`${CORE}/secrets/${name}`)
+  if (found === undefined && !secret.optional) throw new Error(`The Secret ${name} does not exist.`)
   return Object.fromEntries(Object.entries<string>(found?.data ?? {}).map(([key, value]) => [key, atob(value)]))
 }
 
@@ -47,16 +53,37 @@ async function prepareVolume(pod: ApiObject, name: string): Promise<string> {
   return folder
 }
 
+/** Brings the mounted ConfigMaps up to date. No reader sees a partly written file. */
+export async function refreshVolumes(pod: ApiObject): Promise<void> {
+  for (const volume of pod.spec.volumes.filter(({ configMap }: ApiObject) => configMap !== undefined)) {
+    const folder = await prepareVolume(pod, volume.name)
+    for (const [file, text] of Object.entries(await filesOf(pod, volume))) {
+      writeFileSync(join(folder, ".next"), text)
+      renameSync(join(folder, ".next"), join(folder, file))
+    }
+  }
+}
+
+function fieldOf(pod: ApiObject, path: string): string {
+  const label = /^metadata\.labels\['(.*)'\]$/.exec(path)?.[1]
+  return label === undefined
+    ? path.split(".").reduce((part, key) => part[key], pod)
+    : (pod.metadata.labels[label] ?? "")
+}
+
 const expand = (text: string, variables: ReadonlyMap<string, string>): string =>
   text.replace(/\$\$|\$\(([^)]*)\)/g, (all, name) => (all === "$$" ? "$" : (variables.get(name) ?? all)))
 
 async function variablesOf(pod: ApiObject, address: string): Promise<ReadonlyMap<string, string>> {
   if (pod.spec.enableServiceLinks) throw new Error("Service links are not implemented.")
   const variables = new Map<string, string>()
+  for (const { secretRef: secret } of pod.spec.containers[0].envFrom ?? []) {
+    for (const [name, value] of Object.entries(await filesOf(pod, { secret }))) variables.set(name, value)
+  }
   for (const { name, value = "", valueFrom: { fieldRef, configMapKeyRef: from } = {} as ApiObject } of pod.spec
     .containers[0].env) {
     if (fieldRef?.fieldPath === "status.podIPs") variables.set(name, address)
-    else if (fieldRef !== undefined) variables.set(name, pod.metadata[fieldRef.fieldPath.replace("metadata.", "")])
+    else if (fieldRef !== undefined) variables.set(name, fieldOf(pod, fieldRef.fieldPath))
     else if (from !== undefined) variables.set(name, (await api(`${CORE}/configmaps/${from.name}`)).data[from.key])
     else variables.set(name, expand(value, variables))
   }

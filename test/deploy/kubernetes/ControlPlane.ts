@@ -9,7 +9,7 @@ import { retry, run } from "./Programs.ts"
 // biome-ignore lint/suspicious/noExplicitAny: the API server has validated these objects
 export type ApiObject = any
 
-/** The address of the only Kubernetes node. */
+/** The address that all Kubernetes nodes share. */
 export const HOST = "10.62.0.1"
 export const API_PORT = 22_043
 export const SERVICE_NETWORK = "10.62.1.0/24"

@@ -3,13 +3,15 @@ import { type ChildProcess, spawn } from "node:child_process"
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs"
 import { createServer } from "node:https"
 import { setTimeout as pause } from "node:timers/promises"
-import { containerArguments } from "./Container.ts"
+import { containerArguments, refreshVolumes } from "./Container.ts"
 import { type ApiObject, api, CORE, HOST } from "./ControlPlane.ts"
 import { addPodNetwork, syncServices } from "./Network.ts"
 import { run } from "./Programs.ts"
 
 const PORT = 22_050
 const SYNC_MS = 500
+/** The zone of each host. A node's pod runs on the host with its number. */
+export const ZONES: ReadonlyArray<string> = ["a", "a", "b", "c"]
 const RESTART_MS = 10_000
 const pods = new Map<string, Pod>()
 
@@ -32,6 +34,7 @@ class Pod {
   async run(): Promise<void> {
     const { metadata, spec } = this.object
     while (!this.#isDeleted) {
+      await refreshVolumes(this.object)
       const args = await containerArguments(this.object, this.address)
       if (this.#isDeleted) break
       await this.#runContainer(args)
@@ -72,6 +75,7 @@ class Pod {
       if (!(await this.#verdict(child, startupProbe))) return
       void (async () => {
         while (isRunning(child)) {
+          await refreshVolumes(this.object)
           const isReady = await this.#verdict(child, readinessProbe)
           if (isRunning(child)) await this.#report("Running", isReady)
         }
@@ -116,7 +120,8 @@ async function syncPods(): Promise<void> {
   for (const object of items) {
     const { metadata, spec } = object
     if (spec.nodeName !== undefined || !(await hasClaims(spec))) continue
-    const binding = { metadata: { name: metadata.name, uid: metadata.uid }, target: { name: "host" } }
+    spec.nodeName = `host-${Number(metadata.labels["apps.kubernetes.io/pod-index"] ?? 0) % ZONES.length}`
+    const binding = { metadata: { name: metadata.name, uid: metadata.uid }, target: { name: spec.nodeName } }
     if (!(await api(`${CORE}/pods/${metadata.name}/binding`, "POST", binding))) continue
     const pod = new Pod(object, await addPodNetwork())
     pods.set(metadata.name, pod)
@@ -142,7 +147,9 @@ export async function startKubelet(): Promise<void> {
     addresses: [{ type: "InternalIP", address: HOST }],
     daemonEndpoints: { kubeletEndpoint: { Port: PORT } }
   }
-  await api("/api/v1/nodes", "POST", { metadata: { name: "host" }, status })
+  for (const [index, zone] of ZONES.entries()) {
+    await api("/api/v1/nodes", "POST", { metadata: { name: `host-${index}`, labels: { zone } }, status })
+  }
   void (async () => {
     while (true) await Promise.all([syncPods(), syncServices(), pause(SYNC_MS)])
   })()

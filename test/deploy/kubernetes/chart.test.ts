@@ -26,7 +26,7 @@ function render(values: string): (kind: string, name?: string) => ApiObject {
 }
 
 /** Runs the pod's start script with a program that prints its flags, and resolves them as `serve` does. */
-function settingsOf(find: ReturnType<typeof render>, pod: string, addresses = "192.0.2.1") {
+function settingsOf(find: ReturnType<typeof render>, pod: string, addresses = "192.0.2.1", zone = "") {
   const folder = mkdtempSync(join(tmpdir(), "chronik-chart-"))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   writeFileSync(join(folder, "chronik-effect"), '#!/bin/sh\necho "$@"', { mode: 0o755 })
@@ -35,6 +35,7 @@ function settingsOf(find: ReturnType<typeof render>, pod: string, addresses = "1
   const env: Record<string, string> = { PATH: `${folder}:${process.env.PATH}` }
   for (const { name, value, valueFrom } of container.env)
     env[name] = value?.replace("$(POD_NAME)", pod) ?? data[valueFrom.configMapKeyRef?.key] ?? pod
+  if ("POD_ZONE" in env) env.POD_ZONE = zone
   env.POD_IPS = addresses
   env.CHRONIK_DATA_DIR = join(folder, "node")
   delete env.CHRONIK_USER
@@ -150,7 +151,81 @@ it("annotates the hooks' pods, and checks a rollback before it resizes", { tags:
   expect(jobs.map(({ metadata }) => metadata.annotations["helm.sh/hook-weight"])).toEqual(["2", "3", "4"])
 })
 
+it("makes a pod's zone its rack, and needs a ClusterRole only for a host's label", { tags: ["helm"] }, () => {
+  const rackOf = (values: string, zone: string) =>
+    settingsOf(render(values), "kafka-0", "", zone).values.broker.get("broker.rack")
+  expect([rackOf("zones=null", "a"), rackOf("replicas=6", ""), rackOf("zones.enabled=false", "a")]).toEqual([
+    "a",
+    undefined,
+    undefined
+  ])
+  expect(rackOf("config.broker.rack=own", "a")).toBe("own")
+  expect(helm("template kafka")).not.toContain("ClusterRole")
+  const find = render("zones.nodeLabel=room")
+  expect(find("ClusterRoleBinding", "chronik-effect:shop:kafka").subjects).toMatchObject([{ name: "kafka-node" }])
+  const { selector, template } = find("StatefulSet").spec
+  expect(template.spec.topologySpreadConstraints).toEqual([
+    { maxSkew: 1, topologyKey: "room", whenUnsatisfiable: "ScheduleAnyway", labelSelector: selector }
+  ])
+})
+
+it("restarts no pod for values that only the Jobs use", { tags: ["helm"] }, () => {
+  const hashOf = (values: string) => render(values)("StatefulSet").metadata.annotations["chronik-effect/pod-hash"]
+  const hash = hashOf(
+    "replicas=5,maintenance={1},allowUnhealthyUpgrade=true,hooks.podLabels.a=b,apply.topics.a.partitions=1"
+  )
+  expect([hashOf("replicas=3") === hash, hashOf("podLabels.a=b") === hash]).toEqual([true, false])
+})
+
+it("gives the nodes and the Jobs their own pod settings", { tags: ["helm"] }, () => {
+  const find = render(
+    "podLabels.team=a,priorityClassName=high,extraVolumes[0].name=ca,extraVolumeMounts[0].name=ca," +
+      "extraVolumeMounts[0].mountPath=/ca,hooks.podLabels.team=b,hooks.resources.limits.memory=2Gi,apply.topics.a.partitions=1"
+  )
+  const pods = [find("StatefulSet"), find("Job", "kafka-pre-hook"), find("Job", "kafka-apply")].map((one) => {
+    const { metadata, spec } = one.spec.template
+    const [{ resources, volumeMounts }] = spec.containers
+    const extra = [...spec.volumes, ...volumeMounts].filter(({ name }) => name === "ca")
+    return [metadata.labels.team, spec.priorityClassName, resources.limits.memory, extra.length].join()
+  })
+  expect(pods).toEqual(["a,high,1Gi,2", "b,high,2Gi,0", "b,high,2Gi,0"])
+})
+
+it("takes the CA and the outside certificate from their own Secrets", { tags: ["helm"] }, () => {
+  const find = render(`${EVERYTHING},tls.caSecret=ca,external.tlsSecret=public`)
+  expect(Object.fromEntries(settingsOf(find, "kafka-0").values.broker)).toMatchObject({
+    "ssl.truststore.location": "/etc/chronik/ca/ca.crt",
+    "listener.name.external.ssl.keystore.location": "/etc/chronik/external/tls.crt"
+  })
+  expect(find("PodMonitor").spec.podMetricsEndpoints[0].tlsConfig.ca.secret.name).toBe("ca")
+})
+
+it("passes a document to apply unchanged, and deletes only on request", { tags: ["helm"] }, () => {
+  const folder = mkdtempSync(join(tmpdir(), "chronik-chart-"))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const file = join(folder, "file.yaml")
+  for (const encoding of ["utf8", "utf16le"] as const) {
+    writeFileSync(file, "\ufeff# Müller's {{ file }}\r\ntopics:\r\n  orders:\r\n", encoding)
+    const { data, binaryData } = render(`replicas=3 --set-file apply=${file}`)("ConfigMap", "kafka-apply")
+    expect(Buffer.from((data ?? binaryData)["apply.yaml"], data ? "utf8" : "base64")).toEqual(readFileSync(file))
+  }
+  const apply = { topics: { plain: null, orders: { configs: { "retention.ms": 604_800_000 } } } }
+  writeFileSync(file, JSON.stringify({ apply }))
+  const find = render(`replicas=3 -f ${file}`)
+  expect(parse(find("ConfigMap", "kafka-apply").data["apply.yaml"])).toEqual(apply)
+  const pruning = render(`applyJob.prune=true,applyJob.allowDeletion=true -f ${file}`)
+  const flags = [find, pruning].map((one) => one("Job", "kafka-apply").spec.template.spec.containers[0].args.slice(1))
+  expect(flags).toEqual([[], ["--prune", "--yes"]])
+})
+
 it.each([
+  ["maintenance={3}", "the IDs of the nodes end at 2"],
+  ["zones.enabled=false,zones.nodeLabel=a", "zones.nodeLabel has no effect"],
+  ["podLabels.app\\.kubernetes\\.io/name=a", "Remove it from podLabels"],
+  ["applyJob.prune=true", "nothing to apply"],
+  ["apply=topics.yaml", "not its name"],
+  ["tls.caSecret=a", "does not enable TLS"],
+  ["external.tlsSecret=a", "Set external.enabled"],
   ["enabled=false", "only as the condition of a dependency"],
   ["replicaCount=5", /replicaCount.* not allowed/],
   ["auth.enable=true", /enable.* not allowed/],

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { setDefaultCACertificates } from "node:tls"
 import kafkajs from "kafkajs"
 import { api, CORE, HOST, makeCertificate } from "./ControlPlane.ts"
-import { podNamed } from "./Kubelet.ts"
+import { exec, podNamed, ZONES } from "./Kubelet.ts"
 import { retry, run } from "./Programs.ts"
 import { CHART, Release } from "./Release.ts"
 
@@ -147,7 +147,11 @@ async function repair(): Promise<void> {
   await release.command("topic create single --partitions 3 --replication-factor 1")
   await run("kubectl delete pvc/data-repair-1 pod/repair-1")
   await retry(async () => assert.match(await run("kubectl logs repair-1"), /--accept-data-loss single/))
-  await release.upgrade(variable("ACCEPT_DATA_LOSS", "single"))
+  const accept = variable("ACCEPT_DATA_LOSS", "single")
+  const last = podNamed("repair-2")
+  await assert.rejects(release.upgrade(accept), /The cluster is unhealthy: node 1/)
+  assert.equal(podNamed("repair-2"), last)
+  await release.upgrade(`${accept},allowUnhealthyUpgrade=true`)
   await release.command("topic delete single")
   await release.check("a lost volume with the last copy of another topic", 3)
   await release.uninstall()
@@ -223,6 +227,73 @@ async function rendered(): Promise<void> {
   assert.deepEqual(await apply(), await apply())
 }
 
+async function zones(): Promise<void> {
+  await using release = new Release("zones", "--set replicas=4")
+  const admin = new kafkajs.Kafka({ brokers: ["zones.default.svc:9092"], logLevel: kafkajs.logLevel.NOTHING }).admin()
+  const fewestZones = async (): Promise<number> => {
+    await admin.connect()
+    const { topics } = await admin.fetchTopicMetadata({ topics: ["orders"] }).finally(admin.disconnect)
+    return Math.min(...topics[0]!.partitions.map(({ replicas }) => new Set(replicas.map((node) => ZONES[node])).size))
+  }
+  assert.match(await release.upgrade(), /one zone may hold all replicas/)
+  await release.check("install without racks", 4)
+  assert.equal(await fewestZones(), 2)
+  await release.upgrade("--set zones.nodeLabel=zone")
+  await retry(async () => assert.equal(await fewestZones(), 3))
+  await release.readBack("existing replicas move to all zones")
+  await run("kubectl delete clusterrolebinding/chronik-effect:default:zones pod/zones-3")
+  await retry(async () => assert.match(await run("kubectl logs zones-3"), /keeps its previous zone, c/))
+}
+
+async function salvage(): Promise<void> {
+  await using release = new Release("salvage", "--set replicas=1")
+  const data = "/var/lib/kafka/data"
+  await release.upgrade()
+  await release.check("install", 1)
+  await exec("salvage-0", `truncate -s 5 ${data}/node/cluster.json`)
+  await run("kubectl delete pod salvage-0")
+  await retry(async () => assert.match(await run("kubectl logs salvage-0"), /cluster\.json/))
+  await release.upgrade("--set maintenance={0}")
+  await retry(async () => assert.match(await run("kubectl logs salvage-0"), /is in maintenance/))
+  await release
+    .command(`salvage --data-dir ${data}/node --to ${data}/new`)
+    .catch((error) => assert.equal(error.code, 3, error))
+  await exec("salvage-0", `mv ${data}/node ${data}/old`)
+  await exec("salvage-0", `mv ${data}/new ${data}/node`)
+  await release.upgrade()
+  await release.readBack("salvage on the volume of a crashing pod")
+}
+
+async function declared(): Promise<void> {
+  await makeCertificate("public", `IP:${HOST}`)
+  await run("kubectl create secret tls public --cert=public.crt --key=public.key")
+  await run("kubectl create secret generic passwords --from-literal=SHOP=shop-secret --from-literal=ops.txt=ops-secret")
+  const declare = (topics: object) => {
+    const users = { shop: { passwordEnv: "SHOP" }, ops: { passwordFile: "ops.txt" } }
+    const acls = [{ principal: "User:shop", topic: "orders", operations: ["write"] }]
+    writeFileSync("declared.json", JSON.stringify({ topics: { orders: { partitions: 6 }, ...topics }, users, acls }))
+  }
+  await using release = new Release(
+    "declared",
+    "--set-file apply=declared.json --set replicas=1,auth.enabled=true,applyJob.secrets={passwords} " +
+      `--set external.enabled=true,external.host=${HOST},external.firstPort=22110,external.tlsSecret=public`,
+    {
+      brokers: [`${HOST}:22110`],
+      ssl: { ca: readFileSync("public.crt") },
+      sasl: { mechanism: "scram-sha-512", username: "shop", password: "shop-secret" }
+    }
+  )
+  declare({ audit: {} })
+  await release.upgrade()
+  await release.check("a declared user writes through a listener with its own certificate", 1)
+  await release.command("fibers")
+  declare({})
+  await assert.rejects(release.upgrade("--set applyJob.prune=true"), /audit.*--yes/s)
+  await release.upgrade("--set applyJob.prune=true,applyJob.allowDeletion=true")
+  assert.doesNotMatch(await release.command("topic list"), /audit/)
+  await release.check("pruning keeps the user admin", 1)
+}
+
 export const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
   scale,
   grow,
@@ -231,5 +302,8 @@ export const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
   interrupt,
   repair,
   secured,
-  rendered
+  rendered,
+  zones,
+  salvage,
+  declared
 }
