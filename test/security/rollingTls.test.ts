@@ -116,7 +116,7 @@ it("switches to TLS in two rolling restarts under writes, and warns until no nod
       expect(await acceptsPlaintext(node)).toBe(allowsPlaintext)
       const named = [0, 1, 2].filter((one) => (allowsPlaintext ? one <= node : one > node))
       const warned = /On nodes? ([\d, ]+): The peer port still accepts/.exec(await output("cluster status"))
-      expect(warned?.[1]!.split(", ").map(Number).sort() ?? []).toEqual(named)
+      expect(warned?.[1]?.split(", ").map(Number).sort() ?? []).toEqual(named)
     }
     expect((await output("doctor")).includes(ALLOW_PLAINTEXT)).toBe(allowsPlaintext)
   }
