@@ -1,6 +1,6 @@
 /** Definitions of the `group` and `transaction` commands. */
 import type { Argument, Command } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS, YES } from "./ClientFlags.ts"
 
 const GROUP: Argument = { name: "group", doc: "Group ID" }
 const DEAD_LETTER = {
@@ -86,6 +86,7 @@ export const group: Command = {
         { name: "all", doc: "Discard all dead jobs" },
         DEAD_LETTER,
         JSON_OUTPUT,
+        ...PLAN_FLAGS,
         ...CLUSTER
       ],
       examples: [["Discard one job", "chronik-effect group discard mailer --id 0:12"]],
@@ -118,6 +119,7 @@ export const group: Command = {
         },
         { name: "share", doc: "If the group does not exist yet, create it as a share group" },
         { name: "execute", doc: "Apply the reset. Without this flag, the command only shows the new offsets" },
+        YES,
         ...CLUSTER
       ],
       examples: [
@@ -134,7 +136,7 @@ export const group: Command = {
       doc: "Delete a group and its offsets",
       notes: ["The group must have no members."],
       arguments: [GROUP],
-      flags: CLUSTER,
+      flags: [...PLAN_FLAGS, ...CLUSTER],
       examples: [["Delete a group", "chronik-effect group delete billing"]],
       run: async (parsed) => (await import("./commands/Group.ts")).remove(parsed)
     }

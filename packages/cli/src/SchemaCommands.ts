@@ -1,6 +1,6 @@
 /** Definitions of the `schema` commands, and the flags of every command that uses a schema registry. */
 import type { Argument, Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
 
 export const REGISTRY: ReadonlyArray<Flag> = [
   {
@@ -138,6 +138,7 @@ export const schema: Command = {
         { name: "version", value: "N", doc: "Delete only this version" },
         { name: "permanent", doc: "Delete for good. Requires --execute" },
         { name: "execute", doc: "Confirm a permanent deletion" },
+        ...PLAN_FLAGS,
         ...SHARED
       ],
       examples: [["Delete one version", "chronik-effect schema delete orders-value --version 3"]],
@@ -153,6 +154,7 @@ export const schema: Command = {
           value: "LEVEL",
           doc: "Set the level: BACKWARD, FORWARD or FULL, each also with _TRANSITIVE, or NONE"
         },
+        ...PLAN_FLAGS,
         ...SHARED
       ],
       examples: [["Check changes in both directions", "chronik-effect schema compatibility orders-value --set FULL"]],

@@ -1,6 +1,6 @@
 /** Definitions of `topic`, `produce` and `consume`. */
 import type { Argument, Command, Flag } from "./args/Command.ts"
-import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
 import { ENCODING, REGISTRY } from "./SchemaCommands.ts"
 
 const TOPIC: Argument = { name: "topic", doc: "Topic name" }
@@ -78,6 +78,7 @@ export const topic: Command = {
         { name: "partitions", alias: "p", value: "N", doc: "New total number of partitions; it can only increase" },
         CONFIG,
         { name: "unset", value: "NAME", doc: "Reset a topic config to the broker's default", repeated: true },
+        ...PLAN_FLAGS,
         ...CLUSTER
       ],
       examples: [
@@ -92,9 +93,43 @@ export const topic: Command = {
       name: "delete",
       doc: "Delete topics and their data",
       arguments: [TOPICS],
-      flags: [{ name: "if-exists", doc: "Do not fail if a topic does not exist" }, ...CLUSTER],
+      flags: [{ name: "if-exists", doc: "Do not fail if a topic does not exist" }, ...PLAN_FLAGS, ...CLUSTER],
       examples: [["Delete two topics", "chronik-effect topic delete orders invoices"]],
       run: async (parsed) => (await import("./commands/Topic.ts")).remove(parsed)
+    },
+    {
+      name: "delete-records",
+      doc: "Delete the oldest records of a topic",
+      notes: ["Specify one of --before-offset, --before-time and --all. The remaining records keep their offsets."],
+      arguments: [TOPIC],
+      flags: [
+        { name: "before-offset", value: "OFFSET", doc: "Delete the records below this offset" },
+        {
+          name: "before-time",
+          value: "TIME",
+          doc: "Keep the records from the first one at or after this time, such as 2026-11-27T20:00:00Z"
+        },
+        { name: "all", doc: "Delete all records that exist now" },
+        {
+          name: "partition",
+          alias: "p",
+          value: "N",
+          doc: "Delete only in this partition",
+          fallback: "all partitions",
+          repeated: true
+        },
+        JSON_OUTPUT,
+        ...PLAN_FLAGS,
+        ...CLUSTER
+      ],
+      examples: [
+        [
+          "Make partition 0 start at offset 1200",
+          "chronik-effect topic delete-records orders -p 0 --before-offset 1200"
+        ],
+        ["Show what emptying a topic would delete", "chronik-effect topic delete-records orders --all --dry-run"]
+      ],
+      run: async (parsed) => (await import("./commands/DeleteRecords.ts")).remove(parsed)
     }
   ]
 }

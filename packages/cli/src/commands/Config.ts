@@ -6,16 +6,15 @@ import { ClientError } from "@chronik-effect/client/ClientError.ts"
 import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { alterConfigs } from "@chronik-effect/server/client/plans/ConfigKind.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
-import { usage } from "../CliFailure.ts"
-import { print, warn } from "../render/Output.ts"
+import { CliFailure, usage } from "../CliFailure.ts"
+import { print } from "../render/Output.ts"
 import { renderTable } from "../render/table.ts"
 import { isSecret } from "../settings/BrokerSettings.ts"
+import { runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
-import { alterAndWarn } from "./RetentionWarning.ts"
-import { checkSizes } from "./SizeWarning.ts"
 import { withClient } from "./WithClient.ts"
 
 /** Kafka's `ConfigSource` values. */
@@ -129,15 +128,16 @@ export async function describe(parsed: Parsed): Promise<number> {
   return 0
 }
 
-function changesOf(parsed: Parsed, flag: "set" | "unset"): ReadonlyArray<ConfigAdmin.ConfigChange> {
-  const texts = parsed.flags.get(flag) ?? []
-  if (flag === "unset") return texts.map((name) => ({ _tag: "Unset", name: name.trim() }))
-  return texts.map((text) => {
+function valuesOf(parsed: Parsed): ReadonlyMap<string, string> {
+  const values = new Map<string, string>()
+  for (const text of parsed.flags.get("set") ?? []) {
     const equals = text.indexOf("=")
     if (equals <= 0) throw usage(`--set must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const name = text.slice(0, equals).trim()
-    return { _tag: "Set", name, value: toConfigUnit(name, text.slice(equals + 1).trim()) }
-  })
+    if (values.has(name)) throw new CliFailure(`--set names ${name} more than once. Remove the duplicate.`)
+    values.set(name, text.slice(equals + 1).trim())
+  }
+  return values
 }
 
 /** Adds the remedy to Kafka's message about a static config. */
@@ -150,22 +150,18 @@ const explainStatic = <E>(error: E): E | ClientError => {
 
 export async function alter(parsed: Parsed): Promise<number> {
   const resource = resourceOf(parsed)
-  const changes = [...changesOf(parsed, "set"), ...changesOf(parsed, "unset")]
-  if (changes.length === 0) throw usage("Specify a change with --set NAME=VALUE or --unset NAME.")
-  const stored = await withClient(
+  const values = valuesOf(parsed)
+  const reset = (parsed.flags.get("unset") ?? []).map((name) => name.trim())
+  if (values.size + reset.length === 0) throw usage("Specify a change with --set NAME=VALUE or --unset NAME.")
+  const change = { call: "alterConfigs", ...resource, set: Object.fromEntries(values), reset } as const
+  const done = await withClient(
     parsed,
-    (client) =>
-      Effect.tap(checkSizes(client, changes, warn), () =>
-        alterAndWarn(client, resource, changes, effectiveResource(client, resource))
-      ).pipe(Effect.mapError(explainStatic)),
+    (client) => Effect.mapError(runChange(parsed, alterConfigs, client, change), explainStatic),
     topicsIn(resource)
   )
-  for (const change of stored) {
-    print(
-      change._tag === "Set"
-        ? `${change.name} = ${isSecret(change.name) ? "(hidden)" : change.value} is set for ${nameOf(resource)}.`
-        : `${change.name} is no longer set for ${nameOf(resource)}.`
-    )
-  }
+  if (done === undefined) return 0
+  for (const [name, value] of Object.entries(done.plan.change.set ?? {}))
+    print(`${name} = ${isSecret(name) ? "(hidden)" : value} is set for ${nameOf(resource)}.`)
+  for (const name of reset) print(`${name} is no longer set for ${nameOf(resource)}.`)
   return 0
 }

@@ -4,22 +4,17 @@
 
 import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
 import { withLagTimes } from "@chronik-effect/client/GroupLagTimes.ts"
-import {
-  groupPositions,
-  type Position,
-  planReset,
-  type ResetScope,
-  resolveGroup,
-  storeOffsets
-} from "@chronik-effect/client/GroupPositions.ts"
+import { groupPositions, type Position } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { LagTimes } from "@chronik-effect/client/LagTimes.ts"
+import type { ChangeOf } from "@chronik-effect/client/plans/Plan.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { deleteGroupAndRetries } from "@chronik-effect/queue/letters/GroupDeletion.ts"
-import { countWaiting, jobGroupOf, withoutRetryTopics } from "@chronik-effect/queue/topics/GroupTopics.ts"
+import { countWaiting, jobGroupOf } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { retryTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import { deleteGroup } from "@chronik-effect/server/client/plans/GroupKinds.ts"
+import { resetGroup } from "@chronik-effect/server/client/plans/ResetKind.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
@@ -27,6 +22,7 @@ import { print, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { ageText } from "../render/units.ts"
+import { confirm, planOf, runChange, warnAbout } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { resetTargetOf } from "./ResetTarget.ts"
 import { withClient } from "./WithClient.ts"
@@ -172,13 +168,13 @@ function shareTables(
 }
 
 /** Parses `orders` or `orders:0,2`. */
-function topicsOf(parsed: Parsed): ReadonlyArray<ResetScope> {
-  return (parsed.flags.get("topic") ?? []).map((text) => {
+function topicsOf(parsed: Parsed): ChangeOf<"resetGroup">["topics"] {
+  return parsed.flags.get("topic")?.map((text) => {
     const [, name, numbers = ""] = /^([^:]+)(?::( *\d{1,9} *(?:, *\d{1,9} *)*),?)?$/.exec(text) ?? []
     if (name === undefined) {
       throw usage(`--topic must be a topic with optional partitions, such as orders or orders:0,2, but is "${text}".`)
     }
-    return { name, partitions: [...new Set(numbers.match(/\d+/g)?.map(Number))] }
+    return { topic: name, partitions: numbers ? [...new Set(numbers.match(/\d+/g)?.map(Number))] : undefined }
   })
 }
 
@@ -193,10 +189,7 @@ const requireGroup = (client: KafkaClient, groupId: string) =>
     )
   })
 
-/**
- * Fails if the group has members. The broker would respond with UNKNOWN_MEMBER_ID, which does not tell the user what to
- * do.
- */
+/** Fails before any question if the group has members, and names their clients. */
 const rejectLiveGroup = (client: KafkaClient, groupId: string) =>
   Effect.gen(function* () {
     const group = yield* GroupAdmin.lookUpGroup(client, groupId)
@@ -215,25 +208,26 @@ const rejectLiveGroup = (client: KafkaClient, groupId: string) =>
 
 export async function reset(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  const target = resetTargetOf(parsed)
+  const to = resetTargetOf(parsed)
   const topics = topicsOf(parsed)
   const execute = isSet(parsed, "execute")
   const moves = await withClient(
     parsed,
     (client) =>
       Effect.gen(function* () {
-        const group = yield* resolveGroup(client, groupId, isSet(parsed, "share"))
-        const planned = yield* planReset(client, group, topics, target, withoutRetryTopics)
-        if (planned.length === 0) yield* requireGroup(client, groupId)
-        else if (execute) {
-          yield* rejectLiveGroup(client, groupId)
-          yield* storeOffsets(client, group, planned)
+        const change = { call: "resetGroup", group: groupId, to, topics, share: isSet(parsed, "share") } as const
+        const prepared = yield* planOf(resetGroup, client, change)
+        const { plan } = prepared
+        if (plan.effects.length === 0) return yield* Effect.as(requireGroup(client, groupId), [])
+        if (!execute) {
+          warnAbout([plan])
+          return plan.effects
         }
-        const waiting = group.isShare && (yield* waitingJobs(client, groupId))
-        if (waiting) warn(`The group has ${waiting}, which a reset does not cancel. See "group jobs".`)
-        return planned
+        yield* rejectLiveGroup(client, groupId)
+        const step = yield* confirm(parsed, [plan])
+        return step ? yield* prepared[step] : []
       }),
-    topics.map(({ name }) => name)
+    topics?.map(({ topic }) => topic)
   )
   if (moves.length === 0) {
     const message = `Group ${groupId} has no committed offsets. Specify the topics with --topic.`
@@ -244,7 +238,7 @@ export async function reset(parsed: Parsed): Promise<number> {
   print(
     renderTable(
       [{ title: "TOPIC" }, ...numberColumns("PARTITION", "FROM", "TO")],
-      moves.map(({ topic, partition, from, offset }) => [topic, String(partition), String(from ?? "-"), String(offset)])
+      moves.map((move) => [move.topic, move.partition, move.from ?? "-", move.to].map(String))
     )
   )
   print(
@@ -257,11 +251,11 @@ export async function reset(parsed: Parsed): Promise<number> {
 
 export async function remove(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
-  const [waiting, warning] = await withClient(parsed, (client) =>
-    Effect.all([client.atAny(() => waitingJobs(client, groupId)), deleteGroupAndRetries(client, groupId)])
+  const done = await withClient(parsed, (client) =>
+    runChange(parsed, deleteGroup, client, { call: "deleteGroup", group: groupId })
   )
-  if (warning) warn(warning)
-  if (waiting) warn(`The group had ${waiting}. Such jobs stay stored, and run if a worker uses this group ID again.`)
+  if (done === undefined) return 0
+  if (done.result.warning) warn(done.result.warning)
   print(`Group ${groupId} deleted.`)
   return 0
 }

@@ -1,16 +1,15 @@
 /** `group jobs | redrive | discard`, for share groups of any Kafka-compatible cluster. */
+
 import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
-import {
-  discard as discardJobs,
-  redrive as redriveJobs,
-  selectsOneOrAll
-} from "@chronik-effect/queue/letters/Redrive.ts"
+import { redrive as redriveJobs, selectsOneOrAll } from "@chronik-effect/queue/letters/Redrive.ts"
+import { discard as discardJobs } from "@chronik-effect/server/client/plans/GroupKinds.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { print } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
+import { runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -76,7 +75,11 @@ export async function discard(parsed: Parsed): Promise<number> {
   const id = parsed.flags.get("id")?.[0]
   const options = { id, all: isSet(parsed, "all"), deadLetter: parsed.flags.get("dead-letter")?.[0] }
   if (!selectsOneOrAll(options)) throw usage("Specify either --id for one dead job, or --all.")
-  const { discarded } = await withClient(parsed, (client) => discardJobs(client, group, options))
+  const done = await withClient(parsed, (client) =>
+    runChange(parsed, discardJobs, client, { call: "discard", group, ...options })
+  )
+  if (done === undefined) return 0
+  const { discarded } = done.result
   if (isSet(parsed, "json")) print(JSON.stringify({ discarded }))
   else print(discarded > 0 ? `${plural(discarded, "dead job")} of group ${group} discarded.` : nothingLeft(group, id))
   return 0

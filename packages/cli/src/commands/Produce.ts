@@ -4,9 +4,11 @@
  */
 
 import { createReadStream, existsSync, statSync } from "node:fs"
+import { listTopics } from "@chronik-effect/client/Admin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { type Acks, makeProducer, type Producer } from "@chronik-effect/client/Produce.ts"
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
@@ -203,6 +205,22 @@ const partitionsOf = (client: KafkaClient, topic: string): Effect.Effect<number,
     })
   )
 
+/** Like `partitionsOf`, but warns if that creates the topic, because its name may be misspelled. */
+const openTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string
+): Effect.fn.Return<number, ClientError> {
+  const [before] = (yield* client.atAny(() => client.metadata([topic]))).topics
+  if (before?.errorCode === ErrorCode.NONE) return before.partitions.length
+  const partitions = yield* partitionsOf(client, topic)
+  if (before?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return partitions
+  const others = (yield* listTopics(client)).flatMap(({ name }) => (name === null || name === topic ? [] : [name]))
+  warn(
+    `Topic ${topic} did not exist, so it was created with ${plural(partitions, "partition")}.${didYouMean(topic, others)}`
+  )
+  return partitions
+})
+
 export async function produce(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const format = inputFormatOf(parsed)
@@ -229,7 +247,7 @@ export async function produce(parsed: Parsed): Promise<number> {
     parsed,
     (client) =>
       Effect.gen(function* () {
-        const partitions = yield* partitionsOf(client, topic)
+        const partitions = yield* openTopic(client, topic)
         if (partition !== undefined && partition >= partitions) {
           return yield* Effect.fail(
             usage(

@@ -2,7 +2,7 @@
  * Parses the flags that choose the target offsets of `group reset`.
  */
 
-import type { ResetTarget } from "@chronik-effect/client/GroupPositions.ts"
+import type { ChangeOf } from "@chronik-effect/client/plans/Plan.ts"
 import type { Parsed } from "../args/Command.ts"
 import { readTime } from "../args/Time.ts"
 import { usage } from "../CliFailure.ts"
@@ -11,7 +11,7 @@ import { isGiven } from "./Flags.ts"
 const FLAGS = ["to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime"] as const
 
 /** Requires exactly one of the flags. */
-export function resetTargetOf(parsed: Parsed): ResetTarget {
+export function resetTargetOf(parsed: Parsed): ChangeOf<"resetGroup">["to"] {
   const given = FLAGS.filter((name) => isGiven(parsed, name))
   const [name] = given
   if (name === undefined || given.length > 1) {
@@ -21,19 +21,19 @@ export function resetTargetOf(parsed: Parsed): ResetTarget {
   const text = parsed.flags.get(name)![0]!
   switch (name) {
     case "to-earliest":
-      return { _tag: "Earliest" }
+      return "earliest"
     case "to-latest":
-      return { _tag: "Latest" }
+      return "latest"
     case "to-offset":
-      return { _tag: "Offset", offset: wholeNumber(name, text, 0) }
+      return { offset: wholeNumber(name, text, 0) }
     case "shift-by":
-      return { _tag: "Shift", by: wholeNumber(name, text, Number.MIN_SAFE_INTEGER) }
+      return { shift: wholeNumber(name, text, Number.MIN_SAFE_INTEGER) }
     case "to-datetime": {
       const timestampMs = readTime(text.trim(), "--to-datetime")
       if (timestampMs === undefined) {
         throw usage(`--to-datetime must be an ISO 8601 time, such as 2026-11-27T20:00:00Z, but is "${text}".`)
       }
-      return { _tag: "Time", timestampMs }
+      return { timeMs: timestampMs }
     }
   }
 }

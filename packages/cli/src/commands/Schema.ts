@@ -1,9 +1,12 @@
 /** `schema list | get | register | check | delete | compatibility`, for any registry with Confluent's REST API. */
 
 import { buffer } from "node:stream/consumers"
+import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { Kind } from "@chronik-effect/client/plans/Plan.ts"
 import { COMPATIBILITY_LEVELS, SCHEMA_TYPE_NAMES } from "@chronik-effect/core/admin/SchemaNames.ts"
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
+import { SCHEMA_KINDS } from "@chronik-effect/server/client/plans/SchemaKinds.ts"
 import type { RegistryError } from "@chronik-effect/server/client/schemas/RegistryCalls.ts"
 import type { RegistryClient, SchemaBody } from "@chronik-effect/server/client/schemas/RegistryClient.ts"
 import * as Effect from "effect/Effect"
@@ -12,6 +15,7 @@ import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { print, stderr, type Text } from "../render/Output.ts"
 import { fileText } from "../settings/FileText.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
+import { runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { readText } from "./InputFiles.ts"
 import { readVersion } from "./ProduceEncoding.ts"
@@ -129,19 +133,39 @@ export async function check(parsed: Parsed): Promise<number> {
   return verdict.compatible ? 0 : EXIT_FAILED
 }
 
+const changeRegistry = <C, Seen, Result>(
+  parsed: Parsed,
+  kind: Kind<C, Seen, Result, RegistryClient, RegistryError>,
+  change: NoInfer<C>
+): Promise<{ readonly result: Result } | undefined> =>
+  withRegistry(parsed, (client) =>
+    Effect.mapError(runChange(parsed, kind, client, change), (error) =>
+      error instanceof ClientError ? new CliFailure(error.message) : error
+    )
+  )
+
 export async function remove(parsed: Parsed): Promise<number> {
   const subject = parsed.arguments[0]!
   // "latest" is not accepted, because a repeated command would delete another version each time.
   const text = textOf(parsed, "version")
   const version = text === undefined ? undefined : readInt(text, "--version", 1, 2 ** 31 - 1, "a version")
   const permanent = isSet(parsed, "permanent")
-  if (permanent && !isSet(parsed, "execute")) {
+  if (permanent && !isSet(parsed, "execute") && !isSet(parsed, "dry-run")) {
     throw new CliFailure(
       `Records that use ${version === undefined ? "any version" : `version ${version}`} of ${subject} may become ` +
         "unreadable after a permanent deletion. Nothing was deleted. To delete, add --execute."
     )
   }
-  const versions = await withRegistry(parsed, (client) => client.delete(subject, version, permanent))
+  const done = await (version === undefined
+    ? changeRegistry(parsed, SCHEMA_KINDS.deleteSubject, { call: "deleteSubject", subject, permanent })
+    : changeRegistry(parsed, SCHEMA_KINDS.deleteSchemaVersion, {
+        call: "deleteSchemaVersion",
+        subject,
+        version,
+        permanent
+      }))
+  if (done === undefined) return 0
+  const { versions } = done.result
   const deleted = `${versions.length === 1 ? "version" : "versions"} ${versions.join(", ")} of ${subject}`
   const sentence = permanent ? `Permanently deleted ${deleted}.` : `Deleted ${deleted}. Its records stay readable.`
   return report(parsed, { subject, versions, permanent }, sentence)
@@ -151,11 +175,13 @@ export async function compatibility(parsed: Parsed): Promise<number> {
   const subject = parsed.arguments[0]
   const text = textOf(parsed, "set")
   const level = text === undefined ? undefined : readChoice(text, "--set", COMPATIBILITY_LEVELS)
-  const found = await withRegistry(parsed, (client) =>
-    level === undefined
-      ? client.compatibility(subject)
-      : Effect.as(client.setCompatibility(subject, level), { compatibility: level, inherited: false })
-  )
+  if (level !== undefined) {
+    const change = { call: "setCompatibility", subject: subject ?? null, compatibility: level } as const
+    if (!(await changeRegistry(parsed, SCHEMA_KINDS.setCompatibility, change))) return 0
+  }
+  const found = level
+    ? { compatibility: level, inherited: false }
+    : await withRegistry(parsed, (client) => client.compatibility(subject))
   const whose = subject === undefined ? "The global compatibility level" : `The compatibility level of ${subject}`
   const source = found.inherited ? " (the global level)" : ""
   return report(parsed, found, `${whose} is ${level === undefined ? "" : "now "}${found.compatibility}${source}.`)

@@ -6,23 +6,26 @@ import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { nodeCount } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import { deletionWarning } from "@chronik-effect/core/config/RetentionChange.ts"
-import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { type EffectiveConfigs, TIERED, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { alterConfigs } from "@chronik-effect/server/client/plans/ConfigKind.ts"
+import { addPartitions, deleteTopic } from "@chronik-effect/server/client/plans/TopicKinds.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
-import { usage } from "../CliFailure.ts"
+import { type CliFailure, usage } from "../CliFailure.ts"
 import { fewReplicasWarning, hasFewReplicas } from "../render/fewReplicas.ts"
-import { print, type Text, warn } from "../render/Output.ts"
+import { print, stderr, type Text, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { type Column, renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
+import { confirm, planOf, runChange } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
-import { alterAndWarn, unitWarning, warnAboutTier } from "./RetentionWarning.ts"
 import { checkSizes } from "./SizeWarning.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
 import { withClient } from "./WithClient.ts"
@@ -32,27 +35,36 @@ export function optionalInt(parsed: Parsed, name: string, max: number, what: str
   return text === undefined ? undefined : readInt(text, `--${name}`, 1, max, what)
 }
 
-export function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string> {
+/** Returns the values as they were typed, with their units. */
+function typedPairs(parsed: Parsed, name: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
   for (const text of parsed.flags.get(name) ?? []) {
     const equals = text.indexOf("=")
     if (equals <= 0) throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const config = text.slice(0, equals).trim()
     if (found.has(config)) warn(`--${name} sets ${config} more than once. The last value is used.`)
-    found.set(config, toConfigUnit(config, text.slice(equals + 1).trim()))
+    found.set(config, text.slice(equals + 1).trim())
   }
   return found
 }
 
+export const pairs = (parsed: Parsed, name: string): ReadonlyMap<string, string> =>
+  new Map(Array.from(typedPairs(parsed, name), ([config, text]) => [config, toConfigUnit(config, text)]))
+
+const effectiveOf = (configs: ReadonlyArray<Admin.CreatedConfig>): EffectiveConfigs => ({
+  text: (key) => configs.find(({ name }) => name === key)?.value ?? "",
+  isOwn: (key) => configs.some(({ name, configSource }) => name === key && configSource === ConfigSource.TOPIC)
+})
+
 /** Runs `action` for each topic argument in order, and prints its result. Stops at the first failure. */
 async function forEachTopic(
   parsed: Parsed,
-  action: (client: KafkaClient, name: string) => Effect.Effect<Text, ClientError>
+  action: (client: KafkaClient, name: string) => Effect.Effect<Text | undefined, ClientError | CliFailure>
 ): Promise<number> {
   await withClient(parsed, (client) =>
     Effect.forEach(new Set(parsed.arguments), (name) =>
       action(client, name).pipe(
-        Effect.map(print),
+        Effect.map((text) => text && print(text)),
         Effect.catch((error) => explainUnknownTopic(client, [name], error))
       )
     )
@@ -79,7 +91,7 @@ export function create(parsed: Parsed): Promise<number> {
         warn
       )
       const created = yield* Admin.createTopic(client, { name, ...settings })
-      warnAboutTier(name, created.configs)
+      for (const text of tierWarnings(effectiveOf(created.configs))) warn(`Topic ${name} ${text}`)
       if (hasFewReplicas(created.replicationFactor, nodes))
         warn(fewReplicasWarning([name], created.replicationFactor, nodes))
       return `Topic ${name} created${sizeOf(created)}.`
@@ -210,14 +222,10 @@ function renderTopic(name: string, { topic, offsets, isTiered, configs }: Descri
 
 export const remove = (parsed: Parsed): Promise<number> =>
   forEachTopic(parsed, (client, name) =>
-    Admin.deleteTopic(client, name).pipe(
-      Effect.map(() => {
-        const warning = deletionWarning(name)
-        if (warning !== undefined) warn(warning)
-        return `Topic ${name} deleted.`
-      }),
+    runChange(parsed, deleteTopic, client, { call: "deleteTopic", topic: name }).pipe(
+      Effect.map((done) => done && `Topic ${name} deleted.`),
       Effect.catch((error) =>
-        error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && isSet(parsed, "if-exists")
+        "code" in error && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && isSet(parsed, "if-exists")
           ? Effect.succeed(`Topic ${name} does not exist.`)
           : Effect.fail(error)
       )
@@ -227,21 +235,34 @@ export const remove = (parsed: Parsed): Promise<number> =>
 /** Adds partitions, changes configs, or both. */
 export function alter(parsed: Parsed): Promise<number> {
   const partitions = optionalInt(parsed, "partitions", 100_000, "a partition count")
-  const sets = [...pairs(parsed, "config")].map(([config, value]) => ({ _tag: "Set", name: config, value }) as const)
-  const unsets = (parsed.flags.get("unset") ?? []).map((config) => ({ _tag: "Unset", name: config.trim() }) as const)
-  const changes = [...sets, ...unsets]
-  if (partitions === undefined && changes.length === 0) {
+  const set = Object.fromEntries(typedPairs(parsed, "config"))
+  const reset = (parsed.flags.get("unset") ?? []).map((config) => config.trim())
+  const hasConfigs = Object.keys(set).length + reset.length > 0
+  if (partitions === undefined && !hasConfigs) {
     throw usage("Specify a change with --partitions N, --config NAME=VALUE or --unset NAME.")
   }
   return forEachTopic(parsed, (client, name) =>
     Effect.gen(function* () {
+      const change = { call: "alterConfigs", kind: "topic", name, set, reset } as const
+      const configs = hasConfigs ? [yield* planOf(alterConfigs, client, change)] : []
+      const growth = partitions
+        ? [yield* planOf(addPartitions, client, { call: "addPartitions", topic: name, partitions })]
+        : []
+      const all = [...configs, ...growth]
+      const step = yield* confirm(
+        parsed,
+        all.map(({ plan }) => plan)
+      )
+      if (step === undefined) return undefined
+      for (const prepared of all) {
+        if (prepared !== all[0]) stderr.print(`The configs of ${name} have changed. Adding the partitions.`)
+        yield* prepared[step]
+      }
       const changed = [
         ...(partitions === undefined ? [] : [plural(partitions, "partition")]),
-        ...(yield* checkSizes(client, sets, warn)).map(({ name: config, value }) => `${config} = ${value}`),
-        ...unsets.map(({ name: config }) => `the default ${config}`)
+        ...Object.entries(configs[0]?.plan.change.set ?? {}).map(([config, value]) => `${config} = ${value}`),
+        ...reset.map((config) => `the default ${config}`)
       ]
-      if (changes.length > 0) yield* alterAndWarn(client, { kind: "topic", name }, changes)
-      if (partitions !== undefined) yield* Admin.addPartitions(client, name, partitions)
       return `Topic ${name} now has ${changed.join(", ")}.`
     })
   )
