@@ -7,7 +7,7 @@ import { acl } from "./AclCommands.ts"
 import { archive } from "./ArchiveCommands.ts"
 import type { Argument, Command, Flag } from "./args/Command.ts"
 import { backup, restore, salvage } from "./BackupCommands.ts"
-import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
 import { cluster } from "./ClusterCommands.ts"
 import { directory } from "./DirectoryCommands.ts"
 import { group, transaction } from "./GroupCommands.ts"
@@ -99,6 +99,7 @@ const config: Command = {
           repeated: true
         },
         { name: "unset", value: "NAME", doc: "Reset a config to its default", repeated: true },
+        ...PLAN_FLAGS,
         ...CLUSTER
       ],
       examples: [

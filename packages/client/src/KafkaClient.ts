@@ -56,8 +56,8 @@ export interface KafkaClientOptions {
   readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
   readonly login?: ConnectionOptions["login"]
   readonly tls?: ClientTls | undefined
-  /** For a transport that supplies the identity itself. */
-  readonly caller?: Caller
+  /** The user whom plans warn about losing access. It grants nothing. Default: the user of `login`. */
+  readonly caller?: Caller | undefined
   /** Replaces the TCP transport. */
   readonly connect?: Connect | undefined
   /** Called once, with the current error, when a call has been retried for a second. */

@@ -8,6 +8,7 @@
 import { constants, readFileSync, statSync } from "node:fs"
 import { flushCompileCache } from "node:module"
 import { join, resolve } from "node:path"
+import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
 import { isUrl } from "@chronik-effect/server/client/objects/Location.ts"
 import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
@@ -29,7 +30,6 @@ import { isSet } from "./Flags.ts"
 import { generateKeys } from "./GeneratedKeys.ts"
 import { watchParent } from "./ParentWatch.ts"
 import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
-import { unitWarning } from "./RetentionWarning.ts"
 
 /** A shutdown that takes longer is considered hung, and the process exits anyway. */
 const STOP_LIMIT_MS = 10_000

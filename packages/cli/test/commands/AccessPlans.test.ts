@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest"
+import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest"
 import type { AdminApi } from "../../src/admin/AdminApi.ts"
 import { openClients } from "../../src/admin/NodeClient.ts"
 import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
@@ -16,7 +16,16 @@ let broker: EmbeddedBroker
 let admin: AdminApi
 let directory: string
 const run = (user: string, line: string, ...more: ReadonlyArray<string>): Promise<Printed> =>
-  commandLine(...line.split(" "), ...more, "--user", user, "--password-file", join(directory, "old"), "-b", broker.bootstrap)
+  commandLine(
+    ...line.split(" "),
+    ...more,
+    "--user",
+    user,
+    "--password-file",
+    join(directory, "old"),
+    "-b",
+    broker.bootstrap
+  )
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), "access-plans-"))
@@ -65,7 +74,11 @@ it("warns users who would lock themselves out", async () => {
 it("a user who may not list ACLs can still add and remove them", async () => {
   await run("root", "acl add alice alter --cluster")
   await run("root", "acl add alice describe --cluster --deny")
-  const result = { code: 0, stdout: expect.stringContaining("User:bob"), stderr: expect.stringContaining("Could not check") }
+  const result = {
+    code: 0,
+    stdout: expect.stringContaining("User:bob"),
+    stderr: expect.stringContaining("Could not check")
+  }
   expect(await run("alice", "acl add bob read --topic orders")).toEqual(result)
   expect(await run("alice", "acl remove bob")).toEqual(result)
 })
@@ -97,7 +110,7 @@ it("a plan holds no password", async () => {
   const plan = await admin.plan(change)
   expect(JSON.stringify(plan)).not.toContain("hunter2")
   await expect(admin.applyPlan(plan)).rejects.toThrow("The password is empty")
-  await admin.applyPlan({ ...plan, change })
+  await admin.applyPlan({ ...(await admin.plan(change)), change })
   expect((await run("alice", "user list")).stderr).toContain("Authentication")
 })
 
@@ -105,7 +118,10 @@ it("a plan shows a lowered quota, and is stale after another change", async () =
   const entity = { user: "alice" }
   await admin.alterQuotas({ entity, set: { producer_byte_rate: 5_000 } })
   const plan = await admin.plan({ call: "alterQuotas", entity, set: { producer_byte_rate: 10 } })
-  expect(plan).toMatchObject({ effects: [{ from: 5_000, to: 10 }], warnings: [expect.stringContaining("only 10 bytes")] })
+  expect(plan).toMatchObject({
+    effects: [{ from: 5_000, to: 10 }],
+    warnings: [expect.stringContaining("only 10 bytes")]
+  })
   await admin.alterQuotas({ entity, reset: ["producer_byte_rate"] })
   await expect(admin.applyPlan(plan)).rejects.toMatchObject(STALE)
 })

@@ -32,8 +32,11 @@ afterAll(async () => {
 })
 
 it("cluster reassign warns if --replicas lowers the replication factor", async () => {
-  expect(await run("cluster reassign payments --replicas 2,1,3")).toMatchObject({ code: 0, stderr: "" })
-  const stderr = expect.stringContaining("--replicas lists node IDs, so this leaves 1 replica instead of 3")
+  expect(await run("cluster reassign payments --replicas 2,1,3")).toMatchObject({
+    code: 0,
+    stderr: expect.not.stringContaining("warning")
+  })
+  const stderr = expect.stringContaining("this leaves 1 replica instead of 3. The replicas are a list of node IDs")
   expect(await run("cluster reassign payments --replicas 3")).toMatchObject({ code: 0, stderr })
 })
 

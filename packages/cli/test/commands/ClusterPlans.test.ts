@@ -17,6 +17,7 @@ const clients = openClients(undefined)
 let running: Array<RunningNode> = []
 let admin: AdminApi
 const run = (line: string) => commandLine(...line.split(" "), "-b", running[0]!.bootstrap)
+const adminAddress = (): string => `127.0.0.1:${running[0]!.admin!.port}`
 const json = async (line: string) => JSON.parse((await run(`${line} --json`)).stdout)
 const settled = () => expect.poll(() => admin.cluster()).toMatchObject({ healthy: true, moves: [] })
 const offsetsOf = async (group: string): Promise<ReadonlyArray<number>> =>
@@ -24,9 +25,18 @@ const offsetsOf = async (group: string): Promise<ReadonlyArray<number>> =>
 
 beforeAll(async () => {
   const peers = await Promise.all([1, 2, 3].map(async (node) => ({ node, host: "127.0.0.1", port: await freePort() })))
-  const shared = { ...defaultNodeConfig, kafkaPort: 0, adminPort: 0, logLevel: "none", holdsUpgrade: true, peers } as const
-  running = await Promise.all(peers.map(({ node }) => startCluster({ ...shared, nodeId: node, dataDir: join(root, String(node)) })))
-  admin = clients.connect({ address: running[0]!.admin! })
+  const shared = {
+    ...defaultNodeConfig,
+    kafkaPort: 0,
+    admin: { host: "127.0.0.1", port: 0 },
+    logLevel: "none",
+    holdsUpgrade: true,
+    peers
+  } as const
+  running = await Promise.all(
+    peers.map(({ node }) => startCluster({ ...shared, nodeId: node, dataDir: join(root, String(node)) }))
+  )
+  admin = clients.connect({ address: adminAddress() })
   await vi.waitUntil(async () => (await run("cluster status")).code === 0, { timeout: 60_000 })
   await run("topic create orders lost -p 2 -r 3")
   for (const partition of [0, 1]) await admin.produce({ topic: "lost", records: [{ value: "a", partition }] })
@@ -66,7 +76,7 @@ it("a new replication factor makes the moves that its plan shows, and an older p
 })
 
 it("the end of an upgrade, a feature flag and a forgotten node have plans", async () => {
-  const { stdout } = await commandLine("cluster", "finish-upgrade", "--dry-run", "--admin", running[0]!.admin!)
+  const { stdout } = await commandLine("cluster", "finish-upgrade", "--dry-run", "--admin", adminAddress())
   expect(stdout).toContain("The data format will rise from 14")
   expect((await admin.plan({ call: "finishUpgrade" })).effects).toMatchObject([{ from: 14 }])
   const lower = await admin.plan({ call: "updateFeature", feature: "group.version", level: 0, downgrade: true })
@@ -77,9 +87,14 @@ it("the end of an upgrade, a feature flag and a forgotten node have plans", asyn
 it("moving replicas warns during an upgrade, if a node may run an older release", async () => {
   await running.pop()!.close()
   await expect.poll(async () => (await run("cluster status")).stdout).toContain("Node 3, down")
-  for (const line of ["reassign orders --replicas 1", "reassign orders -r 1", "rebalance -r 2", "remove-node 3 --fewer-replicas"])
+  for (const line of [
+    "reassign orders --replicas 1",
+    "reassign orders -r 1",
+    "rebalance -r 2",
+    "remove-node 3 --fewer-replicas"
+  ])
     expect((await run(`cluster ${line} --dry-run`)).stderr, line).toContain("warning: An upgrade is in progress")
-  const finished = await commandLine("cluster", "finish-upgrade", "--admin", running[0]!.admin!)
+  const finished = await commandLine("cluster", "finish-upgrade", "--admin", adminAddress())
   expect(finished).toMatchObject({ code: 1, stderr: expect.stringContaining("error: Cannot end the upgrade yet") })
 })
 
@@ -87,14 +102,19 @@ it("reset-partition moves groups back, and names a group that it cannot move", a
   expect(await json("cluster reset-partition lost -p 0")).toMatchObject({ possible: false, done: false })
   await admin.applyPlan(await admin.plan({ call: "removeNode", node: 3, fewerReplicas: true }))
   await run("topic create other -r 2")
-  const consumer = new Kafka({ brokers: [running[0]!.bootstrap], logLevel: logLevel.NOTHING }).consumer({ groupId: "active", maxWaitTimeInMs: 100 })
+  const consumer = new Kafka({ brokers: [running[0]!.bootstrap], logLevel: logLevel.NOTHING }).consumer({
+    groupId: "active",
+    maxWaitTimeInMs: 100
+  })
   onTestFinished(() => consumer.disconnect())
   await consumer.subscribe({ topic: "other" })
   await consumer.run({ eachMessage: async () => {} })
-  await expect.poll(() => run("cluster reset-partition lost -p 0")).toMatchObject({
-    stdout: expect.stringMatching(/Group billing will move from offset 1 to 0.*Group workers will move/s),
-    stderr: "warning: Group active cannot be moved while it has members. Stop them first.\n"
-  })
+  await expect
+    .poll(() => run("cluster reset-partition lost -p 0"))
+    .toMatchObject({
+      stdout: expect.stringMatching(/Group billing will move from offset 1 to 0.*Group workers will move/s),
+      stderr: "warning: Group active cannot be moved while it has members. Stop them first.\n"
+    })
   expect(await offsetsOf("billing")).toEqual([1, 1])
   const stderr = expect.stringContaining("Group active was not moved")
   expect(await run("cluster reset-partition lost -p 0 --execute")).toMatchObject({ code: 0, stderr })

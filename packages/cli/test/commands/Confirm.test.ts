@@ -139,13 +139,16 @@ it("a dry run shows the plan and changes nothing", async () => {
 })
 
 it("acl add warns that the topic * covers all subjects", async () => {
-  expect((await run("acl add eve read --topic *")).stderr).toContain("warning: An ACL for the topic * also covers all subjects")
+  expect((await run("acl add eve read --topic *")).stderr).toContain(
+    "warning: An ACL for the topic * also covers all subjects"
+  )
   expect((await run("acl add eve read --topic orders-* --group *")).stderr).not.toContain("subjects")
 })
 
 it("produce says that it has created a topic", async () => {
   await run("topic create orders")
-  const produce = () => commandLine("produce", "ordres", "-q", "--whole", "-f", import.meta.filename, "-b", broker.bootstrap)
+  const produce = () =>
+    commandLine("produce", "ordres", "-q", "--whole", "-f", import.meta.filename, "-b", broker.bootstrap)
   expect((await produce()).stderr).toMatch(/ordres did not exist, so it was created .* Did you mean "orders"/)
   expect(await produce()).toMatchObject({ code: 0, stderr: "" })
 })

@@ -36,6 +36,11 @@ test("transaction list and describe show open transactions and their partitions"
   expect(described.stdout).toMatch(/^booked +0$/m)
   const found = await commandLine("transaction", "find-hanging", "--older-than", "0", ...at)
   expect(found.stdout).toBe("No transaction has been hanging for 0 minutes or longer.\n")
+  const preview = await commandLine("transaction", "abort", "booked", "0", "0", "--dry-run", ...at)
+  expect(preview.stderr).toContain("warning: The transaction is not hanging")
+  const change = { call: "abortTransaction", topic: "booked", partition: 0, offset: 0 } as const
+  await expect(broker.adminClient.plan(change)).rejects.toThrow("is not hanging")
+  await expect(broker.adminClient.applyPlan({ id: "by hand", change, basis: {} })).rejects.toThrow("is not hanging")
   expect(await producer.end(true)).toBe(ErrorCode.NONE)
   const unknown = await commandLine("transaction", "describe", "nobody", ...at)
   expect([unknown.code, unknown.stderr]).toEqual([1, expect.stringContaining("TRANSACTIONAL_ID_NOT_FOUND")])
@@ -51,6 +56,10 @@ test("a hanging transaction is found, and the printed command aborts it", async 
   const wrong = await commandLine("transaction", "abort", "lost", "0", "7", ...at)
   expect(wrong.stderr).toContain("No open transaction starts at offset 7 of lost-0. Open transactions start at: 0.")
   const ended = await commandLine("transaction", "abort", "lost", "0", "0", ...at)
-  expect(ended).toEqual({ code: 0, stdout: "Aborted the transaction at offset 0 of lost-0.\n", stderr: "" })
+  expect(ended).toEqual({
+    code: 0,
+    stdout: "Aborted the transaction at offset 0 of lost-0.\n",
+    stderr: expect.stringMatching(/^The transaction .* will be aborted.*\n$/)
+  })
   expect(await fetchOne(peer, lost, { isolationLevel: 1 })).toMatchObject({ lastStableOffset: 2, highWatermark: 2 })
 })

@@ -1,10 +1,12 @@
 /** The plan for aborting a transaction in one partition. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import { findTopic } from "../Admin.ts"
-import { ClientError } from "../ClientError.ts"
+import { ClientError, clientError } from "../ClientError.ts"
 import type { KafkaClient } from "../KafkaClient.ts"
 import * as TransactionAdmin from "../TransactionAdmin.ts"
+import { requirePartitions } from "./Logs.ts"
 import type { ChangeOf, Kind } from "./Plan.ts"
 
 type Abort = ChangeOf<"abortTransaction">
@@ -54,4 +56,24 @@ export const abortTransaction: Kind<Abort, Seen> = {
   },
   perform: (client, change) =>
     Effect.flatMap(find(client, change), (found) => TransactionAdmin.abortTransaction(client, found))
+}
+
+/**
+ * The admin API's form, which rejects a live transaction. `unrestricted` must see all transactions, because one with a
+ * hidden id would seem to hang.
+ */
+export function abortIfHanging(unrestricted: KafkaClient): Kind<Abort, Seen> {
+  const findHanging = Effect.fnUntraced(function* (client: KafkaClient, change: Abort) {
+    const { topic, partition, offset } = change
+    yield* requirePartitions(yield* findTopic(client, topic), [partition])
+    const [hanging] = yield* TransactionAdmin.hangingAmong(unrestricted, [yield* find(client, change)])
+    const message = `The transaction at offset ${offset} of ${topic}-${partition} is not hanging: its coordinator will complete it.`
+    return hanging ?? (yield* clientError("unsupported", message))
+  })
+  return {
+    ...abortTransaction,
+    validate: findHanging,
+    perform: (client, change) =>
+      Effect.flatMap(findHanging(client, change), (found) => TransactionAdmin.abortTransaction(client, found))
+  }
 }

@@ -16,8 +16,7 @@ import { Authorizer, type Requester } from "@chronik-effect/core/security/Author
 import { parsePrincipal, principalText } from "@chronik-effect/core/security/Principal.ts"
 import * as Result from "effect/Result"
 import type { Caller } from "../KafkaClient.ts"
-import { digestOf } from "./Digest.ts"
-import type { Decision, PlanEffect } from "./Plan.ts"
+import { type Decision, fingerprint, type PlanEffect } from "./Plan.ts"
 
 export interface AccessSettings {
   /** Apache Kafka hides the values of this config and the next, which are then undefined. */
@@ -171,8 +170,8 @@ export function decideAcls(
     ...new Set(creates ? changed.flatMap((acl) => breadth(acl, settings)) : [])
   ]
   const basis = {
-    "the set of matching ACLs": acls && digestOf(changed.map(aclKey).sort()),
-    "the resulting access": acls && settings && digestOf([...effects.map(({ text }) => text), ...warnings].sort())
+    "the set of matching ACLs": acls && fingerprint(changed.map(aclKey).sort()),
+    "the resulting access": acls && settings && fingerprint([...effects.map(({ text }) => text), ...warnings].sort())
   }
   return { effects, warnings, basis }
 }

@@ -3,8 +3,7 @@ import * as Effect from "effect/Effect"
 import { clientError } from "../ClientError.ts"
 import { type ClusterStatus, clusterStatus, unregisterNode } from "../ClusterAdmin.ts"
 import { leavingProblem, removalProblem, setDesiredMembership } from "../MemberAdmin.ts"
-import { digestOf } from "./Digest.ts"
-import { type Basis, type ChangeOf, counted, type Kind, type PlanEffect } from "./Plan.ts"
+import { type Basis, type ChangeOf, counted, fingerprint, type Kind, type PlanEffect } from "./Plan.ts"
 import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
 
 interface Seen {
@@ -13,8 +12,9 @@ interface Seen {
 }
 
 const basisOf = (status: ClusterStatus | undefined): Basis => ({
-  "the set of nodes": status && digestOf(status.nodes.map(({ node }) => node)),
-  "the set of nodes that are up": status && digestOf(status.nodes.flatMap(({ node, alive }) => (alive ? [node] : [])))
+  "the set of nodes": status && fingerprint(status.nodes.map(({ node }) => node)),
+  "the set of nodes that are up":
+    status && fingerprint(status.nodes.flatMap(({ node, alive }) => (alive ? [node] : [])))
 })
 
 function replicaEffects({ nodes, partitions }: ClusterStatus, node: number): ReadonlyArray<PlanEffect> {

@@ -6,8 +6,7 @@ import { type ClientError, clientError } from "../ClientError.ts"
 import * as ClusterAdmin from "../ClusterAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "../KafkaClient.ts"
 import { factorProblem } from "../MemberAdmin.ts"
-import { digestOf } from "./Digest.ts"
-import { type ChangeOf, counted, type Decision, type Kind, type PlanEffect } from "./Plan.ts"
+import { type ChangeOf, counted, type Decision, fingerprint, type Kind, type PlanEffect } from "./Plan.ts"
 import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
 
 interface Seen<Status = ClusterAdmin.ClusterStatus | undefined> {
@@ -64,7 +63,7 @@ function decideMoves(
     warnings: [...new Set(warnings), ...(changing.length > 0 ? upgradeWarnings(upgrade) : [])],
     basis: {
       "the id of the topic": topic?.topicId,
-      "the placement of the replicas": status && digestOf(steps.map(({ from }) => from?.toSorted((a, b) => a - b)))
+      "the placement of the replicas": status && fingerprint(steps.map(({ from }) => from?.toSorted((a, b) => a - b)))
     }
   }
 }
@@ -86,7 +85,7 @@ function decideCancel({ status, topic }: Seen, change: ChangeOf<"reassign">): De
       effectOf(`Any reassignment of ${change.topic}`)
     ],
     warnings: [],
-    basis: { "the id of the topic": topic?.topicId, "the partitions that are moving": moving && digestOf(moving) }
+    basis: { "the id of the topic": topic?.topicId, "the partitions that are moving": moving && fingerprint(moving) }
   }
 }
 

@@ -10,8 +10,7 @@ import { listGroups, lookUpGroup } from "../GroupAdmin.ts"
 import { type GroupRef, resolveGroup, storedOffsets, storeOffsets } from "../GroupPositions.ts"
 import type { KafkaClient } from "../KafkaClient.ts"
 import * as ResetAdmin from "../ResetAdmin.ts"
-import { digestOf } from "./Digest.ts"
-import type { ChangeOf, Kind, Look, PlanEffect } from "./Plan.ts"
+import { type ChangeOf, fingerprint, type Kind, type Look, type PlanEffect } from "./Plan.ts"
 
 type Reset = ChangeOf<"resetPartition">
 
@@ -129,7 +128,7 @@ export const resetPartition: Kind<Reset, Seen, ResetResult> = {
       basis: {
         [`the id of topic ${topic}`]: topicId,
         [LOSS]: message,
-        "the set of groups to move": isComplete ? digestOf(groups) : undefined
+        "the set of groups to move": isComplete ? fingerprint(groups) : undefined
       }
     }
   },

@@ -221,7 +221,7 @@ export const SetReplicationFactor = Rpc.make("SetReplicationFactor", {
 
 /**
  * Recreates a partition that has lost all of its replicas, with an empty log. Fails if a replica may still exist. New
- * records reuse the lost offsets, so reset the offsets of the partition's consumer groups afterward.
+ * records reuse the lost offsets, so the call also moves the partition's groups back. Stop their consumers first.
  */
 export const ResetPartition = Rpc.make("ResetPartition", {
   payload: {

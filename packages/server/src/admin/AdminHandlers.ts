@@ -45,7 +45,7 @@ export const handlersFor = Effect.fnUntraced(function* (
   streams: OpenStreams
 ) {
   const kafka = yield* makeInternalClient(user)
-  const unrestricted = user === undefined ? kafka : yield* makeInternalClient()
+  const unrestricted = user === undefined ? kafka : yield* makeInternalClient(undefined, user)
   const allows: Allows = user === undefined ? () => true : allowsOf((yield* AccessControl).authorizer, user)
   const handlers = AdminRpcs.of({
     ...(yield* statusHandlers(user)),
@@ -53,7 +53,7 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...archiveHandlers(yield* Archive),
     ...upgradeHandlers(yield* Upgrade),
     ...(yield* topicHandlers(kafka, allows)),
-    ...(yield* planHandlers(kafka, registry, user)),
+    ...(yield* planHandlers(kafka, registry, user, unrestricted)),
     ...configHandlers(kafka),
     ...groupHandlers(kafka, visibleShares(yield* ShareGroups, allows), allows, yield* NodeConfig),
     ...jobHandlers(kafka),

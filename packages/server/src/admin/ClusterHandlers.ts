@@ -3,10 +3,11 @@
 import * as ClusterAdmin from "@chronik-effect/client/ClusterAdmin.ts"
 import { clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
 import { listFeatures, updateFeature } from "@chronik-effect/client/FeatureAdmin.ts"
-import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
-import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { prepare } from "@chronik-effect/client/plans/Engine.ts"
+import { LOSS } from "@chronik-effect/client/plans/ResetPartition.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
+import { KINDS } from "../client/plans/Kinds.ts"
 import { type InternalClient, partitionsOf } from "./InternalClient.ts"
 
 /** The maximum number of problems, and of unhealthy partitions, in a response. The admin API documents this limit. */
@@ -25,22 +26,17 @@ export const clusterHandlers = (kafka: InternalClient) => ({
         troubleLeftOut: Math.max(0, trouble.length - TROUBLE_MAX)
       }
     }),
-  Reassign: ({ topic, partitions, replicas }: Input<"Reassign">) =>
-    kafka((client) =>
-      Effect.gen(function* () {
-        const all = partitions ?? (yield* client.placement(topic, true)).partitions.map((one) => one.partitionIndex)
-        if (replicas === null && partitions === undefined)
-          return yield* ClusterAdmin.stopReassignments(client, topic, all)
-        return yield* ClusterAdmin.reassign(client, topic, all, replicas)
-      })
-    ),
+  Reassign: (request: Input<"Reassign">) =>
+    kafka((client) => KINDS.reassign.perform(client, { ...request, call: "reassign" })),
   ElectPreferred: () => kafka.request(ClusterAdmin.electPreferred),
   ForgetNode: ({ node }: Input<"ForgetNode">) => kafka.request((client) => ClusterAdmin.unregisterNode(client, node)),
   ResetPartition: Effect.fnUntraced(function* ({ topic, partition, execute = false }: Input<"ResetPartition">) {
     yield* partitionsOf(kafka, topic, [partition])
-    const { accepted, message } = yield* kafka((client) => resetPartition(client, topic, partition, execute))
-    if (accepted) return { done: execute, message }
-    return yield* new InvalidInput({ message: `Cannot reset ${topic}-${partition}. ${message}` })
+    const change = { call: "resetPartition", topic, partition } as const
+    const { plan, perform } = yield* kafka((client) => prepare(KINDS.resetPartition, client, change))
+    const failures = execute ? (yield* kafka(() => perform)).warnings : []
+    const moves = plan.effects.flatMap(({ kind, text }) => (kind === "offsets" ? [text] : []))
+    return { done: execute, message: [plan.basis[LOSS], ...moves, ...plan.warnings, ...failures].join(" ") }
   }),
   DiskUsage: Effect.fnUntraced(function* ({ node }: Input<"DiskUsage">) {
     const { logDir, totalBytes, usableBytes, topics } = yield* kafka.request((client) =>

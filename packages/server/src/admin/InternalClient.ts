@@ -46,8 +46,8 @@ export interface InternalClient {
 }
 
 /** Creates a user's client, or the node's. It connects on the first call, and its connections close with the scope. */
-export const makeInternalClient = Effect.fnUntraced(function* (user?: Requester) {
-  const options = { clientId: "chronik-effect-admin", timeoutMs: TIMEOUT_MS, passOverMs: SKIP_BROKER_AFTER_MS }
+export const makeInternalClient = Effect.fnUntraced(function* (user?: Requester, caller: Requester | undefined = user) {
+  const options = { clientId: "chronik-effect-admin", timeoutMs: TIMEOUT_MS, passOverMs: SKIP_BROKER_AFTER_MS, caller }
   const { thisNode, make: dedicated } = yield* inProcessClients(options, user)
   const client = yield* dedicated
   const onResource = <A>(call: Call<A>) => Effect.mapError(call(client), adminErrorOf)

@@ -1,5 +1,7 @@
 /** Admin handlers that make and apply plans with the caller's identity, and the warnings for calls without a plan. */
+
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { abortIfHanging } from "@chronik-effect/client/plans/AbortTransaction.ts"
 import { Attempts } from "@chronik-effect/client/plans/Attempts.ts"
 import { applyOnce, prepare, warningsOf } from "@chronik-effect/client/plans/Engine.ts"
 import { type Change, fingerprint, type Kind } from "@chronik-effect/client/plans/Plan.ts"
@@ -30,13 +32,18 @@ type WithKind = <A>(call: Change["call"], use: Use<A>) => Effect.Effect<A, typeo
 
 const isSchemaCall = (call: string): call is keyof typeof SCHEMA_KINDS => Object.hasOwn(SCHEMA_KINDS, call)
 
-const kindsOver = Effect.fnUntraced(function* (kafka: InternalClient, registry: NodeRegistry | undefined) {
+const kindsOver = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  registry: NodeRegistry | undefined,
+  unrestricted: InternalClient = kafka
+) {
   const { FinishUpgrade } = upgradeHandlers(yield* Upgrade)
   const perform = () =>
     Effect.mapError(FinishUpgrade(), ({ _tag, message }) =>
       clientError(_tag === "Unavailable" ? "timeout" : "unsupported", message)
     )
-  const kinds = { ...KINDS, finishUpgrade: { ...finishUpgrade, perform } }
+  const abortTransaction = abortIfHanging(yield* Effect.orDie(unrestricted(Effect.succeed)))
+  const kinds = { ...KINDS, abortTransaction, finishUpgrade: { ...finishUpgrade, perform } }
   const withKind: WithKind = (call, use) => {
     if (!isSchemaCall(call)) return kafka((client) => use(kinds[call], client))
     return Effect.flatMap(withRegistry(registry, Effect.succeed), (client) =>
@@ -62,9 +69,10 @@ const attemptsByNode = new WeakMap<object, Attempts>()
 export const planHandlers = Effect.fnUntraced(function* (
   kafka: InternalClient,
   registry: NodeRegistry | undefined,
-  user: Requester | undefined
+  user: Requester | undefined,
+  unrestricted: InternalClient
 ) {
-  const [withKind, node] = [yield* kindsOver(kafka, registry), yield* NodeConfig]
+  const [withKind, node] = [yield* kindsOver(kafka, registry, unrestricted), yield* NodeConfig]
   const attempts = attemptsByNode.get(node) ?? new Attempts()
   attemptsByNode.set(node, attempts)
   return {

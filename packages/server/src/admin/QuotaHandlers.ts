@@ -1,5 +1,6 @@
 /** Admin handlers for client quotas. */
 
+import { alterQuotas } from "@chronik-effect/client/plans/Quotas.ts"
 import * as QuotaAdmin from "@chronik-effect/client/QuotaAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { keysOf } from "@chronik-effect/core/admin/Literals.ts"
@@ -25,19 +26,6 @@ export const quotaHandlers = (kafka: InternalClient) => ({
         values: Object.fromEntries(values.map(({ key, value }) => [key, value]))
       }))
     ),
-  AlterQuotas: ({ entity, set = {}, reset = [] }: Input<"AlterQuotas">) =>
-    kafka.request((client) =>
-      QuotaAdmin.alterQuotas(client, {
-        entity: keysOf(ENTITY_TYPES).flatMap((field) => {
-          const entityName = entity[field]
-          return entityName === undefined ? [] : [{ entityType: ENTITY_TYPES[field], entityName }]
-        }),
-        ops: [
-          ...Object.entries(set).flatMap(([key, value]) =>
-            value === undefined ? [] : [{ key, value, remove: false }]
-          ),
-          ...reset.map((key) => ({ key, value: 0, remove: true }))
-        ]
-      })
-    )
+  AlterQuotas: (request: Input<"AlterQuotas">) =>
+    kafka.request((client) => alterQuotas.perform(client, { ...request, call: "alterQuotas" }))
 })

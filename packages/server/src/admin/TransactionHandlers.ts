@@ -1,7 +1,7 @@
 /** Admin handlers that list transactions and producers, and abort hanging transactions. */
 
+import { abortIfHanging } from "@chronik-effect/client/plans/AbortTransaction.ts"
 import * as TransactionAdmin from "@chronik-effect/client/TransactionAdmin.ts"
-import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
@@ -45,21 +45,9 @@ export const transactionHandlers = (kafka: InternalClient, unrestricted: Interna
       producerId: producer.producerId
     }))
   }),
-  AbortTransaction: Effect.fnUntraced(function* ({ topic, partition, offset }: Input<"AbortTransaction">) {
-    const place = `offset ${offset} of ${topic}-${partition}`
-    yield* partitionsOf(kafka, topic, [partition])
-    const open = yield* kafka((client) => TransactionAdmin.openTransactions(client, topic, partition))
-    const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
-    if (found === undefined) return yield* new NotFound({ message: `No open transaction starts at ${place}.` })
-    // Abort only a hanging transaction. A live transaction could be aborted in this partition and committed in its
-    // other partitions, which would break atomicity.
-    const hanging = yield* unrestricted((client) => TransactionAdmin.hangingAmong(client, [found]))
-    if (hanging.length === 0) {
-      return yield* new InvalidInput({
-        message: `The transaction at ${place} is not hanging: its coordinator will complete it.`
-      })
-    }
-    yield* kafka((client) => TransactionAdmin.abortTransaction(client, found))
+  AbortTransaction: Effect.fnUntraced(function* (request: Input<"AbortTransaction">) {
+    const kind = abortIfHanging(yield* unrestricted(Effect.succeed))
+    yield* kafka((client) => kind.perform(client, { ...request, call: "abortTransaction" }))
   }),
   Producers: Effect.fnUntraced(function* ({ topic, partition }: Input<"Producers">) {
     yield* partitionsOf(kafka, topic, [partition])

@@ -17,7 +17,7 @@ const LOCAL_HOST = "this-node.invalid"
 
 /** Returns this node's address, and an effect that creates a client whose connections close with the scope. */
 export const inProcessClients = Effect.fnUntraced(function* (
-  options: Pick<KafkaClientOptions, "clientId" | "timeoutMs" | "passOverMs">,
+  options: Pick<KafkaClientOptions, "clientId" | "timeoutMs" | "passOverMs" | "caller">,
   user?: Requester
 ) {
   const { nodeId } = yield* NodeConfig
@@ -34,7 +34,7 @@ export const inProcessClients = Effect.fnUntraced(function* (
     ...others,
     bootstrap: `${LOCAL_HOST}:${listener.port}`,
     connect,
-    caller: user ?? { principal },
+    caller: options.caller ?? { principal },
     reach: (broker) => (broker.nodeId === nodeId ? thisNode : others.reach(broker))
   }).pipe(Effect.orDie)
   return { thisNode, make }
