@@ -2,8 +2,10 @@ import { mkdtempDisposableSync, readdirSync, renameSync, rmSync, truncateSync, w
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { LogLine } from "@chronik-effect/server/observe/Observer.ts"
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
+import { SpanLog } from "../../../server/test/observe/SpanLog.ts"
 import { commandLine } from "./CommandLine.ts"
 import { declining } from "./Declining.ts"
 
@@ -173,4 +175,22 @@ it("retires a timeline, but never the last one with a point", async () => {
     point: { timeline: ids[0], warnings: [expect.stringContaining("has a later point, but is retired")] }
   })
   expect(await retire(ids[1]!, "--cancel")).toMatchObject({ code: 0, stdout: `Timeline ${ids[1]} is kept.\n` })
+})
+
+it("a read-only rehearsal starts no timeline, and a restore that would start one warns", async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "chronik-rehearsal-"))
+  const archive = join(folder.path, "archive")
+  await using original = await start({ dataDir: join(folder.path, "data"), archive })
+  await original.archive("sync")
+  for (const isReadOnly of [true, false]) {
+    const lines: Array<string> = []
+    const observer = { ...new SpanLog().observer, log: ({ message }: LogLine) => void lines.push(message.join(" ")) }
+    const broker = new Map([["archive.read.only", `${isReadOnly}`]])
+    const dataDir = join(folder.path, `${isReadOnly}`)
+    await using node = await start({ dataDir, archive, restore: { from: archive }, broker, observer, logLevel: "info" })
+    await node.archive("sync")
+    const { timelines } = JSON.parse((await commandLine("archive", "status", archive, "--json")).stdout)
+    expect(timelines).toHaveLength(isReadOnly ? 1 : 2)
+    expect(lines.join().includes("For a rehearsal, set archive.read.only=true.")).toBe(!isReadOnly)
+  }
 })
