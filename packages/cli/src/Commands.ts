@@ -4,6 +4,7 @@
  */
 
 import { acl } from "./AclCommands.ts"
+import { apply } from "./ApplyCommand.ts"
 import { archive } from "./ArchiveCommands.ts"
 import type { Argument, Command, Flag } from "./args/Command.ts"
 import { backup, restore, salvage } from "./BackupCommands.ts"
@@ -259,6 +260,7 @@ export const ROOT: Command = {
     config,
     acl,
     quota,
+    apply,
     ...insight,
     testing,
     doctor,

@@ -30,7 +30,7 @@ export const run: Command = {
       repeated: true
     },
     { name: "topic", value: "NAME[:PARTITIONS]", doc: "Create this topic before the command runs", repeated: true },
-    ...settings("schema-registry"),
+    ...settings("apply schema-registry"),
     ...settings("kafka-port schema-registry-port admin-port", { fallback: "0" }).map((flag) => ({
       ...flag,
       doc: flag.doc.replace(/, and "off".*/, "")

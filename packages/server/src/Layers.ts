@@ -136,7 +136,7 @@ const Scrubbing = Layer.unwrap(
 )
 
 /** The Kafka listener, with the current broker configs. It is opened last. */
-const layerListener = ({ broker, listeners }: NodeConfigShape, { descriptors, shutdown }: Platform) =>
+const layerListener = ({ broker, listeners, gate }: NodeConfigShape, { descriptors, shutdown }: Platform) =>
   Layer.unwrap(
     Effect.map(MetadataStore, (metadata) =>
       KafkaListener.layerOnPort({
@@ -146,7 +146,7 @@ const layerListener = ({ broker, listeners }: NodeConfigShape, { descriptors, sh
         connectionLimits: () => ({
           ...connectionLimitsOf(metadata.brokerConfig()),
           descriptors,
-          isClosed: isRestoring(metadata.image())
+          isClosed: gate?.isClosed === true || isRestoring(metadata.image())
         }),
         connectionRates: () => connectionRatesOf(metadata.brokerConfig(), listeners),
         inFlightBytesMax: inFlightBytesMaxOf(broker),

@@ -150,6 +150,13 @@ export const start = async <E>(
     bootstrap,
     report,
     callAdmin: started.callAdmin,
+    withClient: async (call) => {
+      const { inProcessClients } = await import("./security/InProcessClient.ts")
+      const { node: services } = started.nodeRef
+      if (services === undefined) throw new Error("The node is stopping, or its cluster is being restored.")
+      const client = Effect.flatMap(inProcessClients({ clientId: "chronik-effect-node" }), ({ make }) => make)
+      return Effect.runPromiseWith(services)(Effect.scoped(Effect.flatMap(client, call)))
+    },
     failed: Effect.runPromise(Effect.raceFirst(started.failure, Effect.never)),
     close: () => (closing ??= close(Exit.void))
   }

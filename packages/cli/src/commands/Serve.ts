@@ -178,7 +178,11 @@ async function modeOf(parsed: Parsed, settings: ResolvedSettings): Promise<Mode>
     config.peers === undefined
       ? (await import("@chronik-effect/server/Standalone.ts")).startStandalone(config)
       : (await import("@chronik-effect/server/Cluster.ts")).startCluster(config)
-  return { values, startNode }
+  if (values.apply === undefined) return { values, startNode }
+  return (await import("../apply/ServeApply.ts")).withFile({ values, startNode }, values.apply, {
+    warn: (message) => logEvent(values, { message: "warning", level: "WARN", sentence: `warning: ${message}` }),
+    info: (sentence) => logEvent(values, { message: "applied", level: "INFO", sentence })
+  })
 }
 
 async function start(startNode: Mode["startNode"], config: NodeConfigValues): Promise<RunningNode> {

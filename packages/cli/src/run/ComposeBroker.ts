@@ -2,9 +2,11 @@
  * Translates one broker service into the settings of a test node, with the rules of `--kafka-env`. It reads only the
  * mounted files that settings name, and never a data directory.
  */
+import { posix } from "node:path"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { JAAS_FILE, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import * as Result from "effect/Result"
+import type { FileSource } from "../apply/StateFile.ts"
 import { usage } from "../CliFailure.ts"
 import { readFile, type SourceInput } from "../settings/Environment.ts"
 import { mountedProperties, withKafkaEnv } from "../settings/KafkaEnv.ts"
@@ -22,6 +24,7 @@ export interface ComposeBroker {
   readonly properties: ReadonlyArray<KafkaProperty>
   readonly clusterId: string | undefined
   readonly topics: ReadonlyArray<TopicOptions>
+  readonly mounted: FileSource | undefined
 }
 
 /** The configs for a container's addresses, disks and connections to other containers. */
@@ -65,6 +68,22 @@ function topicsOf({ env }: Service, nodes: number): ReadonlyArray<TopicOptions> 
     const config = policy ? { "cleanup.policy": policy } : {}
     return { name, partitions: count(partitions), replicationFactor: Math.min(count(replicas), nodes), config }
   })
+}
+
+/** Finds the file of `CHRONIK_APPLY` and its password files on the host. */
+function appliedFile(service: Service, warnings: Array<string>): FileSource | undefined {
+  const inside = service.env.CHRONIK_APPLY
+  if (!inside) return undefined
+  const unmounted = (path: string) => `The service ${service.name} does not mount ${path} from this host.`
+  const locate = (file: string): string => {
+    const path = hostPath(service, posix.resolve("/", posix.dirname(inside), file))
+    if (path === undefined) throw usage(`${unmounted(file)} Add it to "volumes".`)
+    return path
+  }
+  const path = hostPath(service, inside)
+  if (path !== undefined) return { path, env: service.env, locate }
+  warnings.push(`${unmounted(inside)} CHRONIK_APPLY therefore has no effect. Pass the file with --apply.`)
+  return undefined
 }
 
 /** Returns a property as it applies on the host, or nothing if it has no effect there. */
@@ -144,6 +163,7 @@ export function composeBroker(
     listeners,
     properties: kept.map((one) => (lowered.includes(one) ? { ...one, value: `${nodes}` } : one)),
     clusterId: resolution.draft.clusterId,
-    topics: topicsOf(service, nodes)
+    topics: topicsOf(service, nodes),
+    mounted: appliedFile(service, warnings)
   }
 }

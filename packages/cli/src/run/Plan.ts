@@ -10,6 +10,7 @@ import type { Env, SourceInput } from "../settings/Environment.ts"
 import { listenerText } from "../settings/ListenerText.ts"
 import { readInt, variableOf } from "../settings/Setting.ts"
 import { type ResolvedSettings, resolveSettings } from "../settings/Sources.ts"
+import type { ComposeOptions } from "../testing/KitOptions.ts"
 import type { BrokerOptions } from "../testing/Options.ts"
 import { checkSettings, testingOptions } from "../testing/ServeTesting.ts"
 import type { ComposeBroker } from "./ComposeBroker.ts"
@@ -17,7 +18,7 @@ import type { FixedPorts } from "./Relays.ts"
 
 export interface Plan {
   readonly nodes: ReadonlyArray<NodeConfigValues>
-  readonly options: BrokerOptions
+  readonly options: BrokerOptions & ComposeOptions
   readonly fixedPorts: FixedPorts
   readonly warnings: ReadonlyArray<string>
 }
@@ -86,7 +87,8 @@ export async function planOf(
   for (const [first = 0, ...others] of compose?.published ?? []) {
     if (fixedPorts.has(first)) for (const port of others) fixedPorts.set(port, first)
   }
-  const options = testingOptions(parsed)
+  const mounted = flags.has("apply") ? undefined : compose?.brokers.find((one) => one.mounted)?.mounted
+  const options = { ...testingOptions(parsed), ...(mounted && { mounted }) }
   const topics = [...(compose?.brokers.flatMap((one) => one.topics) ?? []), ...options.topics]
   const ignored = parsed.command.flags
     .map(({ name }) => [variableOf(name), name] as const)

@@ -245,6 +245,15 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     }
   },
   {
+    name: "apply",
+    value: "FILE",
+    doc: "Create and update the topics, users, ACLs and quotas in this YAML file before the broker is ready. Deletes nothing",
+    show: ({ apply }) => apply ?? "",
+    read: (text, where, draft) => {
+      draft.apply = readText(text, where, "a YAML file")
+    }
+  },
+  {
     name: "hold-upgrade",
     doc: 'Keep the data readable by the previous release until you run "cluster finish-upgrade"',
     show: ({ holdsUpgrade }) => String(holdsUpgrade ?? ""),

@@ -82,6 +82,7 @@ export function resolveSettings(input: SourceInput, compose: ReadonlyArray<Kafka
     ...resolved
   } = resolution.draft
   if (resolved.dataDir !== undefined) resolved.dataDir = expandHome(resolved.dataDir, input.env)
+  if (resolved.apply !== undefined) resolved.apply = expandHome(resolved.apply, input.env)
   const secret = secretsOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "cluster secret"))
   const admin = adminOf(resolution.draft, (file, what) => readFile(expandHome(file, input.env), input, what))
   const values = { ...defaultNodeConfig, ...resolved, ...secret, ...(admin === undefined ? {} : { admin }) }

@@ -109,7 +109,7 @@ const notInFork: Check = (_value, name) => `there is no option "${name}". A fork
 const FORK_CHECKS = { ...BROKER_CHECKS, from: notInFork, dataDir: notInFork }
 
 function copiesOf(harness: Harness, options: BrokerOptions): Pick<Broker, "snapshot" | "fork" | "save"> {
-  const { dataDir: _, durability: __, topics: ___, ...inherited } = options
+  const { dataDir: _, durability: __, topics: ___, apply: ____, ...inherited } = options
   const own = {
     port: 0,
     ...(options.adminPort !== undefined && { adminPort: 0 }),

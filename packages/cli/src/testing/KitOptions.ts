@@ -14,6 +14,7 @@ import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { duration, durationMs } from "@chronik-effect/core/testing/Duration.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { createTopics } from "@chronik-effect/server/testing/Topics.ts"
+import type { FileSource } from "../apply/StateFile.ts"
 import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
 import { lowerSizes } from "../settings/BrokerSettings.ts"
 import type { KitOptions, TopicOptions } from "./Options.ts"
@@ -34,6 +35,7 @@ const fetchWait: Check = (value, name) =>
 
 export const KIT_CHECKS: Checks<KitOptions> = {
   topics: listOf(topic),
+  apply: text,
   waitTimeout: duration,
   fetchWait,
   strict: boolean
@@ -42,8 +44,13 @@ export const KIT_CHECKS: Checks<KitOptions> = {
 /** Covers the initial rebalance delay of 3 s, and several heartbeats or fetches of 5 s. */
 const STRICT_DEFAULTS: KitOptions = { fetchWait: "client", waitTimeout: "20 seconds" }
 
+export interface ComposeOptions {
+  /** The file that a Compose service applies. */
+  readonly mounted?: FileSource
+}
+
 /** Applies checked options to a harness that has not started yet. */
-export function applyKitOptions(harness: Harness, options: KitOptions): void {
+export function applyKitOptions(harness: Harness, options: KitOptions & ComposeOptions): void {
   harness.isStrict = options.strict === true
   const { topics = [], waitTimeout, fetchWait } = harness.isStrict ? { ...STRICT_DEFAULTS, ...options } : options
   if (fetchWait !== undefined)
@@ -55,6 +62,14 @@ export function applyKitOptions(harness: Harness, options: KitOptions): void {
     const topic = { ...rest, configs: new Map(configs) }
     for (const warning of lowerSizes(topic.configs)) process.emitWarning(`chronik-effect: ${warning}`)
     return topic
+  })
+  let seed: (() => Promise<void>) | undefined
+  harness.onSeed(async () => {
+    const path = options.apply ?? harness.nodes[0]?.values.apply
+    const source = path === undefined ? options.mounted : { path, env: process.env }
+    if (source === undefined) return
+    seed ??= (await import("./AppliedFile.ts")).seedFrom(harness, source)
+    await seed()
   })
   harness.onSeed(() => createTopics(harness, described))
 }

@@ -17,6 +17,8 @@ export interface TopicOptions {
 export interface KitOptions {
   /** Topics that are ready for clients when the start resolves. A topic that already exists must match. */
   readonly topics?: ReadonlyArray<string | TopicOptions>
+  /** The path of a YAML file with topics, users, ACLs and quotas (docs/apply.md). `reset` applies it again. */
+  readonly apply?: string
   /** The default timeout of every wait. Keep it below the test runner's timeout. Default: 4 seconds. */
   readonly waitTimeout?: Duration
   /**

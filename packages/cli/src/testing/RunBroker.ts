@@ -32,7 +32,7 @@ function withAdminKey(values: NodeConfigValues): NodeConfigValues {
 export async function startRunBroker(plan: Plan): Promise<RunBroker> {
   const first = withAdminKey(plan.nodes[0]!)
   const harness = await startHarness(first, plan).catch((cause: unknown) => {
-    if (!(cause instanceof Error)) throw cause
+    if (!(cause instanceof Error) || cause instanceof CliFailure) throw cause
     // The listeners of a Compose file do not come from that flag.
     throw new CliFailure(cause.message.replace(" with --listener", ""), EXIT_FAILED, { cause })
   })

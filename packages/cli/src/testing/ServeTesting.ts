@@ -51,9 +51,12 @@ function topicOf(text: string): TopicOptions {
 }
 
 async function start(config: NodeConfigValues, options: BrokerOptions): Promise<RunningNode> {
-  const node = await startNode(config, options).catch((cause: unknown) => {
+  const gate = { isClosed: false, isReady: false }
+  const node = await startNode({ ...config, gate }, options).catch((cause: unknown) => {
+    if (cause instanceof CliFailure) throw cause
     throw cause instanceof Error ? new CliFailure(cause.message, EXIT_FAILED, { cause }) : cause
   })
+  gate.isReady = true
   const { harness, failed, callAdmin } = node
   const running = await node.start()
   return { ...running, report: { ...running.report, testing: true }, failed, callAdmin, close: () => harness.close() }

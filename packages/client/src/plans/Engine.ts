@@ -63,7 +63,7 @@ const decideNow = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
 })
 
 /** Fails unless the plan's basis still holds. The error of a stale plan has the kind `stale`. */
-const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+export const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   plan: Pick<Plan<C>, "change" | "basis">

@@ -11,6 +11,8 @@ import { type Fault, fault, HEADERS, reply } from "./Responses.ts"
 
 type Response = HttpServerResponse.HttpServerResponse
 
+const isGated = (node: Context.Context<NodeConfig>): boolean => Context.get(node, NodeConfig).gate?.isReady === false
+
 /**
  * Responds to a readiness probe. Probes need no key, so the response lists only the kinds of problems, without the
  * messages, which name topics and files.
@@ -19,7 +21,7 @@ export const readiness = (
   node: Context.Context<NodeConfig> | undefined,
   registry: RegistryHealth = "readable"
 ): Response => {
-  if (node === undefined) return reply({ status: "starting" }, 503)
+  if (node === undefined || isGated(node)) return reply({ status: "starting" }, 503)
   const { all, isUnavailable, isCatchingUp } = Context.get(node, NodeHealth)
   if (isCatchingUp && !isUnavailable) return caughtUp(node)
   const problems = [
@@ -45,7 +47,7 @@ export const readinessWithRegistry = (node: Context.Context<NodeConfig> | undefi
  * problem that all nodes share does not take all of them away from their clients.
  */
 export const caughtUp = (node: Context.Context<NodeConfig> | undefined): Response => {
-  if (node === undefined) return reply({ status: "starting" }, 503)
+  if (node === undefined || isGated(node)) return reply({ status: "starting" }, 503)
   const { isCatchingUp } = Context.get(node, NodeHealth)
   return isCatchingUp ? reply({ status: "catching-up" }, 503) : reply({ status: "caught-up" })
 }

@@ -93,6 +93,13 @@ export interface RestoreSetting {
   readonly skipsDamaged?: boolean | undefined
 }
 
+/** Lets the program that started a node prepare it before clients use it. The program changes both fields. */
+export interface StartGate {
+  /** Whether the listeners reject clients, which could otherwise auto-create a topic or act before an ACL exists. */
+  isClosed: boolean
+  isReady: boolean
+}
+
 /** A node's settings, from whichever source. */
 interface NodeSettings {
   readonly nodeId: number
@@ -114,6 +121,9 @@ interface NodeSettings {
   /** Whether the operator has confirmed that the cluster no longer has an archive. */
   readonly isArchiveOff?: boolean | undefined
   readonly restore?: RestoreSetting | undefined
+  /** The file of topics, users, ACLs and quotas. The command line applies it, behind `gate`. */
+  readonly apply?: string | undefined
+  readonly gate?: Readonly<StartGate> | undefined
   /** The address to bind: an IP address or a host name. */
   readonly host: string
   /** 0 picks a free port. */

@@ -1,0 +1,172 @@
+/** One file through the command, the test kit, `run` and `serve`. */
+import { execFile, spawn } from "node:child_process"
+import { once } from "node:events"
+import { writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
+import { promisify } from "node:util"
+import { expect, onTestFinished, test } from "vitest"
+import { BrokerProcess, freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
+import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { eventually } from "../../../../test/support/Until.ts"
+import { startBroker, startCluster } from "../../src/testing.ts"
+import { commandLine } from "../commands/CommandLine.ts"
+import { fileWith, manyTopics, SAMPLE } from "./Files.ts"
+
+const REPLICATED = SAMPLE.replace("  007:", "  007: { replicationFactor: 3, configs: { min.insync.replicas: 2 } }")
+const PASSWORD = { "alice.txt": "one" }
+const exportOf = async ({ bootstrap }: { bootstrap: string }) =>
+  (await commandLine("apply", "--export", "-b", bootstrap)).stdout
+
+test("a run of 1,000 topics resumes after a kill, in a few requests", async () => {
+  await using broker = await startBroker({ waitTimeout: "60 seconds" })
+  const words = ["apply", fileWith(manyTopics(1000, "partitions: 1")), "-b", broker.bootstrap]
+  const gate = broker.faults
+    .on("CreateTopics", { topic: "topic-500", where: ({ request }) => !request.validateOnly })
+    .hold()
+  const child = spawn(process.execPath, [LAUNCHER, ...words], { stdio: "ignore" })
+  await gate.waitUntilHeld().finally(() => child.kill("SIGKILL"))
+  await once(child, "exit")
+  await broker.restart({ crash: true })
+  broker.faults.clear()
+  expect((await commandLine(...words)).stdout).toBe("Made 600 changes.\n")
+  expect((await commandLine(...words)).stdout).toBe("No changes.\n")
+  expect(broker.requests().length).toBeLessThan(80)
+})
+
+test.each(["retention.ms: 1h", "retention.ms: 3h", "retention.bytes: 1", "cleanup.policy: compact"])(
+  "%s deletes no records unless it is confirmed",
+  async (config) => {
+    await using broker = await startBroker({ topics: ["orders"] })
+    await broker.produce(
+      "orders",
+      ["a", "b"].map((value) => ({ key: "k", value, timestamp: Date.now() - 7_200_000 }))
+    )
+    const [before, file] = [
+      await exportOf(broker),
+      fileWith(`topics: { other: {}, orders: { configs: { ${config} } } }`)
+    ]
+    expect(await commandLine("apply", file, "-b", broker.bootstrap)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("add --yes")
+    })
+    expect(await exportOf(broker)).toBe(before)
+    await using fork = await broker.fork({ apply: file })
+    expect(await exportOf(fork)).toContain("other:")
+    expect(await exportOf(fork)).not.toContain("configs:")
+    expect((await commandLine("apply", file, "--yes", "-b", broker.bootstrap)).stdout).toBe("Made 2 changes.\n")
+  }
+)
+
+test("a password that cannot be compared is written as the same credential", async () => {
+  await using broker = await startBroker({ users: { admin: "root" }, config: { "sasl.enabled.mechanisms": "PLAIN" } })
+  const properties = fileWith("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n")
+  const apply = (user: string, password: string, next: string) =>
+    commandLine(
+      "apply",
+      fileWith("users: { alice: { passwordFile: p } }", { p: next }),
+      "-b",
+      broker.bootstrap,
+      "--command-config",
+      properties,
+      "--user",
+      user,
+      "--password-file",
+      fileWith(password)
+    )
+  expect((await apply("admin", "root", "one")).stdout).toBe("Made 1 change.\n")
+  expect((await apply("alice", "one", "one")).stdout).toBe("No changes, apart from any new passwords.\n")
+  // A new credential would have ended alice's session between her two requests.
+  const [, , first, second] = broker.requests({ api: "AlterUserScramCredentials" })
+  expect(second?.connection).toBe(first!.connection)
+  await apply("admin", "root", "two")
+  expect((await apply("alice", "two", "two")).code).toBe(0)
+})
+
+test.each([
+  ["startBroker", startBroker, 1],
+  ["startCluster", startCluster, 3]
+] as const)("%s applies the file, and again at a reset", async (_, start, replicas) => {
+  const apply = fileWith(REPLICATED, PASSWORD)
+  await using kit = await start({ apply })
+  const state = await exportOf(kit)
+  expect(state).toMatch(new RegExp(`"007":\\s+partitions: 1\\s+replicationFactor: ${replicas}.*alice.*1048576`, "s"))
+  await kit.produce("007", { value: "accepted" })
+  writeFileSync(apply, "topics:\n  a: { configs: { retention: 1 } }")
+  await kit.reset()
+  expect(await exportOf(kit)).toBe(state)
+  await expect(start({ apply })).rejects.toThrow('kafka.yaml:2: There is no topic config "retention"')
+})
+
+test.each(["--apply", "--compose"])("run %s applies the file before the command", async (flag) => {
+  const port = await freePort()
+  const service = {
+    image: "chronik-effect",
+    ports: [`${port}:${port}`],
+    volumes: [".:/etc/state"],
+    environment: {
+      CHRONIK_APPLY: "/etc/state/kafka.yaml",
+      KAFKA_LISTENERS: `PLAINTEXT://:${port}`,
+      KAFKA_ADVERTISED_LISTENERS: `PLAINTEXT://localhost:${port}`
+    }
+  }
+  const file = fileWith(REPLICATED, { ...PASSWORD, "compose.yaml": JSON.stringify({ services: { kafka: service } }) })
+  const words = [LAUNCHER, "run", flag, flag === "--apply" ? file : join(dirname(file), "compose.yaml")]
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, [
+    ...words,
+    process.execPath,
+    LAUNCHER,
+    "apply",
+    "--export"
+  ])
+  expect(stdout).toMatch(/orders:.*alice/s)
+  expect(stderr).toMatch(/lowered to 1.*ACLs are skipped/s)
+})
+
+async function nodeWith(...flags: Array<string>) {
+  const adminPort = await freePort()
+  const node = new BrokerProcess(await freePort(), temporaryDirectory(), ["--admin-port", String(adminPort), ...flags])
+  onTestFinished(() => node.dispose())
+  return Object.assign(node, { status: async () => (await fetch(`http://127.0.0.1:${adminPort}/ready`)).status })
+}
+
+test("serve admits clients after the file is applied, starts despite drift, and stops at a mistake", async () => {
+  const file = fileWith(manyTopics(300, "partitions: 2"))
+  const node = await nodeWith("--apply", file)
+  await node.start()
+  expect(await exportOf(node)).toContain("topic-299")
+  await node.end()
+  writeFileSync(file, manyTopics(1, "partitions: 1"))
+  await node.start()
+  await eventually("the warning", () => node.output.includes("partitions cannot be removed"))
+  expect(await exportOf(node)).toContain("topic-299")
+  await node.end()
+  writeFileSync(file, "acls: [{ principal: a, topic: a, operations: read }]")
+  await expect(node.start()).rejects.toThrow(/exited with 2.*kafka.yaml:1: The cluster has no authorizer/s)
+})
+
+test("nodes that start with the same file are ready only when it is applied", async () => {
+  const file = fileWith(
+    `${manyTopics(20, "replicationFactor: 3")}  plain:\nusers: { alice: { passwordFile: alice.txt } }`,
+    PASSWORD
+  )
+  const ids = ["1", "2", "3"]
+  const peers = await Promise.all(ids.map(async (id) => `${id}@127.0.0.1:${await freePort()}`))
+  const nodes = await Promise.all(ids.map((id) => nodeWith("--node-id", id, "--peer", peers.join(), "--apply", file)))
+  const allReady = () =>
+    expect.poll(() => Promise.all(nodes.map((node) => node.status())), { timeout: 60_000 }).toEqual([200, 200, 200])
+  await Promise.all(nodes.map((node) => node.start()))
+  await allReady()
+  const first = nodes[0]!
+  await expect
+    .poll(async () => (await exportOf(first)).match(/replicationFactor: 3/g), { timeout: 60_000 })
+    .toHaveLength(21)
+  await first.end()
+  writeFileSync(file, "users: { bob: { passwordFile: alice.txt } }\ntopics: { wide: { replicationFactor: 4 } }")
+  const started = first.start()
+  await eventually("the warning", () => /not ready until.*INVALID_REPLICATION_FACTOR/.test(first.output))
+  expect(await first.status()).toBe(503)
+  await commandLine("topic", "create", "wide", "-b", nodes[1]!.bootstrap)
+  await started
+  await allReady()
+  expect(await exportOf(first)).toContain("bob")
+})
