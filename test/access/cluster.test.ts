@@ -20,7 +20,7 @@ it(
       expect((await cluster.run("topic", "create", "closed")).code).toBe(0)
       expect(await Promise.all([1, 2, 3].map(errorAt))).toEqual([0, 0, 0])
       const added = await cluster.run("acl", "add", "somebody", "read", "--topic", "closed")
-      expect([added.code, added.stderr]).toEqual([0, ""])
+      expect([added.code, added.stderr]).toEqual([0, expect.stringContaining("the first ACL for topic closed")])
       const rejected = ErrorCode.TOPIC_AUTHORIZATION_FAILED
       expect(await Promise.all([1, 2, 3].map(errorAt))).toEqual([rejected, rejected, rejected])
       expect((await cluster.order("restart", 2)).code).toBe(0)

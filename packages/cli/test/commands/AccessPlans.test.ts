@@ -32,12 +32,14 @@ beforeEach(async () => {
   for (const password of ["old", "new"]) writeFileSync(join(directory, password), password)
   const config = {
     "authorizer.class.name": "standard",
+    listeners: "SASL_PLAINTEXT://127.0.0.1:0",
     "super.users": "User:root",
     "allow.everyone.if.no.acl.found": true,
     "delegation.token.secret.key": "the-key-of-all-tokens"
   }
-  broker = await startEmbedded({ config, users: { root: "old", alice: "old" }, adminPort: 0 })
+  broker = await startEmbedded({ config, adminPort: 0 })
   admin = broker.adminClient
+  for (const user of ["root", "alice"]) await admin.setPassword({ user, password: "old", iterations: 4_096 })
 })
 afterEach(async () => {
   await broker.close()

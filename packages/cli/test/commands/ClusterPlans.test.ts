@@ -17,7 +17,7 @@ const clients = openClients(undefined)
 let running: Array<RunningNode> = []
 let admin: AdminApi
 const run = (line: string) => commandLine(...line.split(" "), "-b", running[0]!.bootstrap)
-const adminAddress = (): string => `127.0.0.1:${running[0]!.admin!.port}`
+const adminAddress = (): string => `127.0.0.1:${running[0]!.report.admin!.port}`
 const json = async (line: string) => JSON.parse((await run(`${line} --json`)).stdout)
 const settled = () => expect.poll(() => admin.cluster()).toMatchObject({ healthy: true, moves: [] })
 const offsetsOf = async (group: string): Promise<ReadonlyArray<number>> =>
@@ -28,7 +28,7 @@ beforeAll(async () => {
   const shared = {
     ...defaultNodeConfig,
     kafkaPort: 0,
-    admin: { host: "127.0.0.1", port: 0 },
+    admin: { host: "127.0.0.1", port: 0, exactly: false },
     logLevel: "none",
     holdsUpgrade: true,
     peers

@@ -103,7 +103,7 @@ describe("group reset", () => {
     const groupId = `mover${flags.join("")}`
     await using((client) => GroupAdmin.setGroupOffsets(client, groupId, [{ topic: "moved", partition: 1, offset: 5 }]))
     const done = await commandLine("group", "reset", groupId, ...flags, "--execute", ...at)
-    expect(done).toMatchObject({ code: 0, stderr: "" })
+    expect(done).toMatchObject({ code: 0, stderr: expect.stringContaining(`will move from offset 5 to ${to},`) })
     expect(rowsOf(done.stdout)[1]).toEqual(["moved", "1", "5", String(to)])
     expect(await committed(groupId)).toEqual([["moved", 1, to]])
   })
@@ -132,7 +132,11 @@ describe("group delete", () => {
     await using((client) => fill(client, "dropped", 1))
     await using((client) => GroupAdmin.setGroupOffsets(client, "gone", [{ topic: "dropped", partition: 0, offset: 5 }]))
     const deleted = await commandLine("group", "delete", "gone", ...at)
-    expect(deleted).toEqual({ code: 0, stdout: "Group gone deleted.\n", stderr: "" })
+    expect(deleted).toEqual({
+      code: 0,
+      stdout: "Group gone deleted.\n",
+      stderr: expect.stringContaining("will lose its offset 5")
+    })
     expect(await committed("gone")).toEqual([])
     const again = await commandLine("group", "delete", "gone", ...at)
     expect(again.code).toBe(1)

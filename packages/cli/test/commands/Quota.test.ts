@@ -1,6 +1,6 @@
+import { quotaWarnings } from "@chronik-effect/client/plans/QuotaWarnings.ts"
 import { afterAll, expect, onTestFinished, test } from "vitest"
 import { connectAdmin } from "../../src/admin/promises.ts"
-import { quotaWarnings } from "../../src/commands/QuotaWarnings.ts"
 import { startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
@@ -9,7 +9,10 @@ afterAll(() => broker.close())
 const quota = (line: string) => commandLine("quota", ...line.split(" "), "-b", broker.bootstrap)
 
 test("quota set, list and delete agree with each other", async () => {
-  expect(await quota("set --client-id app producer_byte_rate=1.5MB/s")).toMatchObject({ code: 0, stderr: "" })
+  expect(await quota("set --client-id app producer_byte_rate=1.5MB/s")).toMatchObject({
+    code: 0,
+    stderr: "The producer_byte_rate of client ID app will be set to 1572864.\n"
+  })
   expect(rowsOf((await quota("set --client-id app request_percentage=25%")).stdout).slice(1)).toEqual([
     ["-", "app", "-", "producer_byte_rate", "1.5MiB/s"],
     ["-", "app", "-", "request_percentage", "25%"]
@@ -28,7 +31,10 @@ test("quota set, list and delete agree with each other", async () => {
 test("accepts addresses and numbers as Kafka's tools write them", async () => {
   const entity = { ip: "2001:db8:0:0:0:0:0:1" }
   await connectAdmin({ address: broker.admin }).alterQuotas({ entity, set: { connection_creation_rate: 5 } })
-  expect(await quota(`set --ip ${entity.ip} connection_creation_rate=1.5E7`)).toMatchObject({ code: 0, stderr: "" })
+  expect(await quota(`set --ip ${entity.ip} connection_creation_rate=1.5E7`)).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^.* raised from 5 to 15000000.\n$/)
+  })
   await quota("set --client-id exempt producer_byte_rate=9223372036854775807")
   expect(JSON.parse((await quota("list --json")).stdout)).toEqual([
     { entity: { clientId: "exempt" }, values: { producer_byte_rate: 2 ** 63 } },
@@ -40,7 +46,7 @@ test("accepts addresses and numbers as Kafka's tools write them", async () => {
 test("a quota without effect warns", async () => {
   const warning = async (who: string) => {
     onTestFinished(async () => void (await quota(`delete ${who}`)))
-    return (await quota(`set ${who} producer_byte_rate=1MB`)).stderr
+    return (await quota(`set ${who} producer_byte_rate=1MB`)).stderr.replace(/^The .* will be .*\n/, "")
   }
   expect(await warning("--for-user User:alice")).toContain(
     "user alice has no effect, because no listener authenticates"
