@@ -57,6 +57,26 @@ const CASES: Readonly<Record<string, (node: SecuredNode) => Promise<void>>> = {
     expect(responses.map(({ status }) => status)).toEqual([200, 200, 401, 200, 403])
   },
 
+  "shows in a plan only what the user may describe": async (node) => {
+    const [f, guest] = [await prepare(node, ["topic", "record", "offset", "schema"]), clientOf(node, "guest")]
+    const { topic, group, subject } = f
+    const denied = [expect.stringMatching(/^Could not check .*(AUTHORIZATION_FAILED|permission)/)]
+    const ofSubject = await guest.plan({ call: "deleteSubject", subject })
+    expect([ofSubject.basis, ofSubject.unknowns]).toEqual([{}, denied])
+    await grant(f, ["ALTER_CONFIGS topic"])
+    const blind = await guest.plan({ call: "alterConfigs", kind: "topic", name: topic, set: { "retention.ms": "1d" } })
+    expect([blind.effects[1]?.count, blind.unknowns]).toEqual([undefined, denied])
+    expect(blind.warnings).toEqual([`This change can delete records of ${topic}.`])
+    expect((await guest.applyPlan(blind)).repeated).toBe(false)
+    await expect(clientOf(node, "root").applyPlan(blind)).rejects.toMatchObject({ code: "STALE_PLAN" })
+    await grant(f, ["DELETE topic"])
+    expect(JSON.stringify(await guest.plan({ call: "deleteTopic", topic }))).not.toContain(group)
+    await grant(f, ["DESCRIBE group"])
+    const plan = await guest.plan({ call: "deleteTopic", topic })
+    expect(plan.effects).toMatchObject([{ topic }, { group }])
+    await guest.applyPlan(plan)
+  },
+
   "hides the configs, sizes and offsets that Kafka's protocol hides": async (node) => {
     const [f, guest] = [await prepare(node, ["topic", "record", "shareOffset"]), clientOf(node, "guest")]
     const { topic, group } = f

@@ -62,6 +62,7 @@ const runTrials = async <T extends Trial>(
   const [first, ...others] = trials.filter(({ lacks }) => lacks === undefined)
   await run(fixture, first!)
   if (changes) expect(await fixture.state(), "the state after an allowed request").not.toEqual(before)
+  if (changes === false) expect(await fixture.state(), "the state after a plan").toEqual(before)
   for (const trial of others) await run(changes ? await prepare(node, given) : fixture, trial)
 }
 
@@ -147,7 +148,8 @@ describe("the admin API", () => {
   for (const row of ADMIN_ROWS) {
     it(titleOf(row.tag, row), async () => {
       const { basic, single } = trialsOf(row.needs)
-      await runTrials(row, [...basic, ...single], async (f, { lacks }) => {
+      // The row of a plan's call tries the single permissions.
+      await runTrials(row, row.variant ? basic : [...basic, ...single], async (f, { lacks }) => {
         const { status, body: text } = await node.adminAs("guest").send(`POST /api/${row.tag}`, row.input(f))
         const expected = lacks === undefined ? "allowed" : row.lists ? "hidden" : `denied on ${lacks}`
         const named = /"Forbidden".*the permission (?:\S+ on the|to read one of its) (transaction|subject|\w+)/.exec(

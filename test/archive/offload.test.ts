@@ -1,9 +1,12 @@
 /** When a tiered log's records leave the disk and the archive. The names cite the reports of other brokers' faults. */
 
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { prepare } from "@chronik-effect/client/plans/Engine.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { type ArchiveCall, Nodes } from "@chronik-effect/server/archive/Nodes.ts"
 import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
+import { KINDS } from "@chronik-effect/server/client/plans/Kinds.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { tierDeleter } from "@chronik-effect/server/replication/TierStart.ts"
@@ -218,7 +221,12 @@ describe("a tiered log's start", () => {
   test("becomes the local start when tiered storage is turned off, and stays there", async () => {
     await using node = await setUp({ "local.retention.bytes": String(LARGE) })
     await node.fill("abc").then(node.round)
-    await node.configure({ "remote.storage.enable": "false", "remote.log.delete.on.disable": "true" })
+    const set = { "remote.storage.enable": "false", "remote.log.delete.on.disable": "true" }
+    const planned = Effect.flatMap(makeKafkaClient({ bootstrap: `127.0.0.1:${node.port}` }), (client) =>
+      prepare(KINDS.alterConfigs, client, { call: "alterConfigs", kind: "topic", name: "orders", set })
+    )
+    expect((await run(Effect.scoped(planned))).plan.effects.at(-1)).toMatchObject({ kind: "records", count: 2 })
+    await node.configure(set)
     await node.configure({ "remote.storage.enable": "true" })
     await node.fill("d").then(node.round)
     expect(node.starts()).toEqual({ log: 2, local: 3 })

@@ -1,10 +1,14 @@
 /** The permissions that a user needs for each admin call. They are those of the Kafka and registry requests behind it. */
 import type { AdminRpc } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { Change } from "@chronik-effect/core/admin/PlanRpcs.ts"
+import { uncapitalize } from "effect/String"
 import { type Fixture, SCHEMA, type Step } from "./Fixture.ts"
 import type { Needs } from "./Grants.ts"
 
 export interface AdminRow {
   readonly tag: AdminRpc["_tag"]
+  /** The call of a plan. */
+  readonly variant?: string
   readonly needs: Needs
   readonly given: ReadonlyArray<Step>
   readonly input: (f: Fixture) => object
@@ -12,7 +16,7 @@ export interface AdminRow {
   /** The text that the response omits instead of failing. */
   readonly lists?: (f: Fixture) => string
   /** Part of the error that a user with the permissions gets on this node. */
-  readonly allowed?: string
+  readonly allowed?: string | undefined
 }
 
 const rows = (
@@ -57,7 +61,7 @@ const [SHARE, TRANSACTION] = [
   ["topic", "producer", "transaction"]
 ] as const
 
-export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
+const CALL_ROWS: ReadonlyArray<AdminRow> = [
   rows(["Status", "Cluster", "Features", "SchemaRegistry"], []),
   rows("AllowedCalls", [], [], () => ({ kind: "cluster", name: "" })),
 
@@ -173,3 +177,25 @@ export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [
   rows("Events", DESCRIBE, [], () => ({ follow: false })),
   rows("DevOrder", ALTER, [], () => ({ node: 1, action: "kill" }), { allowed: "Only the nodes of" })
 ].flat()
+
+/** A plan needs the permissions of its call. A registry checks them only when the plan is applied. */
+function planRowsOf(row: AdminRow): ReadonlyArray<AdminRow> {
+  const call = uncapitalize(row.tag)
+  const isDryRun = call === "resetGroup" && !row.changes
+  if (isDryRun || !Change.members.some(({ fields }) => fields.call.literal === call)) return []
+  const change = (f: Fixture) => ({ ...row.input(f), call })
+  // Only the controller knows that it rejects these inputs.
+  const allowed = ["forgetNode", "removeNode", "updateFeature"].includes(call) ? undefined : row.allowed
+  const needs = row.given.includes("schema") ? [] : row.needs
+  return [
+    { ...row, tag: "Plan", variant: call, needs, allowed, input: change, changes: false },
+    {
+      ...row,
+      tag: "ApplyPlan",
+      variant: call,
+      input: (f) => ({ id: crypto.randomUUID(), change: change(f), basis: {} })
+    }
+  ]
+}
+
+export const ADMIN_ROWS: ReadonlyArray<AdminRow> = [...CALL_ROWS, ...CALL_ROWS.flatMap(planRowsOf)]

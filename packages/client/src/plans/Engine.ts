@@ -17,7 +17,12 @@ const ALL_LOOKS_MS = 8_000
 const GLANCE_MS = 2_000
 const RETRY_MS = 1_000
 
-const MISSING: ReadonlyArray<number> = [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.GROUP_ID_NOT_FOUND]
+const MISSING: ReadonlyArray<number> = [
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.OFFSET_OUT_OF_RANGE,
+  ErrorCode.RESOURCE_NOT_FOUND
+]
 
 const stale = (reason: string): ClientError =>
   clientError("stale", `The plan is out of date: ${reason}. Nothing was changed. Make a new plan.`)

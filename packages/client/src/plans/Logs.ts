@@ -97,9 +97,9 @@ export const logsOf = (
 ): Effect.Effect<ReadonlyArray<Span>, ClientError> =>
   Effect.zipWith(offsetsAt(client, places, EARLIEST), offsetsAt(client, places, LATEST), (starts, ends) =>
     places.map(({ topic, partition }, at) => ({ topic, partition, start: starts[at]!, end: ends[at]! }))
-  )
+  ).pipe(apart)
 
-/** Uses connections of its own, so that the change does not wait behind a read from a slow archive. */
+/** Uses connections of its own, so that the change does not wait behind a slow read, such as one from an archive. */
 export const apart = <A, E>(read: Effect.Effect<A, E>): Effect.Effect<A, E> =>
   Effect.provideService(read, ConnectionPurpose, "plan")
 

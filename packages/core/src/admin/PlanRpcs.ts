@@ -117,7 +117,7 @@ export const ChangePlan = Schema.Struct({
 })
 export type ChangePlan = typeof ChangePlan.Type
 
-/** Returns the effects of a destructive call without changing anything. It needs the permissions of that call. */
+/** Returns the effects of a destructive call without changing anything. It needs no more permissions than that call. */
 export const Plan = Rpc.make("Plan", { payload: Change, success: ChangePlan, error: ResourceError })
 
 /**

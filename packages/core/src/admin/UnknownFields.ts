@@ -55,8 +55,10 @@ const structsIn = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Objects> => {
   return ast._tag === "Objects" ? [ast, ...ast.propertySignatures.flatMap(({ type }) => structsIn(type))] : []
 }
 
-/** The fields of every object in every result. */
-export const ROWS = Array.from(AdminRpcs.requests.values(), ({ successSchema }) => successSchema)
+/** The fields of every object in every result. The parts of a plan are no rows: they resemble requests, and would excuse mistakes. */
+export const ROWS = [...AdminRpcs.requests.values()]
+  .filter(({ _tag }) => _tag !== "Plan")
+  .map(({ successSchema }) => successSchema)
   .flatMap((result) => structsIn((RpcSchema.isStreamSchema(result) ? result.success : result).ast))
   .map(({ propertySignatures }) => propertySignatures)
 /** Beside the field that they resemble, such as `node`, these names are no misspellings. */

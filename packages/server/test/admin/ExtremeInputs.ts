@@ -26,7 +26,9 @@ export const inputsOf = (ast: SchemaAST.AST, name = ""): ReadonlyArray<unknown> 
     case "Literal":
       return [ast.literal]
     case "Union":
-      return ast.types.slice(0, 4).flatMap((type) => inputsOf(type, name))
+      return ast.types
+        .filter(({ _tag }, at) => at < 4 || (_tag === "Objects" && name === ""))
+        .flatMap((type) => inputsOf(type, name))
     case "Arrays": {
       const items = inputsOf(ast.rest[0]!, name)
       return [...items.map((item) => [item]), [], [items[0], items[0]]]

@@ -13,6 +13,7 @@ for (const area of [
   "records",
   "bytes",
   "groups",
+  "plans",
   "cluster",
   "transactions",
   "access",

@@ -157,12 +157,18 @@ export const needsOf = (tag: AdminRpc["_tag"], input: unknown, { principal }: Re
   NEEDS[tag](input as never, principalText(principal))
 
 /** The permissions on resources that a call finds out only while it runs. */
-export const FURTHER_NEEDS: { readonly [Tag in AdminRpc["_tag"]]?: string } = {
+const FURTHER_NEEDS: { readonly [Tag in AdminRpc["_tag"]]?: string } = {
   ResetGroup: '"read" on the topics of the group',
   Jobs: '"read" on the wait, dead-letter and redrive topics of the group, and "describe" on the groups of its wait topics',
   Redrive:
     '"read" on the job and dead-letter topics of the group, and "create", "read" and "write" on its retry and redrive topics',
   Discard: '"read" on the dead-letter topic of the group, and "create", "read" and "write" on its redrive topic'
+}
+
+/** `input` is that of the call with this tag. */
+export function furtherNeedsOf(tag: AdminRpc["_tag"], input: unknown): string | undefined {
+  if (tag === "ApplyPlan") return furtherNeedsOf("Plan", (input as Input<"ApplyPlan">).change)
+  return FURTHER_NEEDS[tag === "Plan" ? capitalize((input as Input<"Plan">).call) : tag]
 }
 
 export const allowsOf = (authorizer: Authorizer | undefined, user: Requester): Allows => {

@@ -18,7 +18,7 @@ import { type HandlerServices, handlersFor } from "../AdminHandlers.ts"
 import { isDenial } from "../InternalClient.ts"
 import type { OpenStreams } from "../RecordHandlers.ts"
 import type { AdminUser } from "./Login.ts"
-import { allowsOf, CONTROL, denialMessage, FURTHER_NEEDS, INSPECT, type Need, needsOf } from "./Permissions.ts"
+import { allowsOf, CONTROL, denialMessage, furtherNeedsOf, INSPECT, type Need, needsOf } from "./Permissions.ts"
 
 class CurrentUser extends Context.Service<CurrentUser, AdminUser>()("chronik/admin/CurrentUser") {}
 
@@ -84,7 +84,8 @@ const prepare = Effect.fnUntraced(function* <Result>(tag: AdminRpc["_tag"], inpu
     if (!isDenial(code)) {
       return Effect.fail(_tag === "InvalidInput" && registryStatus === 403 ? new Forbidden({ message }) : error)
     }
-    const further = tag in FURTHER_NEEDS ? ` The call needs ${FURTHER_NEEDS[tag]}.` : ""
+    const needs = furtherNeedsOf(tag, input)
+    const further = needs ? ` The call needs ${needs}.` : ""
     const text = `${principalText(user.principal)} lacks a permission.${further} ${message}`
     return Effect.andThen(check, Effect.fail(new Forbidden({ message: text, code })))
   }

@@ -173,6 +173,7 @@ const defaultsOf = (seen: Seen, { kind }: Change): Transition | undefined =>
 function lossWarnings(seen: Seen, change: Change): ReadonlyArray<string> {
   const lost = seen.losses.map(lossEffect).filter(({ count }) => count !== 0)
   const names = listed(lost.map(({ topic }) => topic!))
+  const about = seen.losses.some(({ threat }) => threat.bytes !== undefined) ? "about " : ""
   const defaults = defaultsOf(seen, change)
   const threat = defaults && threatOf(defaults)
   const { after } = defaults ?? seen
@@ -183,7 +184,7 @@ function lossWarnings(seen: Seen, change: Change): ReadonlyArray<string> {
   return present([
     lost.length > 0 &&
       (lost.every(({ count }) => count !== undefined)
-        ? `This change deletes ${counted(
+        ? `This change deletes ${about}${counted(
             sumOf(lost, ({ count }) => count!),
             "record"
           )} of ${names}.`

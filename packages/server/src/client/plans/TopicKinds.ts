@@ -103,6 +103,7 @@ export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
       ]),
       warnings: present([
         roleWarning(topic),
+        old === undefined && `It is unknown whether topic ${topic} is still in use.`,
         active.length > 0 && `These groups are reading ${topic} now: ${listed(active)}.`,
         unreadWarning(readers, logs ?? []),
         recent > 0 && `Topic ${topic} received ${counted(recent, "record")} in the last ${durationInWords(RECENT_MS)}.`,
