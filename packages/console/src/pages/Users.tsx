@@ -2,10 +2,8 @@
 
 import { useState } from "preact/hooks"
 import { type May, useAllowed } from "../api/Allowed.ts"
-import { call } from "../api/Calls.ts"
-import { useAction, useCall } from "../api/Hooks.ts"
+import { useCall } from "../api/Hooks.ts"
 import { plural } from "../Format.ts"
-import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { useOrder } from "../parts/Order.ts"
@@ -110,7 +108,7 @@ const UserRow = ({ user, mechanisms, may, onOpen }: RowProps) => (
 interface PasswordProps {
   /** Undefined for a new user. */
   readonly user?: string
-  /** The names that a new user cannot have. The call would replace that user's password without a warning. */
+  /** The names that a new user cannot have. The call would replace that user's password. */
   readonly taken: ReadonlyArray<string>
   readonly onClose: () => void
 }
@@ -118,26 +116,18 @@ interface PasswordProps {
 function Password({ user, taken, onClose }: PasswordProps) {
   const [name, setName] = useState(user ?? "")
   const [password, setPassword] = useState("")
-  const { busy, error, run } = useAction()
-  const isTaken = !busy && taken.includes(name)
-  const save = () =>
-    run(async () => {
-      await call("SetPassword", { user: name, password })
-      onClose()
-    })
+  const isTaken = taken.includes(name)
   return (
-    <Dialog
+    <PlanDialog
       title={user === undefined ? "New user" : `Change the password of ${user}`}
       action={user === undefined ? "Create" : "Change"}
-      busy={busy}
-      error={error}
-      ready={name !== "" && password !== "" && !isTaken}
-      onAction={save}
+      isDangerous={false}
+      change={name !== "" && password !== "" && !isTaken ? { call: "setPassword", user: name, password } : undefined}
       onClose={onClose}
     >
       {user === undefined && <Field label="Name" value={name} onValue={setName} isFirst />}
       <Field label="Password" type="password" value={password} onValue={setPassword} isFirst={user !== undefined} />
       {isTaken && <p class="warn">This user already exists. Change its password in the list instead.</p>}
-    </Dialog>
+    </PlanDialog>
   )
 }

@@ -45,13 +45,12 @@ function usePlan(change: Change | undefined, round: number): Planned {
   return last?.input === input ? last : {}
 }
 
-/** A plan hides the values of secret configs, so they come from the form. */
-const withSecrets = ({ change }: Plan, asked: Change | undefined): Change =>
-  change.call === "alterConfigs" &&
-  asked?.call === "alterConfigs" &&
-  Object.values(change.set ?? {}).includes("[hidden]")
-    ? { ...change, set: asked.set }
-    : change
+/** A plan has no passwords and no values of secret configs, so they come from the form. */
+function withSecrets({ change }: Plan, asked: Change | undefined): Change {
+  if (change.call === "setPassword" && asked?.call === "setPassword") return { ...change, password: asked.password }
+  if (change.call !== "alterConfigs" || asked?.call !== "alterConfigs") return change
+  return Object.values(change.set ?? {}).includes("[hidden]") ? { ...change, set: asked.set } : change
+}
 
 function PlanView({ effects, warnings, unknowns }: Plan) {
   const topics = [...new Set(effects.flatMap(({ topic }) => topic ?? []))]

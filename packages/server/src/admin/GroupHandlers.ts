@@ -2,7 +2,7 @@
 
 import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
 import { withLagTimes } from "@chronik-effect/client/GroupLagTimes.ts"
-import { groupPositions, positionsOf } from "@chronik-effect/client/GroupPositions.ts"
+import { positionsOf } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { LagTimes } from "@chronik-effect/client/LagTimes.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
@@ -13,28 +13,17 @@ import { Effect } from "effect"
 import { deleteOffsets } from "../client/plans/GroupKinds.ts"
 import { movesOf, resetGroup } from "../client/plans/ResetKind.ts"
 import type { ShareGroups } from "../share/ShareGroups.ts"
+import { groupLags } from "./GroupLags.ts"
 import { type InternalClient, pageOf } from "./InternalClient.ts"
 import { knownLag, shareProgress } from "./ShareProgress.ts"
 import { consumersOf } from "./TopicUsage.ts"
 import { type Allows, onGroup } from "./users/Permissions.ts"
 
-/** The number of groups whose lag is computed concurrently. Each group requests the end offsets of its partitions. */
+/** The number of share groups whose lag is computed concurrently. */
 const CONCURRENCY = 4
 /** The offset that Kafka's protocol uses for an unknown offset. */
 const UNKNOWN_OFFSET = -1
 const LAG_LIMITS = { readsPerLeader: 500, timeoutMs: 2_000 }
-
-const lagOfGroup = (kafka: InternalClient, group: string, topic: string | undefined) =>
-  Effect.map(
-    kafka.request((client) => groupPositions(client, group)),
-    ({ positions }) => {
-      const counted = positions.filter((position) => topic === undefined || position.topic === topic)
-      return {
-        lag: counted.reduce((sum, position) => sum + (position.lag ?? 0), 0),
-        ...(counted.some(({ end }) => end === undefined) && { isLagPartial: true })
-      }
-    }
-  )
 
 type Shares = ShareGroups["Service"]
 
@@ -124,15 +113,17 @@ export const groupHandlers = (kafka: InternalClient, shares: Shares, allows: All
           topic === undefined ? GroupAdmin.listGroups(client) : consumersOf(client, topic)
         )
         const { page, leftOut } = yield* pageOf(all, ({ groupId }) => groupId, request)
+        // A user who may describe the cluster sees the names of all groups, but not their offsets.
+        const hasLag = (groupId: string): boolean => request.lag === true && allows(onGroup("DESCRIBE", groupId))
+        const ids = page.flatMap(({ groupId, groupType }) => (groupType !== "share" && hasLag(groupId) ? groupId : []))
+        const lags = yield* kafka.request((client) => groupLags(client, ids, topic))
         const groups = yield* Effect.forEach(
           page,
           ({ groupId, groupType, groupState }) => {
             const summary = { group: groupId, type: groupType, state: groupState }
-            // A user who may describe the cluster sees the names of all groups, but not their offsets.
-            if (request.lag !== true || !allows(onGroup("DESCRIBE", groupId))) return Effect.succeed(summary)
-            return groupType === "share"
+            return groupType === "share" && hasLag(groupId)
               ? Effect.map(shareTotals(kafka, shares, groupId, topic), (totals) => ({ ...summary, ...totals }))
-              : Effect.map(lagOfGroup(kafka, groupId, topic), (totals) => ({ ...summary, ...totals }))
+              : Effect.succeed({ ...summary, ...lags.get(groupId) })
           },
           { concurrency: CONCURRENCY }
         )
