@@ -25,12 +25,16 @@ import { SharedConnection } from "./SharedConnection.ts"
 export interface Caller {
   readonly principal: Principal
   readonly host?: string
+  /** The SASL mechanism, if the login names one. */
+  readonly mechanism?: string | undefined
 }
 
 /** Only the broker knows the principal of a token or a certificate. */
 function callerOf({ login, tls }: KafkaClientOptions): Caller | undefined {
   if (login === undefined) return tls?.cert || tls?.pfx ? undefined : { principal: anonymous }
-  return "user" in login && !login.token ? { principal: userPrincipal(login.user) } : undefined
+  return "user" in login && !login.token
+    ? { principal: userPrincipal(login.user), mechanism: login.mechanism }
+    : undefined
 }
 
 export interface KafkaClientOptions {

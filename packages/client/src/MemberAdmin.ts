@@ -23,13 +23,14 @@ export type DesiredMembership = "member" | "voter" | "observer" | "leaving"
 export const setDesiredMembership = (
   client: KafkaClient,
   node: number,
-  membership: DesiredMembership
+  membership: DesiredMembership,
+  validateOnly = false
 ): Effect.Effect<void, ClientError> =>
   client.atAny((connection) =>
     Effect.gen(function* () {
       const configs = [{ name: "cluster.standing", configOperation: SET, value: membership }]
       const resources = [{ resourceType: BROKER, resourceName: String(node), configs }]
-      const response = yield* connection.request(IncrementalAlterConfigsApi, { resources, validateOnly: false })
+      const response = yield* connection.request(IncrementalAlterConfigsApi, { resources, validateOnly })
       const result = response.responses[0]
       const errorCode = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, result?.errorMessage)

@@ -37,11 +37,12 @@ export const clientQuotas = (client: KafkaClient): Effect.Effect<ReadonlyArray<C
 
 export const alterQuotas = (
   client: KafkaClient,
-  entry: AlterClientQuotasRequest["entries"][number]
+  entry: AlterClientQuotasRequest["entries"][number],
+  validateOnly = false
 ): Effect.Effect<void, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const [result] = (yield* connection.request(AlterClientQuotasApi, { entries: [entry] })).entries
+      const [result] = (yield* connection.request(AlterClientQuotasApi, { entries: [entry], validateOnly })).entries
       const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (code !== ErrorCode.NONE) return yield* brokerError(code, "Changing quotas", result?.errorMessage)
     })

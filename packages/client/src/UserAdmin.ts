@@ -6,7 +6,7 @@ import {
   AlterUserScramCredentialsApi,
   type AlterUserScramCredentialsRequest
 } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
-import { SCRAM_ITERATIONS_DEFAULT } from "@chronik-effect/core/security/Credentials.ts"
+import { SCRAM_ITERATIONS_DEFAULT, type ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import { digestOf, newSalt, SCRAM_MECHANISMS } from "./io/ScramKeys.ts"
@@ -52,6 +52,15 @@ export const listUsers = (client: KafkaClient): Effect.Effect<ReadonlyArray<Know
     })
   )
 
+/**
+ * Orders the SCRAM mechanisms so that the client's own comes last. The broker closes a connection whose credential has
+ * changed, so users who change their own credentials would otherwise leave the other one valid.
+ */
+const ownLast = ({ caller }: KafkaClient, user: string): ReadonlyArray<readonly [string, ScramMechanism]> =>
+  caller?.principal.name !== user || caller.mechanism === "SCRAM-SHA-512"
+    ? [...SCRAM_MECHANISMS]
+    : [...SCRAM_MECHANISMS].reverse()
+
 /** Sets a user's password for both SCRAM mechanisms and for PLAIN. */
 export const setPassword = (
   client: KafkaClient,
@@ -60,8 +69,8 @@ export const setPassword = (
   iterations: number
 ): Effect.Effect<void, ClientError> =>
   Effect.forEach(
-    SCRAM_MECHANISMS.values(),
-    (mechanism) => {
+    ownLast(client, name),
+    ([, mechanism]) => {
       const salt = newSalt()
       return Effect.flatMap(deriveKey(digestOf(mechanism), password, salt, iterations), (saltedPassword) =>
         alter(client, `Setting the password of ${name}`, {
@@ -75,10 +84,10 @@ export const setPassword = (
 
 export const removeUser = (client: KafkaClient, { name, credentials }: KnownUser): Effect.Effect<void, ClientError> =>
   Effect.forEach(
-    credentials,
-    ({ mechanism }) =>
+    ownLast(client, name).filter(([known]) => credentials.some(({ mechanism }) => mechanism === known)),
+    ([, mechanism]) =>
       alter(client, `Removing user ${name}`, {
-        deletions: [{ name, mechanism: SCRAM_MECHANISMS.get(mechanism) ?? 0 }],
+        deletions: [{ name, mechanism }],
         upsertions: []
       }),
     { discard: true }

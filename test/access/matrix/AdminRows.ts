@@ -184,11 +184,9 @@ function planRowsOf(row: AdminRow): ReadonlyArray<AdminRow> {
   const isDryRun = call === "resetGroup" && !row.changes
   if (isDryRun || !Change.members.some(({ fields }) => fields.call.literal === call)) return []
   const change = (f: Fixture) => ({ ...row.input(f), call })
-  // Only the controller knows that it rejects these inputs.
-  const allowed = ["forgetNode", "removeNode", "updateFeature"].includes(call) ? undefined : row.allowed
   const needs = row.given.includes("schema") ? [] : row.needs
   return [
-    { ...row, tag: "Plan", variant: call, needs, allowed, input: change, changes: false },
+    { ...row, tag: "Plan", variant: call, needs, input: change, changes: false },
     {
       ...row,
       tag: "ApplyPlan",

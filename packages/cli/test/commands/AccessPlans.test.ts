@@ -33,6 +33,7 @@ beforeEach(async () => {
   const config = {
     "authorizer.class.name": "standard",
     listeners: "SASL_PLAINTEXT://127.0.0.1:0",
+    "sasl.enabled.mechanisms": MECHANISMS.join(),
     "super.users": "User:root",
     "allow.everyone.if.no.acl.found": true,
     "delegation.token.secret.key": "the-key-of-all-tokens"
@@ -103,8 +104,19 @@ it("users can remove themselves completely, with a warning", async () => {
   expect((await admin.plan({ call: "deleteUser", user: "root" })).warnings.join()).toContain("the last user")
 })
 
-it("users can change their own password", async () => {
-  expect(await run("alice", "user passwd alice --new-password-file", join(directory, "new"))).toMatchObject({ code: 0 })
+const MECHANISMS = ["SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN"]
+
+it.each(MECHANISMS)("users who use %s can change their own password for every mechanism", async (own) => {
+  const as = (mechanism: string, password: string, ...words: ReadonlyArray<string>) => {
+    const file = join(directory, "client.properties")
+    const jaas = `sasl.jaas.config=M required username="alice" password="${password}";`
+    writeFileSync(file, `security.protocol=SASL_PLAINTEXT\nsasl.mechanism=${mechanism}\n${jaas}`)
+    return commandLine("user", ...words, "--command-config", file, "-b", broker.bootstrap)
+  }
+  expect(await as(own, "old", "passwd", "alice", "--new-password-file", join(directory, "new"))).toMatchObject({
+    code: 0
+  })
+  for (const mechanism of MECHANISMS) expect(await as(mechanism, "new", "list")).toMatchObject({ code: 0 })
 })
 
 it("a plan holds no password", async () => {

@@ -81,7 +81,7 @@ it("the end of an upgrade, a feature flag and a forgotten node have plans", asyn
   expect((await admin.plan({ call: "finishUpgrade" })).effects).toMatchObject([{ from: 14 }])
   const lower = await admin.plan({ call: "updateFeature", feature: "group.version", level: 0, downgrade: true })
   expect(lower).toMatchObject({ effects: [{ from: 1, to: 0 }], warnings: [expect.stringContaining("stop working")] })
-  expect((await admin.plan({ call: "forgetNode", node: 2 })).warnings.join()).toContain("is up or has replicas")
+  await expect(admin.plan({ call: "forgetNode", node: 2 })).rejects.toThrow("is up or has replicas")
 })
 
 it("moving replicas warns during an upgrade, if a node may run an older release", async () => {

@@ -66,6 +66,7 @@ describe("produce", () => {
     ["--json", '{"timestamp":-9007199254740991}\n{}', [], /INVALID_TIMESTAMP/]
   ])("%s reads input %#", async (flags, content, records, message) => {
     const name = file(content)
+    await run(`topic create ${name}`)
     expect((await run(`produce ${name} -q -f ${name} ${flags}`)).stderr).toMatch(message)
     const lines = (await run(`consume ${name} --json`)).stdout.match(/.+/g) ?? []
     expect(lines.map((line) => JSON.parse(line)).map(({ key, value }) => [key, value])).toEqual(records)

@@ -39,6 +39,7 @@ function removalWarnings(status: ClusterStatus, node: number): ReadonlyArray<str
 
 /** `option` is the caller's name for `fewerReplicas`. */
 export const nodeRemoval = (option: string): Kind<ChangeOf<"removeNode">, Seen> => ({
+  validate: (client, { node }) => setDesiredMembership(client, node, "leaving", true),
   observe: Effect.fnUntraced(function* (client, { node, fewerReplicas }, look) {
     const status = yield* fewerReplicas ? look("the node's replicas", clusterStatus(client)) : clusterStatus(client)
     const problem = fewerReplicas ? undefined : status && removalProblem(status, node, option)
@@ -58,20 +59,18 @@ export const nodeRemoval = (option: string): Kind<ChangeOf<"removeNode">, Seen> 
 })
 
 export const forgetNode: Kind<ChangeOf<"forgetNode">, ClusterStatus | undefined> = {
-  observe: (client, _, look) => look("the nodes", clusterStatus(client)),
-  decide: (status, change) => {
-    const { node } = change
+  observe: Effect.fnUntraced(function* (client, { node }, look) {
+    const status = yield* look("the nodes", clusterStatus(client))
     const found = status?.nodes.find((one) => one.node === node)
-    const isInUse = found !== undefined && (found.alive || found.replicas > 0)
-    return {
-      change,
-      effects:
-        status && !found ? [] : [{ kind: "replicas", text: `The registration of node ${node} will be deleted.` }],
-      warnings: isInUse
-        ? [`Node ${node} is up or has replicas, so this will be rejected. Remove the node instead.`]
-        : [],
-      basis: basisOf(status)
-    }
-  },
+    if (status === undefined || (found?.alive === false && found.replicas === 0)) return status
+    const problem = found ? "is up or has replicas. Remove the node instead" : "is not registered"
+    return yield* clientError("unsupported", `Node ${node} ${problem}.`)
+  }),
+  decide: (status, change) => ({
+    change,
+    effects: [{ kind: "replicas", text: `The registration of node ${change.node} will be deleted.` }],
+    warnings: [],
+    basis: basisOf(status)
+  }),
   perform: (client, { node }) => unregisterNode(client, node)
 }

@@ -1,6 +1,9 @@
 /** The plan for changing the client quotas of one entity. */
+
 import { type ClientQuota, entityKey, type QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import * as Effect from "effect/Effect"
+import type { ClientError } from "../ClientError.ts"
+import type { KafkaClient } from "../KafkaClient.ts"
 import * as QuotaAdmin from "../QuotaAdmin.ts"
 import { type ChangeOf, counted, type Kind, type PlanEffect } from "./Plan.ts"
 import { entityText, type Logins, loginsOf, quotaWarnings } from "./QuotaWarnings.ts"
@@ -44,7 +47,23 @@ function verbOf(from: number | null | undefined, to: number | null): string {
   return from ? `will be ${to < from ? "lowered" : "raised"} from ${from} to ${to}` : `will be set to ${to}`
 }
 
+const alter = (client: KafkaClient, change: AlterQuotas, validateOnly: boolean): Effect.Effect<void, ClientError> =>
+  QuotaAdmin.alterQuotas(
+    client,
+    {
+      entity: entityOf(change)
+        .toReversed()
+        .map(([entityType, entityName]) => ({ entityType, entityName })),
+      ops: [
+        ...limitsOf(change).map(([key, value]) => ({ key, value, remove: false })),
+        ...(change.reset ?? []).map((key) => ({ key, value: 0, remove: true }))
+      ]
+    },
+    validateOnly
+  )
+
 export const alterQuotas: Kind<AlterQuotas, Seen> = {
+  validate: (client, change) => alter(client, change, true),
   observe: (client, _, look) =>
     Effect.all({ quotas: look("the present quotas", QuotaAdmin.clientQuotas(client)), logins: loginsOf(client) }),
   decide: (seen, change) => {
@@ -73,12 +92,5 @@ export const alterQuotas: Kind<AlterQuotas, Seen> = {
       basis: Object.fromEntries(steps.map(({ name, from }) => [`the ${name}`, seen.quotas && `${from ?? "none"}`]))
     }
   },
-  perform: (client, change) =>
-    QuotaAdmin.alterQuotas(client, {
-      entity: entityOf(change).map(([entityType, entityName]) => ({ entityType, entityName })),
-      ops: [
-        ...limitsOf(change).map(([key, value]) => ({ key, value, remove: false })),
-        ...(change.reset ?? []).map((key) => ({ key, value: 0, remove: true }))
-      ]
-    })
+  perform: (client, change) => alter(client, change, false)
 }

@@ -54,6 +54,9 @@ function decideMoves(
     ...(replicas.length < from.length
       ? [`In topic ${topic}, this leaves ${counted(replicas.length, "replica")} instead of ${from.length}. ${advice}`]
       : []),
+    ...replicas
+      .filter((node) => status?.nodes.every((one) => one.node !== node) && !from.includes(node))
+      .map((node) => `The cluster does not list a node ${node}, so it may reject the reassignment.`),
     ...down
       .filter((node) => replicas.includes(node) && !from.includes(node))
       .map((node) => `Node ${node} is down, so the reassignment cannot finish until it returns.`)

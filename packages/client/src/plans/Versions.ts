@@ -48,6 +48,8 @@ export const finishUpgrade: Omit<Kind<ChangeOf<"finishUpgrade">, SeenUpgrade>, "
 }
 
 export const updateFeature: Kind<ChangeOf<"updateFeature">, number | undefined> = {
+  validate: (client, { feature, level, downgrade = false }) =>
+    FeatureAdmin.updateFeature(client, feature, level, downgrade, true),
   observe: (client, { feature }, look) =>
     Effect.map(
       look("the feature flags", FeatureAdmin.listFeatures(client)),
