@@ -1,4 +1,5 @@
 /** Browser tests for users, ACLs and transactions. `console.test.ts` runs them in a shared tab. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { expect, it } from "vitest"
@@ -6,12 +7,12 @@ import { Peer } from "../badinput/Peer.ts"
 import { createTopic } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { expectAccessible, MARKUP, type Session } from "./Browser.ts"
+import { applyPlan } from "./ChangeCases.ts"
 
 const submit = async ({ page }: Session): Promise<void> => {
-  await page.locator("dialog[open]").waitFor()
+  await page.locator(".plan").waitFor()
   await expectAccessible(page)
-  await page.locator("dialog button[type=submit]").click()
-  await page.locator("dialog").waitFor({ state: "detached" })
+  await applyPlan({ page })
 }
 
 async function managesUsers(session: Session): Promise<void> {

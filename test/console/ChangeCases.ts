@@ -26,7 +26,11 @@ const offsetsOf = async (session: Session, group: string): Promise<ReadonlyArray
 
 async function guardsRetention(session: Session): Promise<void> {
   await fill(session, "kept")
-  const page = await session.open("topics", "kept", "configs")
+  const page = await session.open("topics")
+  await click(session, "New topic")
+  await page.getByLabel("Configs").fill("retention.ms=30")
+  await page.locator("dialog .warn", { hasText: "30 milliseconds" }).waitFor()
+  await session.open("topics", "kept", "configs")
   await click(session, "Change retention.ms")
   const [field, accept] = [page.getByLabel("Value ("), page.getByLabel("Continue despite the warning")]
   for (const value of ["30", "31"]) {

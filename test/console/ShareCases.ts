@@ -4,6 +4,7 @@ import { connectQueue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { expect, it } from "vitest"
 import { REJECT, RELEASE, shareMember } from "../testkit/ShareWire.ts"
 import { expectAccessible, MARKUP, type Session } from "./Browser.ts"
+import { applyPlan } from "./ChangeCases.ts"
 
 export function shareCases(sessionOf: () => Session): void {
   it("shows a share group's deliveries and configs", async () => {
@@ -52,7 +53,7 @@ export function shareCases(sessionOf: () => Session): void {
     await session.expectTexts('[aria-label="Waiting jobs"] .name', ['"busy"', "The mailbox is busy."])
     await page.getByRole("row", { name: '"b"' }).getByRole("button", { name: "Retry" }).click()
     await page.getByRole("row", { name: '"d"' }).getByRole("button", { name: "Discard" }).click()
-    await page.getByRole("dialog").getByRole("button", { name: "Discard" }).click()
+    await applyPlan(session)
     await session.expectTexts('[aria-label="Dead jobs"] :is(.name:not(:has(details)), summary)', [
       '"a"',
       MARKUP,
