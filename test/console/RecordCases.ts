@@ -50,7 +50,7 @@ async function startsAnywhere(session: Session): Promise<void> {
 
 async function decodes(session: Session): Promise<void> {
   const { page } = session
-  await session.expectTexts(".records .key", ["=1+1", "hex00 00 00 2a", "007", "–", "–"])
+  await session.expectTexts(".records .key", ["=1+1", "hex(42) 00 00 00 2a", "007", "–", "–"])
   await session.expectTexts(".records .value", [
     EXACT,
     MARKUP,
@@ -88,7 +88,7 @@ async function showsWholeValues(session: Session): Promise<void> {
   await expect
     .poll(async () => (await page.locator(".whole pre").textContent()) === `${"😀".repeat(5_000)}end`)
     .toBe(true)
-  await button("Copy").click()
+  await page.getByRole("button", { name: "Copy", exact: true }).click()
   await page.getByText("Copied").waitFor()
   expect((await page.evaluate("navigator.clipboard.readText()")) === LARGE_TEXT).toBe(true)
   await button("0:4").click()
@@ -144,14 +144,14 @@ async function limitsListAndExport(session: Session): Promise<void> {
   const page = await session.open("topics", "long")
   await page.getByRole("heading", { name: "long" }).waitFor()
   await page.getByLabel("Start position").selectOption("beginning")
-  await page.getByText("Showing the first 500.").waitFor()
-  await page.locator(".bar button").click()
+  await session.expectTexts(".records li:last-child .offset", ["0:499"])
+  await page.locator(".bar button", { hasText: "Export" }).click()
   const dialog = page.locator("dialog")
   const file = await session.download(dialog.locator("button[type=submit]"))
   expect(file.toString().trimEnd().split("\n").length).toBe(10_000)
   await dialog.getByText("Exported 10,000 records. The export reached its limit.").waitFor()
   await page.keyboard.press("Escape")
-  await page.getByText("Next records").click()
+  await page.getByText("Newer").click()
   await session.expectTexts(".records li:first-child .offset", ["0:500"])
   await page.getByLabel("Filter").fill("offset >= 2000")
   await session.expectTexts(".records li:is(:first-child, :last-child) .offset", ["0:2000", "0:2499"])

@@ -9,6 +9,21 @@ export type Route = ReadonlyArray<string>
 export const hrefOf = (...place: ReadonlyArray<string | number>): string =>
   `#/${place.map((part) => encodeURIComponent(part)).join("/")}`
 
+/** Links to one record. `settings` are further parameters of the record browser. */
+export const recordHref = (
+  topic: string,
+  partition: number,
+  offset: number,
+  settings: ReadonlyArray<string> = []
+): string => [`${hrefOf("topics", topic)}?record=${partition}:${offset}`, ...settings].join("&")
+
+/** A page's settings follow its route, after `?`. */
+export const currentQuery = (): URLSearchParams => new URLSearchParams(location.hash.replace(/^[^?]*/, ""))
+
+/** Adds no entry to the history, because settings change with each keystroke. */
+export const replaceQuery = (query: URLSearchParams): void =>
+  history.replaceState(null, "", [location.hash.split("?")[0], String(query)].filter(Boolean).join("?"))
+
 export const goTo = (...place: ReadonlyArray<string | number>): void => {
   location.hash = hrefOf(...place)
 }
@@ -24,6 +39,7 @@ const decoded = (part: string): string => {
 const currentRoute = (): Route =>
   location.hash
     .replace(/^#?\/?/, "")
+    .replace(/\?.*/, "")
     .split("/")
     .filter(Boolean)
     .map(decoded)

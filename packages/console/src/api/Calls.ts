@@ -90,11 +90,15 @@ export async function call<T extends CallTag>(
   signal?: AbortSignal | undefined
 ): Promise<Success<T>> {
   const response = await post(tag, payload, signal)
-  return (await response.json()) as Success<T>
+  try {
+    return (await response.json()) as Success<T>
+  } catch (error) {
+    throw signal?.aborted === true ? error : new CallError("Gone", NOT_RESPONDING)
+  }
 }
 
 /**
- * Reads a stream, and calls `onItems` once for each group of values that arrive together. The first group is empty.
+ * Reads a stream, and calls `onItems` once for each group of values that arrive together.
  * Resolves when the stream ends or `signal` aborts.
  */
 export async function follow<T extends StreamTag>(
@@ -105,7 +109,6 @@ export async function follow<T extends StreamTag>(
 ): Promise<void> {
   const response = await post(tag, payload, signal)
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
-  onItems([])
   let rest = ""
   try {
     while (true) {

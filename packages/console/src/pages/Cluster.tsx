@@ -2,7 +2,7 @@
 
 import { useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
-import { useCall, useStream } from "../api/Hooks.ts"
+import { useCall, useItems } from "../api/Hooks.ts"
 import { bytes, count, formatTime, plural } from "../Format.ts"
 import { Archive } from "../parts/Archive.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
@@ -183,21 +183,21 @@ function UnhealthyPartitions({ view: { trouble, troubleLeftOut } }: { readonly v
   )
 }
 
-const EVERYTHING = { last: EVENTS }
+const EVENTS_POLL_MS = 1_000
 
 function RecentEvents() {
-  const { items, error, hasStarted } = useStream("Events", EVERYTHING, EVENTS)
+  const { value: items, error } = useItems("Events", { last: EVENTS, follow: false }, EVENTS_POLL_MS)
   return (
     <section>
       <h2>Events</h2>
       <Problem error={error} />
-      {!hasStarted ? (
+      {items === undefined ? (
         error === undefined && <Waiting />
       ) : items.length === 0 ? (
         <Empty>No events yet. Elections, rebalances, slow requests and restarts appear here as they happen.</Empty>
       ) : (
         <ol class="events">
-          {items.map((event) => (
+          {items.toReversed().map((event) => (
             <li key={event.id}>
               <time>{formatTime(event.atMs)}</time>
               <span>{event.text}</span>

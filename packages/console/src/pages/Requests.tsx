@@ -2,7 +2,7 @@
 import { foldSameWaits, latencyMs, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { useState } from "preact/hooks"
 import type { Payload } from "../api/Calls.ts"
-import { useCall, useStream } from "../api/Hooks.ts"
+import { useCall } from "../api/Hooks.ts"
 import { bytes, formatDuration, formatTime } from "../Format.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
 import { InFlight } from "../parts/InFlight.tsx"
@@ -10,6 +10,7 @@ import { Empty, NodeProblems, Problem, Waiting } from "../parts/Notes.tsx"
 import { Strip, type Trace, Waterfall } from "../parts/Waterfall.tsx"
 
 const POLL_MS = 5_000
+const LIVE_POLL_MS = 500
 const SHOWN = 50
 
 type Order = "slowest" | "failed" | "last" | "live" | "in-flight"
@@ -49,13 +50,7 @@ export function RequestsPage() {
         <Choice label="Show" value={order} options={ORDERS} onValue={setOrder} />
         <Choice label="API" value={api} options={API_CHOICES} onValue={setApi} />
       </Bar>
-      {order === "live" ? (
-        <Live only={only} />
-      ) : order === "in-flight" ? (
-        <InFlight only={only} />
-      ) : (
-        <PolledTraces order={order} only={only} />
-      )}
+      {order === "in-flight" ? <InFlight only={only} /> : <PolledTraces order={order} only={only} />}
     </>
   )
 }
@@ -64,26 +59,14 @@ interface Only {
   readonly only: Pick<Payload<"Traces">, "api">
 }
 
-function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "live" | "in-flight"> }) {
-  const { value, error } = useCall("ClusterTraces", { order, ...only, limit: SHOWN }, POLL_MS)
+function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "in-flight"> }) {
+  const asked = { order: order === "live" ? "last" : order, ...only, limit: SHOWN }
+  const { value, error } = useCall("ClusterTraces", asked, order === "live" ? LIVE_POLL_MS : POLL_MS)
   return (
     <>
       <Problem error={error} />
       <NodeProblems nodes={value?.missing} />
       {value === undefined ? error === undefined && <Waiting /> : <Traces traces={value.traces} order={order} />}
-    </>
-  )
-}
-
-function Live({ only }: Only) {
-  const { items, error } = useStream("FollowClusterTraces", only, SHOWN)
-  return (
-    <>
-      <Problem error={error} />
-      <NodeProblems nodes={items[0]?.missing} />
-      {error?.tag !== "Forbidden" && (
-        <Traces traces={items.flatMap(({ traces }) => traces.toReversed()).slice(0, SHOWN)} order="live" />
-      )}
     </>
   )
 }

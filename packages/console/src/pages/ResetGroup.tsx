@@ -1,7 +1,7 @@
 /** The dialogs that move a group's offsets: a reset by topic and partition, and skipping one record. */
 import { useState } from "preact/hooks"
 import type { Payload, Success } from "../api/Calls.ts"
-import { useStream } from "../api/Hooks.ts"
+import { useItems } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../Format.ts"
 import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
@@ -109,12 +109,13 @@ export function SkipRecord({
   onClose
 }: Props & { readonly position: Position }) {
   const scope = { topic, partitions: [partition] }
-  const { items, state, error } = useStream(
-    "Records",
-    { ...scope, from: { offset: committed }, limit: 1, valueBytesMax: PREVIEW_BYTES },
-    1
-  )
-  const [record] = items
+  const { value: items, error } = useItems("Records", {
+    ...scope,
+    from: { offset: committed },
+    limit: 1,
+    valueBytesMax: PREVIEW_BYTES
+  })
+  const record = items?.[0]
   const hasMoved = !view.positions.some(
     (one) => one.topic === topic && one.partition === partition && one.committed === committed
   )
@@ -141,7 +142,7 @@ export function SkipRecord({
       {record === undefined ? (
         error === undefined && (
           <p class="note">
-            {state === "ended" ? "The group has no committed record left to read." : "Reading the record…"}
+            {items !== undefined ? "The group has no committed record left to read." : "Reading the record…"}
           </p>
         )
       ) : (

@@ -58,7 +58,7 @@ async function copy(text: string): Promise<void> {
   if (!isCopied) throw new CallError("Defect", "The browser did not allow copying. Use Download instead.")
 }
 
-export function CopyButton({ text }: { readonly text: () => string }) {
+export function CopyButton({ text, label = "Copy" }: { readonly text: () => string; readonly label?: string }) {
   const [isCopied, setCopied] = useState(false)
   const { error, run } = useAction()
   const press = () =>
@@ -72,7 +72,7 @@ export function CopyButton({ text }: { readonly text: () => string }) {
         {error?.message ?? (isCopied ? "Copied" : "")}
       </span>
       <button type="button" onClick={press} onBlur={() => setCopied(false)}>
-        Copy
+        {label}
       </button>
     </>
   )

@@ -1,14 +1,14 @@
 /** Decides how to show a record's key or value. The node decodes schemas; the other decoders run in the browser. */
 import type { Item } from "../api/Calls.ts"
-import { bytesOfBase64, hexOf, isPrintable, utf8Of, withVisibleControls } from "../text/Bytes.ts"
+import { bytesOfBase64, hexOf, integerOf, isPrintable, utf8Of, withVisibleControls } from "../text/Bytes.ts"
 import { isJson } from "../text/Json.ts"
 
 export type RecordItem = Item<"Records">
 export type Part = "key" | "value"
-export type Decoder = "automatic" | "text" | "JSON" | "hex" | "schema"
+export type Decoder = "automatic" | "text" | "JSON" | "integer" | "hex" | "schema"
 export type Decoders = Readonly<Record<Part, Decoder>>
 
-export const DECODERS: ReadonlyArray<Decoder> = ["automatic", "text", "JSON", "hex", "schema"]
+export const DECODERS: ReadonlyArray<Decoder> = ["automatic", "text", "JSON", "integer", "hex", "schema"]
 
 export type Shown = (
   | { readonly as: "null"; readonly content: null }
@@ -50,6 +50,11 @@ export function decode(record: RecordItem, part: Part, decoder: Decoder): Shown 
   const text = record[part]
   if (text === null) return { as: "null", content: null }
   if (decoder === "hex") return { as: "hex", content: bytesOf(record, part) }
+  if (decoder === "integer") {
+    const content = integerOf(bytesOf(record, part))
+    if (content !== undefined) return { as: "JSON", content }
+    return { ...decode(record, part, "automatic"), problem: `The ${part} is not an integer of 2, 4 or 8 bytes.` }
+  }
   const isBinary = record.base64?.includes(part) === true
   if (decoder === "text") return { as: "text", content: isBinary ? utf8Of(bytesOf(record, part)) : text }
   if (decoder === "JSON" && !isBinary && isJson(text)) return { as: "JSON", content: text }

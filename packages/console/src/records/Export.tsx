@@ -1,13 +1,13 @@
 /** The dialog that exports records to a file. The browser builds the file in memory, so an export has limits. */
 import { useEffect, useState } from "preact/hooks"
-import { follow, type Payload } from "../api/Calls.ts"
+import { follow } from "../api/Calls.ts"
 import { useAction } from "../api/Hooks.ts"
 import { bytes, count, plural } from "../Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { ChoiceField } from "../parts/Fields.tsx"
 import { download } from "../parts/LongText.tsx"
+import type { Query } from "./Browsing.ts"
 import type { Decoders, RecordItem } from "./Decoders.ts"
-import type { Matches } from "./RecordFilter.ts"
 import { type ExportFormat, FORMATS } from "./RecordLines.ts"
 import { UNLIMITED_BYTES, wholeRecord } from "./WholeRecord.ts"
 
@@ -15,16 +15,17 @@ const RECORDS_MAX = 10_000
 const BYTES_MAX = 100_000_000
 
 interface Props {
-  readonly payload: Payload<"Records">
-  readonly matches: Matches | undefined
-  /** In live mode, the listed records, oldest first. They are exported instead of the payload's endless stream. */
+  readonly query: Query
+  /** The records to export, oldest first. Without them, the export reads from the start position. */
   readonly listed: ReadonlyArray<RecordItem> | undefined
   readonly decoders: Decoders
   readonly onClose: () => void
 }
 
 /** Reads whole records, and returns their lines. `isCut` means that more records match than the limits allow. */
-async function readLines({ payload, matches, listed, decoders }: Props, format: ExportFormat, closed: AbortSignal) {
+async function readLines({ query, listed, decoders }: Props, format: ExportFormat, closed: AbortSignal) {
+  const { topic, start, partition, search, matches } = query
+  const payload = { topic, from: start, search, ...(partition !== undefined && { partitions: [partition] }) }
   const full = new AbortController()
   const signal = AbortSignal.any([closed, full.signal])
   const encoder = new TextEncoder()
@@ -55,7 +56,7 @@ export function Export(props: Props) {
   useEffect(() => () => closed.abort(), [closed])
   const { busy, error, run } = useAction()
   const format = FORMATS[name]
-  const { topic } = props.payload
+  const { topic } = props.query
   const save = () =>
     run(async () => {
       setDone(undefined)

@@ -5,8 +5,8 @@ import { errorOf } from "../api/Hooks.ts"
 import { bytes, formatTime } from "../Format.ts"
 import { CopyButton, download, LongText } from "../parts/LongText.tsx"
 import { Problem } from "../parts/Notes.tsx"
-import { hrefOf } from "../Route.ts"
-import { hexOf, withVisibleControls } from "../text/Bytes.ts"
+import { hrefOf, recordHref } from "../Route.ts"
+import { hexOf, integerOf, withVisibleControls } from "../text/Bytes.ts"
 import { prettyJson } from "../text/Json.ts"
 import {
   bytesOf,
@@ -39,8 +39,26 @@ function Form({ shown: { as, schema } }: { readonly shown: Shown }) {
   return as === "hex" ? <span class="tag">hex</span> : null
 }
 
-export function RecordRow({ record, decoders }: RowProps) {
-  const [isOpen, setOpen] = useState(false)
+/** Four or eight binary bytes in a key are most often an integer. */
+const integerHint = ({ as, content }: Shown): string =>
+  as === "hex" && (content.length === 4 || content.length === 8) ? `(${integerOf(content)}) ` : ""
+
+function linkTo({ topic, partition, offset }: RecordItem, decoders: Decoders): string {
+  const chosen = (["key", "value"] as const).filter((part) => decoders[part] !== "automatic")
+  return recordHref(
+    topic,
+    partition,
+    offset,
+    chosen.map((part) => `${part}=${decoders[part]}`)
+  )
+}
+
+export function RecordRow({
+  record,
+  decoders,
+  isOpen,
+  onToggle
+}: RowProps & { readonly isOpen: boolean; readonly onToggle: () => void }) {
   const key = useShown(record, "key", decoders.key)
   const value = useShown(record, "value", decoders.value)
   // Binary data often starts like a schema id by chance, and the start of a large value is never valid JSON.
@@ -49,12 +67,13 @@ export function RecordRow({ record, decoders }: RowProps) {
   const preview = (part: Part, shown: Shown) => (
     <span class={`${part}${shown.as === "null" ? " none" : isWrong(part, shown) ? " warn" : ""}`}>
       <Form shown={shown} />
+      {part === "key" && decoders.key === "automatic" && integerHint(shown)}
       {shown.as === "null" && part === "key" ? "–" : previewOf(shown, PREVIEW_LENGTH)}
     </span>
   )
   return (
     <li class={isOpen ? "open" : ""}>
-      <button type="button" data-row aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+      <button type="button" data-row aria-expanded={isOpen} onClick={onToggle}>
         <time>{formatTime(record.timestampMs, true)}</time>
         <span class="offset">{`${record.partition}:${record.offset}`}</span>
         {preview("key", key)}
@@ -82,6 +101,10 @@ function Details({ record: listed, decoders }: RowProps) {
   const hasKeyBox = key.schema !== undefined || (key.content?.length ?? 0) > PREVIEW_LENGTH
   return (
     <div class="whole">
+      <p class="tools">
+        <a href={linkTo(record, decoders)}>Link to this record</a>
+        <CopyButton label="Copy record link" text={() => new URL(linkTo(record, decoders), location.href).href} />
+      </p>
       <dl>
         {!hasKeyBox && <Entry name="key" shown={key} hasProblem={decoders.key !== "automatic"} />}
         {record.headers.map((header, i) => (

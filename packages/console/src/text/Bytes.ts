@@ -6,6 +6,9 @@ const DUMP_WIDTH = 16
 /** Control characters other than tab and line breaks. Fonts draw them as empty boxes, or not at all. */
 const CONTROLS = /[^\P{Cc}\t\n\r]/gu
 
+/** These characters reorder the text after them, so that one value could pass for another. */
+const DIRECTIONS = /[\u202a-\u202e\u2066-\u2069]/g
+
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true })
 
 export const utf8Of = (bytes: Uint8Array): string => lenient.decode(bytes)
@@ -21,10 +24,18 @@ export function bytesOfBase64(text: string): Uint8Array<ArrayBuffer> {
 export const isPrintable = (text: string): boolean => text.replaceAll("\u001b", "").search(CONTROLS) === -1
 
 export const withVisibleControls = (text: string): string =>
-  text.replace(CONTROLS, (char) => `\\x${HEX[char.charCodeAt(0)]}`)
+  text
+    .replace(CONTROLS, (char) => `\\x${HEX[char.charCodeAt(0)]}`)
+    .replace(DIRECTIONS, (char) => `\\u${char.charCodeAt(0).toString(16)}`)
 
 export const hexOf = (bytes: Uint8Array, separator = " "): string =>
   Array.from(bytes, (byte) => HEX[byte]).join(separator)
+
+/** Reads a signed big-endian integer, as Kafka's serializers write it. Returns undefined for any other size. */
+export const integerOf = (bytes: Uint8Array): string | undefined =>
+  [2, 4, 8].includes(bytes.length)
+    ? String(BigInt.asIntN(8 * bytes.length, BigInt(`0x${hexOf(bytes, "")}`)))
+    : undefined
 
 /** Prints lines like `hexdump -C`. `start` is the position of the first byte in the whole value. */
 export function hexDump(bytes: Uint8Array, start: number): string {
