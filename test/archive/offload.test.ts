@@ -8,6 +8,7 @@ import { type ArchiveCall, Nodes } from "@chronik-effect/server/archive/Nodes.ts
 import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
 import { KINDS } from "@chronik-effect/server/client/plans/Kinds.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { tierDeleter } from "@chronik-effect/server/replication/TierStart.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
@@ -222,7 +223,8 @@ describe("a tiered log's start", () => {
     await using node = await setUp({ "local.retention.bytes": String(LARGE) })
     await node.fill("abc").then(node.round)
     const set = { "remote.storage.enable": "false", "remote.log.delete.on.disable": "true" }
-    const planned = Effect.flatMap(makeKafkaClient({ bootstrap: `127.0.0.1:${node.port}` }), (client) =>
+    const { port } = Context.get(node.services, KafkaListener)
+    const planned = Effect.flatMap(makeKafkaClient({ bootstrap: `127.0.0.1:${port}` }), (client) =>
       prepare(KINDS.alterConfigs, client, { call: "alterConfigs", kind: "topic", name: "orders", set })
     )
     expect((await run(Effect.scoped(planned))).plan.effects.at(-1)).toMatchObject({ kind: "records", count: 2 })

@@ -230,7 +230,7 @@ describe("a group", () => {
 })
 
 it("shows a queue's workers and waiting jobs, and discards only the dead jobs that it counted", async () => {
-  const queue = await connectQueue({ brokers: broker.bootstrap })
+  const queue = await connectQueue({ brokers: [broker.bootstrap] })
   onTestFinished(() => queue.close())
   await queue.work(topic, () => Promise.reject(new RejectJob("down")), { onError: () => {} })
   const kill = async (count: number) => {

@@ -79,6 +79,8 @@ export const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E
   const verdict = verdictOf(plan.basis, basis)
   if (verdict._tag === "Current") return
   if (verdict._tag === "Unverified" && unknowns.length > 0) {
+    // Trying again would not help an invalid change.
+    if (kind.validate) yield* kind.validate(target, plan.change)
     const message = `Nothing was changed, because the plan depends on ${verdict.fact}. ${unknowns.join(" ")} Try again.`
     return yield* clientError("timeout", message)
   }

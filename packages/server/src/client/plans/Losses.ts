@@ -101,7 +101,8 @@ const expiredOf = Effect.fnUntraced(function* (
   { ms, bytes, isTiered, losesTier }: Threat
 ): Effect.fn.Return<ReadonlyArray<Span>, ClientError> {
   const cuts: Array<ReadonlyArray<Span>> = []
-  if (ms !== undefined) cuts.push(yield* spansBefore(client, logs, Math.max(0, (yield* Clock.currentTimeMillis) - ms)))
+  if (ms !== undefined)
+    cuts.push(yield* spansBefore(client, logs, Math.max(0, (yield* Clock.currentTimeMillis) - Math.floor(ms))))
   if (losesTier) cuts.push(yield* spansBefore(client, logs, EARLIEST_LOCAL))
   if (bytes !== undefined && logs.length > 0) {
     const sizes = yield* sizesOf(client, logs)
