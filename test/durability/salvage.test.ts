@@ -60,3 +60,17 @@ it("exits with 3 if something is lost, and rejects a target that is not empty or
   symlinkSync(join(source, "topics"), join(root, "link"))
   expect(salvage(source, join(root, "link", "new")).stderr).toContain(`is inside ${source}`)
 })
+
+it("writes a directory that starts with the node as its only peer", async () => {
+  const { source, target } = setUp("killed")
+  const { nodeId, clusterId } = JSON.parse(salvage(source, target, "--json").stdout)
+  const flags = ["--admin-port", "0", "--node-id", `${nodeId}`, "--peer", `${nodeId}@127.0.0.1:${await freePort()}`]
+  const broker = new BrokerProcess(await freePort(), target, flags)
+  try {
+    await broker.start()
+    const { stdout } = spawnSync(process.execPath, [LAUNCHER, "cluster", "status", "-b", broker.bootstrap])
+    expect(String(stdout)).toContain(`Cluster ${clusterId}`)
+  } finally {
+    await broker.end()
+  }
+})

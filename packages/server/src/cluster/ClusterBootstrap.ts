@@ -23,6 +23,7 @@ import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import {
   type ClusterFileRejected,
+  isSalvaged,
   type NodeRejected,
   type NodeRemoved,
   readClusterFile,
@@ -133,7 +134,11 @@ const make = Effect.fnUntraced(function* (options: {
   if (file !== undefined) return yield* adoptCluster(file.clusterId, isFounder ? file.voters : [])
   // The node has run alone until now. It becomes the first member of a cluster that other nodes may join.
   if (!identity.fresh && (yield* holdsMetadata)) return yield* adoptCluster(identity.clusterId, [self])
-  if (options.voters.every((node) => node === self.node)) yield* failIfClusterExists(self.node)
+  if (options.voters.every((node) => node === self.node)) {
+    yield* failIfClusterExists(self.node)
+    if (!identity.fresh && (yield* isSalvaged(options.directory)))
+      return yield* adoptCluster(identity.clusterId, [self])
+  }
   // A node that is not among the voters can only join.
   const voters = options.voters.filter((node) => !options.joinsOnly || node !== self.node)
   const found = yield* findOrCreateCluster(self, voters, configured, options.joinsOnly)

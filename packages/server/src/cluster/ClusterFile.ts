@@ -14,6 +14,7 @@
  */
 import { Data, Effect, Schema } from "effect"
 import { Disk, DiskError, readWhole, writeWhole } from "../io/Disk.ts"
+import { SALVAGE_REPORT } from "../storage/directory/Entries.ts"
 
 const CLUSTER_FILE = "cluster.json"
 
@@ -112,3 +113,7 @@ export const writeClusterFile: (directory: string, file: ClusterFile) => Effect.
     const text = `${JSON.stringify(file, undefined, 2)}\n`
     yield* attempt(() => writeWhole(disk, directory, CLUSTER_FILE, new TextEncoder().encode(text)))
   })
+
+/** Returns whether `salvage` wrote the directory. It leaves no cluster file, and its metadata is only in a snapshot. */
+export const isSalvaged = (directory: string): Effect.Effect<boolean, DiskError, Disk> =>
+  Disk.use((disk) => attempt(() => disk.exists(disk.join(directory, SALVAGE_REPORT))))

@@ -18,7 +18,7 @@ import { attemptDisk, Disk, DiskError, writeWhole } from "../io/Disk.ts"
 import * as DiskNode from "../io/DiskNode.ts"
 import { isWithin } from "../io/RealPath.ts"
 import * as SnapshotFile from "../metadata/SnapshotFile.ts"
-import { SALVAGE_MARKER } from "../storage/directory/Entries.ts"
+import { SALVAGE_MARKER, SALVAGE_REPORT } from "../storage/directory/Entries.ts"
 import { NODE_FILE } from "../storage/directory/NodeFile.ts"
 import { liveName } from "../storage/wal/WalFile.ts"
 import { GEOMETRY } from "../storage/wal/WalLayer.ts"
@@ -29,7 +29,6 @@ import { type Findings, SalvageRejected, type SalvageReport } from "./Report.ts"
 import { Source } from "./Source.ts"
 import { generationsOf, surveyAll } from "./Survey.ts"
 
-const REPORT_FILE = "salvage.json"
 /** What a new volume may contain. */
 const EMPTY_VOLUME: ReadonlySet<string> = new Set(["lost+found", ".snapshot", ".zfs", ".DS_Store"])
 const NOT_COPIED = ["conflicts", "truncated", PENDING_USERS]
@@ -89,7 +88,7 @@ export const salvage = Effect.fnUntraced(function* (options: SalvageOptions) {
   yield* attemptDisk(() => {
     disk.makeDirectory(disk.join(target, "wal"))
     writeWhole(disk, disk.join(target, "wal"), liveName(0), new Uint8Array(0))
-    writeText(REPORT_FILE, report)
+    writeText(SALVAGE_REPORT, report)
     writeText(SALVAGE_MARKER, identity.file)
     disk.rename(disk.join(target, SALVAGE_MARKER), disk.join(target, NODE_FILE))
     disk.syncDirectory(target)
