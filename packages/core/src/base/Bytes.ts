@@ -86,8 +86,18 @@ export function concatBytes(parts: ReadonlyArray<Uint8Array>): Uint8Array {
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
+/** V8 keeps an array up to this size on its heap, which is far cheaper than the buffer that an encoder allocates. */
+const SMALL_BYTES_MAX = 64
+
 export function utf8Bytes(text: string): Uint8Array {
-  return encoder.encode(text)
+  if (text.length > SMALL_BYTES_MAX) return encoder.encode(text)
+  const bytes = new Uint8Array(text.length)
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    if (code > 0x7f) return encoder.encode(text)
+    bytes[at] = code
+  }
+  return bytes
 }
 
 /** Decodes UTF-8. Malformed sequences become U+FFFD, as in Java. */

@@ -23,7 +23,7 @@ import { Lane, type Position, type Progress, type WaitPage } from "./Lane.ts"
 /** Lets jobs that are due within this time share a round. */
 const ROUND_INTERVAL_MS = 20
 /** Keeps a transaction short, because an open one holds back the destination's workers. */
-const ROUND_BYTES_MAX = 512 * 1024
+const ROUND_BYTES_MAX = 1024 * 1024
 const JOB_OVERHEAD_BYTES = 100
 /** Until the term ends, a moved job is kept at least this long, because a backup that has already begun may need it. */
 const DELETE_INTERVAL_MS = 60_000
@@ -179,7 +179,7 @@ export class MoveMachine {
     let untilMs = Number.POSITIVE_INFINITY
     if (empty.length < this.#lanes.length) {
       if (this.#clock === undefined) return [{ _tag: "ReadClock" }]
-      const leftMs = Math.min(...this.#lanes.map((lane) => this.#leavesAt(lane, 0))) - this.#brokerMs(localMs)
+      const leftMs = Math.min(...this.#lanes.map((lane) => this.#nextLeavesAt(lane))) - this.#brokerMs(localMs)
       const staleAtMs = this.#clock.localMs + (leftMs > 0 ? IDLE_CLOCK_AGE_MS_MAX : CLOCK_AGE_MS_MAX)
       if (localMs >= staleAtMs) return [{ _tag: "ReadClock" }]
       if (leftMs <= 0) return this.#planRound(localMs, canTransact)
@@ -199,21 +199,28 @@ export class MoveMachine {
 
   #planRound(localMs: number, canTransact: boolean): Array<Step> {
     const nowMs = this.#brokerMs(localMs)
-    const due = this.#lanes.filter((lane) => this.#leavesAt(lane, 0) <= nowMs)
-    const copies = due.flatMap((lane) => {
+    const due = this.#lanes.filter((lane) => this.#nextLeavesAt(lane) <= nowMs)
+    let bytes = 0
+    const copies = due.flatMap((lane, at) => {
+      // A burst passes through one partition at a time, which therefore gets the room that the others leave.
+      const bytesMax = bytes + Math.max(1, (ROUND_BYTES_MAX - bytes) / (due.length - at))
       // Later jobs stay out of a repeated round, because they would inherit its count of copies.
       const end = lane.mayHaveCopy(lane.offset) ? lane.inherited!.end : Number.POSITIVE_INFINITY
-      const leaves = (at: number): boolean => this.#leavesAt(lane, at) <= nowMs && lane.records[at]!.offset < end
-      let count = 0
-      for (let bytes = 0; bytes < ROUND_BYTES_MAX / due.length && leaves(count); count++)
-        bytes += bytesOf(lane.records[count]!)
-      return lane.records.splice(0, count).flatMap((record) => this.#copyOf(lane, record, nowMs) ?? [])
+      const taken: Array<Copy | undefined> = []
+      for (const record of lane.records) {
+        const job = splitWait(record)
+        if (bytes >= bytesMax || record.offset >= end || this.#leavesAt(lane, record, job.wait) > nowMs) break
+        bytes += bytesOf(record)
+        taken.push(this.#copyOf(lane, record, job, nowMs))
+      }
+      lane.records.splice(0, taken.length)
+      return taken.filter((copy) => copy !== undefined)
     })
     // A job holds up those behind it in its next partition.
     copies.sort((a, b) => this.#dueAt(a.job.wait) - this.#dueAt(b.job.wait))
     const offsets = this.#advanced(false).map(({ progress }) => progress)
     assert(due.length > 0 && offsets.length >= due.length, "a round advances each partition that it takes jobs from")
-    const isBehind = due.some((lane) => (lane.records.length > 0 ? this.#leavesAt(lane, 0) <= nowMs : !lane.isAtEnd))
+    const isBehind = due.some((lane) => (lane.records.length > 0 ? this.#nextLeavesAt(lane) <= nowMs : !lane.isAtEnd))
     const pause = pauseUntil(isBehind ? localMs : localMs + ROUND_INTERVAL_MS)
     if (canTransact && !this.#expectsRefusal(copies, localMs)) return [{ _tag: "Transact", copies, offsets }, pause]
     const intents = due.map((lane) => lane.intentAt(nowMs))
@@ -230,8 +237,7 @@ export class MoveMachine {
   }
 
   /** Returns undefined if an earlier mover has made the copy. */
-  #copyOf(lane: Lane, record: ReadRecord, nowMs: number): Copy | undefined {
-    const job = splitWait(record)
+  #copyOf(lane: Lane, record: ReadRecord, job: Copy["job"], nowMs: number): Copy | undefined {
     const dueContent = (): Copy["record"] => dueContentOf(this.#destination, lane.partition, record, job.content)
     if (lane.mayHaveCopy(record.offset) && this.#found?.has(dueContent(), record.timestamp)) return undefined
     const dueAtMs = this.#dueAt(job.wait)
@@ -281,10 +287,12 @@ export class MoveMachine {
     return this.#times.endOf(wait) + 1
   }
 
-  #leavesAt({ partition, records }: Lane, index: number): number {
-    const record = records[index]
-    if (record === undefined) return Number.POSITIVE_INFINITY
-    const { wait } = splitWait(record)
+  #nextLeavesAt(lane: Lane): number {
+    const [first] = lane.records
+    return first === undefined ? Number.POSITIVE_INFINITY : this.#leavesAt(lane, first, splitWait(first).wait)
+  }
+
+  #leavesAt({ partition }: Lane, record: ReadRecord, wait: Wait): number {
     const stayEndMs = this.#dueAt({ sinceMs: record.timestamp, delayMs: STAY_MS[partition]! })
     const needsHop = partition !== LAST_PARTITION && wait.delayMs !== STAY_MS[partition]
     return Math.min(needsHop ? windowStartOf(stayEndMs) : stayEndMs, this.#dueAt(wait))

@@ -28,7 +28,7 @@ const ASK_AGAIN_MS_FIRST = 5_000
 const ASK_AGAIN_MS_MAX = 3_600_000
 /** A share fetch gets a whole batch even for one job, while a wait topic is read in order. */
 const DUE_BATCH_BYTES_MAX = 32 * 1024
-const HOP_BATCH_BYTES_MAX = 128 * 1024
+const HOP_BATCH_BYTES_MAX = 256 * 1024
 const METADATA_AGE_MS_MAX = 30_000
 /**
  * A transaction's requests block their connection for several disk writes. So that neither sends nor other movers wait

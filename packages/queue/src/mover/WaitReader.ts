@@ -15,7 +15,7 @@ import { rangesOf, scan } from "../topics/Pages.ts"
 import { ifAllowed, topicExists } from "../topics/TopicSetup.ts"
 import type { Position, Progress, WaitPage } from "./Lane.ts"
 
-const PARTITION_BYTES_MAX = 256 * 1024
+const PARTITION_BYTES_MAX = 512 * 1024
 const SEARCH_BYTES_MAX = 16 * 1024 * 1024
 /** The leader deletes records at once. This is only how long its response waits for the followers. */
 const DELETE_WAIT_MS = 100
