@@ -34,6 +34,7 @@ import {
   consoleFiles,
   hoistImports,
   inlinedModules,
+  keepPrivateMethods,
   LAZY_BUILTINS,
   lazyBuiltins,
   STARTUP_BUILTINS,
@@ -78,7 +79,16 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       !STARTUP_BUILTINS.has(id) &&
       !LAZY_BUILTINS.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
-    plugins: [builtins, lazyBuiltins, realTime, threadPrograms, consoleFiles, separateClient, hoistImports],
+    plugins: [
+      builtins,
+      lazyBuiltins,
+      realTime,
+      threadPrograms,
+      consoleFiles,
+      separateClient,
+      hoistImports,
+      keepPrivateMethods
+    ],
     // The `streams` group requires this.
     preserveEntrySignatures: "allow-extension",
     // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.
@@ -92,10 +102,13 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     format: "cjs",
     // Turn `import()` into `require`, because `src/CodeCache.ts` runs chunks as scripts, which cannot import.
     dynamicImportInCjs: false,
-    // Names are kept, so that stack traces in bug reports are readable. Mangling did not improve the measured startup
-    // time. The output is ASCII, because a single other character would make V8 store the whole source with two bytes
-    // per character.
-    minify: { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } },
+    // The names of functions and classes are kept, so that stack traces in bug reports are readable. The output is
+    // ASCII, because a single other character would make V8 store the whole source with two bytes per character.
+    minify: {
+      compress: true,
+      mangle: { toplevel: false, keepNames: true },
+      codegen: { removeWhitespace: true, asciiOnly: true }
+    },
     banner: ({ isEntry }) => (isEntry ? NODE_CHECK : ""),
     entryFileNames: "[name].cjs",
     chunkFileNames: "chunks/[name]-[hash].cjs",

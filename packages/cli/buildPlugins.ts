@@ -104,3 +104,18 @@ export const consoleFiles: Plugin = {
     return `const files = ${JSON.stringify(files)}\nexport const consoleFiles = () => Promise.resolve(files)`
   }
 }
+
+const PRIVATE_METHOD = /^\s*(?:static |async |get |\*)*#(\w+)\(/gm
+const DISGUISE = "__private__"
+
+/** The minifier always shortens private names. Stack traces need those of methods, so they pass it as public ones. */
+export const keepPrivateMethods: Plugin = {
+  name: "keep-private-methods",
+  renderChunk(code) {
+    const methods = new Set(Array.from(code.matchAll(PRIVATE_METHOD), ([, name]) => name))
+    return code.replace(/(?<=[\s.*(])#(\w+)/g, (whole, name) => (methods.has(name) ? DISGUISE + name : whole))
+  },
+  generateBundle(_, bundle) {
+    for (const file of Object.values(bundle)) if (file.type === "chunk") file.code = file.code.replaceAll(DISGUISE, "#")
+  }
+}
