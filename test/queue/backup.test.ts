@@ -4,6 +4,7 @@ import { mkdtempDisposableSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { openTransactions } from "@chronik-effect/client/Transactions.ts"
 import { RejectJob } from "@chronik-effect/queue/index.ts"
 import { redriveLogOf } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { retryTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
@@ -41,8 +42,8 @@ async function withLetters() {
   await t.send(0, 1, 2, 3)
   await source.group(t.topic).waitUntilCaughtUp()
   await worker.stop()
-  const plan = () =>
-    makeKafkaClient({ ...BACKUP, bootstrap: source.bootstrap }).pipe(
+  const plan = (timeoutMs = 30_000) =>
+    makeKafkaClient({ ...BACKUP, timeoutMs, bootstrap: source.bootstrap }).pipe(
       Effect.flatMap((client) => planBackup(client, [], true, progress)),
       Effect.scoped,
       Effect.runPromise
@@ -105,4 +106,23 @@ it("waits for a mover's transaction, behind which other jobs are stored", async 
   await t.restore(await plan)
   expect((await target.topic(t.topic).records()).map(({ value }) => value)).toContain("5")
   expect(t.progress.warnings).toEqual([])
+})
+
+it("fails if a job is behind a transaction that stays open, and only warns about that transaction alone", async () => {
+  const t = await withLetters()
+  await t.queue.send(t.topic, 4, { delayMs: 3_600_000 })
+  const gate = source.faults.on("EndTxn", { where: ({ request }) => request?.transactionalId === "long" }).hold()
+  const committed = makeKafkaClient({ clientId: "long", timeoutMs: 120_000, bootstrap: source.bootstrap }).pipe(
+    Effect.flatMap((client) => openTransactions(client, { transactionalId: "long", timeoutMs: 120_000 })),
+    Effect.flatMap((open) => open!.commit({ batches: [{ topic: t.topic, partition: 0, records: [{ value: null }] }] })),
+    Effect.scoped,
+    Effect.runPromise
+  )
+  await gate.waitUntilHeld()
+  await t.plan(3_000)
+  expect(t.progress.warnings).toEqual([expect.stringContaining("has an open transaction")])
+  await source.produce(t.topic, { value: "5" })
+  await expect(t.plan(3_000)).rejects.toThrow("would lack jobs that are behind an open transaction")
+  gate.open()
+  await committed
 })

@@ -1,13 +1,15 @@
 /** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
 
 import * as Admin from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { readNext } from "@chronik-effect/client/RangeReader.ts"
 import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { companionsOf } from "@chronik-effect/queue/topics/Companions.ts"
 import {
   DEAD_LETTER_PREFIX,
@@ -20,6 +22,7 @@ import { rangesOf } from "@chronik-effect/queue/topics/Pages.ts"
 import { importSources } from "@chronik-effect/server/client/restore/ImportState.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
+import { BATCH_READ } from "./FetchBatches.ts"
 import type { Manifest, SavedPartition, SavedTopic } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import { DEAD_LETTER_TOPIC, saveShareGroup } from "./ShareGroupConfigs.ts"
@@ -203,10 +206,33 @@ const planPartition = Effect.fnUntraced(function* (
     endOffset = yield* Admin.lastStableOffset(client, topic, partition)
   }
   if (endOffset < highWatermark) {
+    if (isOfQueue) yield* requireOneWriter(client, topic, partition, endOffset, highWatermark)
     progress.warn(
-      `${topic}-${partition} has an open transaction. The backup ends before it, at offset ${endOffset} of ${highWatermark}.` +
-        (isOfQueue ? " It may lack jobs that were sent earlier. End the transaction, and take another backup." : "")
+      `${topic}-${partition} has an open transaction. The backup ends before it, at offset ${endOffset} of ${highWatermark}.`
     )
   }
   return { startOffset, endOffset }
+})
+
+/** Another writer's records behind an open transaction can be the only copies of jobs that were sent long before it. */
+const requireOneWriter = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string,
+  partition: number,
+  start: number,
+  end: number
+): Effect.fn.Return<void, ClientError> {
+  const { topicId } = yield* client.atAny(() => client.placement(topic))
+  const writers = new Set<number>()
+  for (let from = start; from < end && writers.size < 2; ) {
+    const page = yield* readNext(client, { topic, topicId, partition, from, end }, { ...BATCH_READ, isolationLevel: 0 })
+    for (const batch of page.batches) writers.add(RecordBatch.producerId(batch, 0))
+    from = page.nextOffset
+  }
+  if (writers.size < 2) return
+  return yield* clientError(
+    "unsupported",
+    `The backup would lack jobs that are behind an open transaction in ${topic}-${partition}, at offset ${start}. ` +
+      "Try again after it has ended. `chronik-effect transaction list` shows the open transactions."
+  )
 })
