@@ -93,3 +93,22 @@ it.each([
   const warning = [expect.stringMatching(/\(attempt 5\) .* DISCARDED/), { code: "CHRONIK_QUEUE_DISCARD" }]
   expect(emitWarning.mock.calls).toEqual(range(count).map(() => warning))
 })
+
+it("risks few last attempts during an outage, if it can store neither retries nor dead letters", async () => {
+  const t = await setUp(broker)
+  using _ = vi.spyOn(process, "emitWarning").mockReturnValue()
+  await t.configure("share.auto.offset.reset", "earliest")
+  await t.send(...range(20))
+  const failedAtMs: Array<number> = []
+  const lostAtMs: Array<number> = []
+  await t.work(
+    ({ attempt }) => {
+      if (lostAtMs.length === 4) return
+      if (attempt >= 4) (attempt === 4 ? failedAtMs : lostAtMs).push(performance.now())
+      throw new RetryJob("down", { delayMs: attempt === 4 ? 500 : 0 })
+    },
+    { configureGroup: false, deadLetter: false, retry: undefined }
+  )
+  await expect.poll(() => t.confirmed.filter((line) => line.startsWith("accept")).length).toBe(16)
+  expect(lostAtMs[3]! - failedAtMs[0]!).toBeGreaterThanOrEqual(4 * 500)
+})

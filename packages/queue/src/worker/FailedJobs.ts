@@ -7,6 +7,7 @@ import { DEAD_LETTER_HEADER_PREFIX, DEAD_LETTER_MESSAGES } from "@chronik-effect
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import * as Semaphore from "effect/Semaphore"
 import { QueueError, RetryJob } from "../api/Errors.ts"
 import { stackOf } from "../api/Reports.ts"
 import type { Delays } from "../mover/Delays.ts"
@@ -52,8 +53,11 @@ const kindOf = ({ code }: QueueError): Failure["kind"] => {
 export class FailedJobs {
   readonly #options: FailedJobsOptions
   readonly #deadLetterTopic: Setup
+  readonly #probes: Semaphore.Semaphore
+  #nextSuccess: Deferred.Deferred<void> | undefined
 
-  constructor(options: FailedJobsOptions) {
+  constructor(options: FailedJobsOptions, concurrency: number) {
+    this.#probes = Semaphore.makeUnsafe(concurrency)
     const { delays, topic, deadLetters, scope } = options
     this.#options = options
     this.#deadLetterTopic = new Setup(
@@ -61,6 +65,13 @@ export class FailedJobs {
       growLike(delays.client, topic, deadLetters.topic!, roomForHeaders),
       scope
     )
+  }
+
+  /** Some job has succeeded, so the failures of the others are no outage. */
+  succeeded(): void {
+    const waiting = this.#nextSuccess
+    this.#nextSuccess = undefined
+    if (waiting !== undefined) Deferred.doneUnsafe(waiting, Effect.void)
   }
 
   /** Stores or holds a job, and returns how to acknowledge it. Fails if the job's lock is lost first. */
@@ -88,7 +99,11 @@ export class FailedJobs {
       job.onHold()
       const cut = step.endsAtStop ? Deferred.await(stopping) : Effect.never
       // A timer can fire a millisecond early.
-      return Effect.as(Effect.timeoutOption(cut, step.delayMs + 1), "done")
+      const delay = Effect.as(Effect.timeoutOption(cut, step.delayMs + 1), "done" as const)
+      if (!step.precedesLoss || !step.endsAtStop) return delay
+      // Until a job succeeds, these delays run one after another, so that an outage takes few last attempts.
+      this.#nextSuccess ??= Deferred.makeUnsafe()
+      return Effect.raceFirst(this.#probes.withPermits(1)(delay), Effect.tap(delay, Deferred.await(this.#nextSuccess)))
     }
     const store =
       step._tag === "StoreRetry"

@@ -42,7 +42,8 @@ export interface Acknowledge {
 export type Step =
   | { readonly _tag: "StoreRetry"; readonly delayMs: number; readonly failures: number }
   | { readonly _tag: "StoreLetter"; readonly cause: DeathCause; readonly failures: number }
-  | { readonly _tag: "Hold"; readonly delayMs: number; readonly endsAtStop: boolean }
+  /** `precedesLoss` means that another failure may end the job without a dead letter. */
+  | { readonly _tag: "Hold"; readonly delayMs: number; readonly endsAtStop: boolean; readonly precedesLoss: boolean }
   | Acknowledge
 
 /** A store that has `failed` may succeed later, and one that is `refused` needs an operator. */
@@ -133,7 +134,11 @@ export class Fate {
   #withoutCopy(): Step {
     if (this.#isLastDelivery || (this.#deliveriesLeft <= 0 && this.#settings.deadLetters.topic !== undefined))
       return this.#end("exhausted")
-    return this.#delayMs > 0 ? { _tag: "Hold", delayMs: this.#delayMs, endsAtStop: this.#isLong } : this.#release()
+    if (this.#delayMs === 0) return this.#release()
+    const { deadLetters, policy } = this.#settings
+    const isNextLast = this.#deliveriesLeft === 1 || this.#failure.attempt + 1 === policy.attempts
+    const precedesLoss = isNextLast && deadLetters.topic === undefined && !deadLetters.brokerKeeps
+    return { _tag: "Hold", delayMs: this.#delayMs, endsAtStop: this.#isLong, precedesLoss }
   }
 
   #end(cause: DeathCause): Step {

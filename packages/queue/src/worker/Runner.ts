@@ -77,7 +77,7 @@ export class Runner<T> {
     this.#handler = handler
     this.#options = options
     this.#context = context
-    this.#failed = new FailedJobs(context)
+    this.#failed = new FailedJobs(context, options.concurrency ?? 1)
     this.#scheduler = new Scheduler({
       concurrency: options.concurrency ?? 1,
       isPulled: context.isPulled,
@@ -186,7 +186,8 @@ export class Runner<T> {
     if (error !== undefined && rules.areKnown && deliveryCount < rules.deliveryLimit) consumer.expireLocks()
     if (job.signal.aborted) return
     let last = ACCEPT
-    if (error !== undefined) {
+    if (error === undefined) this.#failed.succeeded()
+    else {
       if (error.code === "TIMED_OUT" || error.code === "CLOSED") abort(error)
       else onError(error, job)
       const history = { ...origin, attempts: attempt, error: storedReasonOf(error), owner: undefined }
