@@ -22,10 +22,10 @@ afterAll(() => pair.close())
 beforeEach(() => broker.reset())
 const reject = () => Promise.reject(new RejectJob("down"))
 const deadOf = async (group: string) => (await admin.jobs({ group })).dead
+const isTransactional = ({ request }: { request?: Record<string, unknown> | undefined }) =>
+  typeof request?.transactionalId === "string"
 const denyTransactions = () =>
-  broker.faults
-    .on("InitProducerId", { where: ({ request }) => typeof request?.transactionalId === "string" })
-    .error("TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
+  broker.faults.on("InitProducerId", { where: isTransactional }).error("TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
 
 async function withDeadJobs(values: Array<unknown>, configs?: Record<string, string>) {
   const t = await setUp(broker)
@@ -48,7 +48,7 @@ async function withDeadJobs(values: Array<unknown>, configs?: Record<string, str
 it("repeats no job of a redrive that could not store its marks, or whose commit got no response", async () => {
   const t = await withDeadJobs(range(3))
   broker.faults
-    .on("Produce", { topic: redriveLogOf(t.topic) })
+    .on("Produce", { topic: redriveLogOf(t.topic), where: isTransactional })
     .times(1)
     .error("TOPIC_AUTHORIZATION_FAILED")
   await expect(t.queue.redrive(t.topic)).rejects.toThrow("TOPIC_AUTHORIZATION_FAILED")
@@ -93,8 +93,7 @@ it.each(["slow", "stuck"])("lets no discard succeed beside a %s redrive without 
   const redriven = patient.redrive(t.topic)
   await gate.waitUntilHeld()
   const discarded = t.queue.discard(t.topic, { all: true })
-  const claims = async () =>
-    (await t.withClient((client) => loadMarks(client, t.topic, `dlq.${t.topic}`))).claimants.size
+  const claims = async () => (await t.withClient((client) => loadMarks(client, t.topic, `dlq.${t.topic}`))).claims.size
   await expect.poll(claims).toBe(2)
   if (kind === "stuck") await expect(discarded).rejects.toThrow("a redrive may have sent some of them")
   gate.open()
@@ -102,6 +101,19 @@ it.each(["slow", "stuck"])("lets no discard succeed beside a %s redrive without 
   expect((await redriven).redriven).toBe(3)
   await expect.poll(claims).toBe(0)
   await t.untilCopies(3)
+})
+
+it("reports that a failed redrive without transactions may have sent a discarded job", async () => {
+  const t = await withDeadJobs(range(2))
+  denyTransactions()
+  broker.faults
+    .on("Produce", { topic: retryTopicOf(t.topic, t.topic) })
+    .after()
+    .error("UNKNOWN_SERVER_ERROR")
+  await expect(t.queue.redrive(t.topic, { id: "0:0" })).rejects.toThrow("UNKNOWN_SERVER_ERROR")
+  await t.untilCopies(1)
+  expect(await t.queue.discard(t.topic, { id: "0:1" })).toEqual({ discarded: 1 })
+  await expect(t.queue.discard(t.topic, { id: "0:0" })).rejects.toThrow("a redrive may have sent some of them")
 })
 
 it("redrives and retries the largest job", { timeout: 180_000 }, async () => {

@@ -193,6 +193,16 @@ export const LONG_FILES: ReadonlyMap<string, string> = new Map([])
  * the deadline heap.
  */
 export const SLEEPERS: ReadonlyMap<string, string> = new Map([
+  [`${QUEUE}/index.ts`, "the timeout of a stop"],
+  [`${QUEUE}/letters/RedriveShell.ts`, "waits for the turn of another process"],
+  [`${QUEUE}/mover/Arrivals.ts`, "pauses after a failed fetch, and between long polls"],
+  [`${QUEUE}/mover/Delays.ts`, "no event says that a wait topic has lost its mover"],
+  [`${QUEUE}/mover/Turns.ts`, "detects a blocked event loop"],
+  [`${QUEUE}/sender/Sender.ts`, "measures how long pending sends make no progress"],
+  [`${QUEUE}/sender/Validation.ts`, "checks later whether a default comes from the clock"],
+  [`${QUEUE}/worker/RetryTopics.ts`, "collects dropped retries into one report"],
+  [`${QUEUE}/worker/Runner.ts`, "the timeout of a handler"],
+  [`${QUEUE}/worker/Worker.ts`, "the timeout of a stop"],
   [`${SERVER}/archive/Backlog.ts`, "pauses after a failed round"],
   [`${SERVER}/client/restore/Pacing.ts`, "a client that asks the nodes again while they have a backlog"],
   ["packages/server/src/actor/Deadlines.ts", "the shared timer for all requests"],

@@ -265,7 +265,7 @@ const SLEEP: ReadonlySet<string> = new Set(["Effect.sleep", "setTimeout", "setIn
 /** A sleep in the server is presumed to be polling, so each file that has one must be listed with its reason. */
 export function sleepProblems(sources: ReadonlyArray<Source>): Problems {
   const server = sources.filter((source) =>
-    [CORE_ROOT, CLIENT_ROOT, SERVER_ROOT].some((root) => within(source.path, root))
+    [CORE_ROOT, CLIENT_ROOT, QUEUE_ROOT, SERVER_ROOT].some((root) => within(source.path, root))
   )
   const sleeping = server.filter((source) => source.mentions.some(({ name }) => SLEEP.has(name)))
   const unnamed = sleeping.filter((source) => !SLEEPERS.has(source.path))

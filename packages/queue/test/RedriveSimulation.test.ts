@@ -27,12 +27,13 @@ interface Job {
 }
 
 interface Process {
-  readonly claimant: string
   readonly machine: RedriveMachine<Job>
   readonly ranges: ReadonlyArray<Range>
   readonly discards: boolean
   epoch: number
   round: ReadonlyArray<Letter>
+  /** The letters that its result counts. */
+  readonly counted: Array<Letter>
 }
 
 const canRun = ({ kind }: Letter) => kind === 0 || kind === 1
@@ -76,12 +77,12 @@ class World {
   start(ranges: ReadonlyArray<Range>, discards: boolean): void {
     const claimant = `${this.started.length}`
     this.started.push({
-      claimant,
-      machine: new RedriveMachine(ranges, claimant),
+      machine: new RedriveMachine(ranges, claimant, discards),
       ranges,
       discards,
       epoch: 0,
-      round: []
+      round: [],
+      counted: []
     })
     this.running.add(this.started.at(-1)!)
   }
@@ -94,8 +95,19 @@ class World {
     return this.random.chance(this.faultRate)
   }
 
+  release({ machine: { release } }: Process): void {
+    if (release !== undefined) replayMark(this.marks, claimOf("id", release))
+  }
+
+  marked(process: Process): void {
+    process.counted.push(...process.round)
+    process.machine.marked()
+  }
+
   crash(process: Process): void {
     this.crashes++
+    // An error or an interruption still releases the claim.
+    if (this.random.chance(0.5)) this.release(process)
     this.running.delete(process)
   }
 
@@ -117,7 +129,7 @@ class World {
     else {
       this.store(process, jobs, marks)
       if (this.fault()) process.machine.superseded()
-      else process.machine.marked()
+      else this.marked(process)
     }
   }
 
@@ -127,7 +139,7 @@ class World {
     const isReported = (one: Letter) =>
       machine.result.failures.some(({ id }) => id === `${one.partition}:${one.offset}`)
     if (left.some((one) => canRun(one) || !isReported(one))) throw new Error("A finished redrive has left a letter.")
-    replayMark(this.marks, claimOf("id", process.claimant, false))
+    this.release(process)
     this.reported += machine.result.redriven
     this.running.delete(process)
   }
@@ -138,11 +150,11 @@ class World {
     if (step._tag === "Load") {
       const copy = new Marks("id")
       for (const { partition } of ALL) copy.inherit(this.marks.get("id")!, partition, LETTERS)
-      for (const claimant of this.marks.get("id")!.claimants) copy.claimants.add(claimant)
+      for (const entry of this.marks.get("id")!.claims) copy.claims.set(...entry)
       machine.loaded(copy)
     } else if (step._tag === "Claim") {
-      if (!step.isHeld) this.takeovers++
-      replayMark(this.marks, claimOf("id", step.claimant, step.isHeld))
+      if (step.claim.state !== "held") this.takeovers++
+      replayMark(this.marks, claimOf("id", step.claim))
       machine.claimed()
     } else if (step._tag === "Fence") {
       const isAtomic = this.random.chance(this.atomicShare)
@@ -162,7 +174,7 @@ class World {
         step.jobs.filter((job) => job.fits && (!lost.includes(job) || this.random.chance(0.5))),
         []
       )
-      machine.sent(new Map(failed.map((job) => [job, "not stored"])), lost.length === 0)
+      machine.sent(new Map(failed.map((job) => [job, "not stored"])), lost.length === 0 ? "refused" : "unanswered")
       if (lost.length === 0) return
       this.advance(process)
       this.crash(process)
@@ -170,7 +182,7 @@ class World {
       const stored = step.marks.filter(() => !this.fault())
       this.store(process, [], stored)
       if (stored.length < step.marks.length) this.crash(process)
-      else machine.marked()
+      else this.marked(process)
     } else if (step._tag === "Done") this.finish(process)
     else this.crash(process)
   }
@@ -179,7 +191,7 @@ class World {
 function simulate(seed: number, atomicShare: number, processesMax: number): World {
   const world = new World(seed, atomicShare)
   const { random, running } = world
-  for (let steps = random.below(150); steps > 0; steps--) {
+  for (let steps = random.below(250); steps > 0; steps--) {
     if (running.size === 0 || (running.size < processesMax && random.chance(0.2))) {
       const from = random.below(LETTERS)
       world.start(random.chance(0.7) ? ALL : [{ ...random.pick(ALL), from, end: from + 1 }], random.chance(0.15))
@@ -224,7 +236,8 @@ it("takes turns without transactions, and repeats at most one round per takeover
     while (world.running.size > 0) world.advance(world.random.pick([...world.running]))
     const twice = world.letters.filter(({ sentBy, discards }) => sentBy.length + discards > 1)
     expect(twice.length, `seed ${seed}`).toBeLessThanOrEqual(world.takeovers * ROUND_LETTERS_MAX)
-    if (twice.length > 0) expect(world.started[1]!.machine.mayOverlap, `seed ${seed}`).toBe(true)
+    if (twice.some(({ discards }) => discards > 0))
+      expect(world.started[1]!.machine.mayOverlap, `seed ${seed}`).toBe(true)
     takeovers.add(world.takeovers)
   }
   expect([...takeovers]).toEqual(expect.arrayContaining([0, 1]))
@@ -238,6 +251,18 @@ it("sends a job at most once per redrive if only some have transactions", () => 
       `seed ${seed}`
     ).toBe(false)
   }
+})
+
+it.each([0, 0.5, 1])("sends no job of a successful discard, if a share of %s has transactions", (atomicShare) => {
+  let successes = 0
+  for (let seed = 0; seed < 3 * SEEDS; seed++) {
+    const discarded = simulate(seed, atomicShare, 4)
+      .started.filter(({ discards, machine }) => discards && machine.step._tag === "Done" && !machine.mayOverlap)
+      .flatMap(({ counted }) => counted)
+    successes += discarded.length
+    expect(discarded.filter(({ sentBy }) => sentBy.length > 0).length, `seed ${seed}`).toBe(0)
+  }
+  expect(successes).toBeGreaterThan(100)
 })
 
 it("gives up if every transaction times out", () => {

@@ -6,7 +6,8 @@
  * A mirror or a backup gives the topic another id. So each partition also has a sample, by which a copy is recognized. Its
  * key is `sample TOPIC_ID PARTITION`, and its value is `OFFSET FINGERPRINT`. Earlier releases ignore it.
  *
- * They also ignore a claim to a turn. Its key is `claim TOPIC_ID CLAIMANT`, and a tombstone ends it.
+ * They also ignore a claim to a turn. Its key is `claim TOPIC_ID CLAIMANT`, and a tombstone ends it. Its value is `held`
+ * or `abandoned`, followed by `PARTITION:FROM:END` for each range whose jobs the claimant may send.
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -33,17 +34,36 @@ export function fingerprintOf({ timestamp, value, headers }: ReadRecord): string
 
 const recordOf = (key: string, value: string): RecordInput => ({ key: utf8Bytes(key), value: utf8Bytes(value) })
 
-export const claimOf = (topicId: string, claimant: string, isHeld: boolean): RecordInput => ({
-  key: utf8Bytes(`claim ${topicId} ${claimant}`),
-  value: isHeld ? utf8Bytes("held") : null
-})
+export interface Claim {
+  readonly claimant: string
+  /** An abandoned claim has no turn, but its claimant may have sent jobs that are not marked, or may still do so. */
+  readonly state: "held" | "abandoned" | "ended"
+  readonly sends: ReadonlyArray<Offsets>
+}
+
+export function claimOf(topicId: string, { claimant, state, sends }: Claim): RecordInput {
+  const words = [state, ...sends.map(({ partition, from, end }) => `${partition}:${from}:${end}`)]
+  return {
+    key: utf8Bytes(`claim ${topicId} ${claimant}`),
+    value: state === "ended" ? null : utf8Bytes(words.join(" "))
+  }
+}
+
+function replayClaim({ claims }: Marks, claimant: string, [state, ...ranges]: ReadonlyArray<string>): void {
+  const sends = ranges.map((text) => {
+    const [partition = 0, from = 0, end = 0] = text.split(":").map(Number)
+    return { partition, from, end }
+  })
+  claims.delete(claimant)
+  if (state === "held" || state === "abandoned") claims.set(claimant, { claimant, state, sends })
+}
 
 export class Marks {
   readonly topicId: string
   /** By partition. */
   readonly samples: Map<number, Sample> = new Map()
-  /** The redrives without transactions, in the order of their turns. */
-  readonly claimants: Set<string> = new Set()
+  /** By claimant, in the order of their turns. */
+  readonly claims: Map<string, Claim> = new Map()
   /** By partition. Invariant: the ranges are sorted, and do not touch. */
   readonly #done = new Map<number, Array<Offsets>>()
 
@@ -110,12 +130,12 @@ export function replayMark(byTopicId: Map<string, Marks>, { key, value }: Record
   const isSample = words[0] === "sample"
   const claimant = words[0] === "claim" ? words[2] : undefined
   const [topicId = "", partition, from] = words.slice(isSample || claimant ? 1 : 0)
-  const [offset, fingerprint = ""] = utf8Text(value ?? EMPTY_BYTES).split(" ")
+  const values = utf8Text(value ?? EMPTY_BYTES).split(" ")
+  const [offset, fingerprint = ""] = values
   const marks = byTopicId.get(topicId) ?? new Marks(topicId)
   byTopicId.set(topicId, marks)
   const range = { partition: Number(partition), from: Number(from), end: Number(offset) }
   if (isSample) marks.addSample({ partition: range.partition, offset: Number(offset), fingerprint })
-  else if (claimant && value) marks.claimants.add(claimant)
-  else if (claimant) marks.claimants.delete(claimant)
+  else if (claimant) replayClaim(marks, claimant, values)
   else if (range.from < range.end) marks.add(range)
 }

@@ -5,14 +5,16 @@
  * redrives are fenced, so no letter is redriven twice. A fenced redrive waits for as long as its rival makes progress.
  *
  * Without transactions, a letter is marked after its job is stored. A redrive then sends each job at most once, and
- * leaves at most one round unmarked if it crashes. It claims a turn in the marks' log first, and checks its claim after
- * each round. Every redrive waits for the earlier claims, and ends one that makes no progress.
+ * leaves at most one round unmarked if it crashes.
+ *
+ * Every call claims a turn in the marks' log first, and checks its claim after each round. It waits for the earlier claims
+ * that it has not fenced, and declares one abandoned if it makes no progress.
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Range } from "../topics/Pages.ts"
-import type { Marks, Sample } from "./Marks.ts"
+import type { Claim, Marks, Sample } from "./Marks.ts"
 
 const FAILURES_MAX = 100
 /** How many transactions may be fenced while no redrive makes progress. */
@@ -21,6 +23,8 @@ const STALLS_MAX = 8
 const CLAIM_PAUSES_MAX = 6
 const PAUSE_MS = 250
 const PAUSE_MS_MAX = 4_000
+/** Ends the name of a claimant that uses transactions. */
+const ATOMIC = ".atomic"
 
 /** A letter of the group. It is discarded if it has neither copies nor a problem. */
 export interface Entry<Job> {
@@ -41,8 +45,8 @@ export interface Round<Job> {
 export type Step<Job> =
   | { readonly _tag: "Load"; readonly afterMs: number }
   | { readonly _tag: "Fence" }
-  /** This step and `Mark` end once a `Load` would see their records. The shell ends its own claim when it exits. */
-  | { readonly _tag: "Claim"; readonly claimant: string; readonly isHeld: boolean }
+  /** This step and `Mark` end once a `Load` would see their records. The shell stores `release` when it exits. */
+  | { readonly _tag: "Claim"; readonly claim: Claim }
   | { readonly _tag: "Read"; readonly range: Range }
   | { readonly _tag: "Commit"; readonly jobs: ReadonlyArray<Job>; readonly marks: ReadonlyArray<RecordInput> }
   | { readonly _tag: "Send"; readonly jobs: ReadonlyArray<Job> }
@@ -80,14 +84,19 @@ export class RedriveMachine<Job> {
   /** How many copies of a letter have made a transaction abort, by the letter's id. */
   readonly #refusals = new Map<string, { readonly count: number; readonly reason: string }>()
   #stalls = 0
-  readonly #claimant: string
+  readonly #id: string
+  readonly #sends: Claim["sends"]
+  /** Empty until the first claim. */
+  #claimant = ""
+  #hasUnansweredJobs = false
   /** The claim that this redrive waits for, and the size of the marks during its last pauses. */
   #rival = { claimant: "", size: 0, pauses: 0 }
   #mayOverlap = false
 
-  /** `claimant` is unique to this redrive. */
-  constructor(selected: ReadonlyArray<Range>, claimant: string) {
-    this.#claimant = claimant
+  /** `id` is unique to this call. */
+  constructor(selected: ReadonlyArray<Range>, id: string, discards: boolean) {
+    this.#id = id
+    this.#sends = discards ? [] : selected
     this.#pending = selected
   }
 
@@ -99,9 +108,16 @@ export class RedriveMachine<Job> {
     return this.#result
   }
 
-  /** Whether this redrive has lost its turn or ended another's, so that both may have handled a letter. */
+  /** Whether another redrive may send, or may have sent, the job of a letter that this call has marked. */
   get mayOverlap(): boolean {
     return this.#mayOverlap
+  }
+
+  /** What becomes of this call's claim if it exits now. */
+  get release(): Claim | undefined {
+    if (this.#claimant === "") return undefined
+    const isUnsure = this.#hasUnansweredJobs || this.#step._tag === "Send" || this.#step._tag === "Mark"
+    return { claimant: this.#claimant, state: isUnsure ? "abandoned" : "ended", sends: this.#sends }
   }
 
   loaded(marks: Marks): void {
@@ -111,11 +127,12 @@ export class RedriveMachine<Job> {
     this.#pending = this.#pending.flatMap((range) => marks.remaining(range))
     const hasAdvanced = lengthOf(this.#pending) < before
     if (hasAdvanced) this.#stalls = 0
-    const hasLostTurn = this.#mode === "plain" && !marks.claimants.has(this.#claimant)
+    const isActive = this.#mode === "atomic" || this.#mode === "plain"
+    const hasLostTurn = isActive && marks.claims.get(this.#claimant)?.state !== "held"
     this.#mayOverlap ||= hasLostTurn
     if (this.#pending.length === 0) this.#readNext()
     else if (hasLostTurn) this.#claim()
-    else if (this.#mode === "atomic" || this.#mode === "plain") this.#readInTurn(marks)
+    else if (isActive) this.#readInTurn(marks)
     else if (this.#mode === "waiting" && hasAdvanced) this.#wait()
     else this.#step = { _tag: this.#stalls < STALLS_MAX ? "Fence" : "Stalled" }
   }
@@ -123,7 +140,9 @@ export class RedriveMachine<Job> {
   fenced(hasTransactions: boolean): void {
     this.#expect("Fence")
     this.#mode = hasTransactions ? "atomic" : "plain"
-    if (hasTransactions) this.#step = { _tag: "Load", afterMs: 0 }
+    const before = this.#claimant
+    this.#claimant = hasTransactions ? this.#id + ATOMIC : this.#id
+    if (this.#claimant === before) this.#step = { _tag: "Load", afterMs: 0 }
     else this.#claim()
   }
 
@@ -145,21 +164,22 @@ export class RedriveMachine<Job> {
     this.#step = this.#mode === "atomic" ? { _tag: "Commit", jobs, marks: this.#mark() } : { _tag: "Send", jobs }
   }
 
-  /** All jobs are stored, except those in `failed`, which has the reasons. */
-  sent(failed: ReadonlyMap<Job | undefined, string>, triesSmallerCopies: boolean): void {
+  /** All jobs are stored, except those in `failed`, which has the reasons. Unanswered ones may be stored too. */
+  sent(failed: ReadonlyMap<Job | undefined, string>, worst: "refused" | "denied" | "unanswered"): void {
     this.#expect("Send")
+    this.#hasUnansweredJobs ||= worst === "unanswered"
     const entries = this.#round.entries.map((entry) => {
       const reason = failed.get(entry.copies[0])
       return reason === undefined
         ? { ...entry, copies: [] }
-        : afterRefusals(entry, triesSmallerCopies ? 1 : entry.copies.length, reason)
+        : afterRefusals(entry, worst === "refused" ? 1 : entry.copies.length, reason)
     })
     this.#round = { ...this.#round, entries }
     const jobs = jobsOf(entries)
     this.#step = jobs.length > 0 ? { _tag: "Send", jobs } : { _tag: "Mark", marks: this.#mark() }
   }
 
-  /** The round's marks are committed. */
+  /** The round's marks are committed, and a `Load` would see them. */
   marked(): void {
     this.#expect(this.#mode === "atomic" ? "Commit" : "Mark")
     const { entries, end } = this.#round
@@ -174,10 +194,12 @@ export class RedriveMachine<Job> {
     }
     for (const entry of entries) this.#refusals.delete(this.#idOf(entry))
     const range = this.#pending[0]!
+    this.#mayOverlap ||= this.#unfenced("abandoned")
+      .flatMap(({ sends }) => sends.filter(({ partition }) => partition === range.partition))
+      .some((sent) => entries.some(({ offset }) => sent.from <= offset && offset < sent.end))
     this.#pending = end < range.end ? this.#pending.with(0, { ...range, from: end }) : this.#pending.slice(1)
     this.#stalls = 0
-    if (this.#mode === "atomic") this.#readNext()
-    else this.#step = { _tag: "Load", afterMs: 0 }
+    this.#step = { _tag: "Load", afterMs: 0 }
   }
 
   /** The transaction was aborted, because a topic has refused this job. */
@@ -211,20 +233,25 @@ export class RedriveMachine<Job> {
   }
 
   #claim(): void {
-    this.#step = { _tag: "Claim", claimant: this.#claimant, isHeld: true }
+    this.#step = { _tag: "Claim", claim: { claimant: this.#claimant, state: "held", sends: this.#sends } }
   }
 
-  #readInTurn({ claimants, size }: Marks): void {
-    const [claimant = this.#claimant] = claimants
+  #unfenced(state: Claim["state"]): Array<Claim> {
+    const isFenced = ({ claimant }: Claim): boolean =>
+      this.#mode === "atomic" && claimant.endsWith(ATOMIC) && claimant !== this.#claimant
+    return [...this.#marks!.claims.values()].filter((claim) => claim.state === state && !isFenced(claim))
+  }
+
+  #readInTurn({ size }: Marks): void {
+    const [first] = this.#unfenced("held")
+    assert(first !== undefined, "a call waits for its turn only while it holds a claim")
+    const { claimant } = first
     const pauses = claimant === this.#rival.claimant && size === this.#rival.size ? this.#rival.pauses + 1 : 0
     this.#rival = { claimant, size, pauses }
     if (claimant === this.#claimant) this.#readNext()
     else if (pauses < CLAIM_PAUSES_MAX)
       this.#step = { _tag: "Load", afterMs: Math.min(PAUSE_MS * 2 ** pauses, PAUSE_MS_MAX) }
-    else {
-      this.#mayOverlap = true
-      this.#step = { _tag: "Claim", claimant, isHeld: false }
-    }
+    else this.#step = { _tag: "Claim", claim: { ...first, state: "abandoned" } }
   }
 
   #readNext(): void {

@@ -17,7 +17,7 @@ import type * as Scope from "effect/Scope"
 import { randomUUID } from "../api/Host.ts"
 import type { JobGroup } from "../topics/GroupTopics.ts"
 import { type Range, rangesOf } from "../topics/Pages.ts"
-import { createLike, requireAccess } from "../topics/TopicSetup.ts"
+import { createLike, isForbidden, requireAccess } from "../topics/TopicSetup.ts"
 import { claimOf } from "./Marks.ts"
 import { loadMarks, redriveLogOf } from "./RedriveLog.ts"
 import { RedriveMachine, type Redriven, type Step } from "./RedriveMachine.ts"
@@ -61,8 +61,6 @@ export class RedriveShell {
   readonly #machine: RedriveMachine<Copy>
   readonly #reader: RoundReader
   readonly #producer: BatchingProducer
-  readonly #claimant: string = randomUUID()
-  #hasClaimed = false
   #transactions: Transactions | undefined
   #transactionMs = TRANSACTION_MS
   #lastAbort = ""
@@ -72,7 +70,7 @@ export class RedriveShell {
     this.#client = client
     this.#task = task
     this.#log = redriveLogOf(task.group.name)
-    this.#machine = new RedriveMachine(task.ranges, this.#claimant)
+    this.#machine = new RedriveMachine(task.ranges, randomUUID(), task.action === "discard")
     this.#reader = new RoundReader(client, task.group, task.action)
     this.#producer = new BatchingProducer(client, scope)
   }
@@ -84,19 +82,19 @@ export class RedriveShell {
       const storing = yield* Effect.forkChild(this.#runWhile("Commit", "Send", "Mark"))
       yield* Effect.onInterrupt(Fiber.join(storing), () => Effect.timeoutOption(Fiber.await(storing), STOP_MS_MAX))
     }
-    if (this.#lastMarkOffset >= 0) yield* this.#untilMarksAreVisible()
     const { result, mayOverlap } = this.#machine
     if (this.#task.action === "redrive" || !mayOverlap || result.redriven === 0) return result
     const message =
       `${result.redriven} dead jobs of group ${this.#task.group.name} were discarded, but a redrive may have sent some ` +
-      "of them, because a process without transactions stopped responding during its turn. Check whether they have run."
+      "of them, because a process failed or stopped responding during its turn. Check whether they have run."
     return yield* clientError("unsupported", message)
   }).pipe(Effect.onExit(() => this.#endTurn()))
 
-  /** If this fails, the next redrive ends the claim. */
+  /** If this fails, a later call declares the claim abandoned. */
   #endTurn(): Effect.Effect<void> {
-    if (!this.#hasClaimed) return Effect.void
-    const ended = this.#store(this.#log, claimOf(this.#task.topicId, this.#claimant, false))
+    const { release } = this.#machine
+    if (release === undefined) return Effect.void
+    const ended = this.#store(this.#log, claimOf(this.#task.topicId, release))
     return ended.pipe(Effect.timeout(STOP_MS_MAX), Effect.ignore)
   }
 
@@ -113,10 +111,7 @@ export class RedriveShell {
       case "Fence":
         return this.#fence()
       case "Claim":
-        this.#hasClaimed ||= step.isHeld
-        return Effect.map(this.#append([claimOf(this.#task.topicId, step.claimant, step.isHeld)]), () =>
-          this.#machine.claimed()
-        )
+        return Effect.map(this.#append([claimOf(this.#task.topicId, step.claim)]), () => this.#machine.claimed())
       case "Read":
         return Effect.map(this.#reader.read(step.range), (round) => this.#machine.read(round))
       case "Commit":
@@ -170,6 +165,7 @@ export class RedriveShell {
       )
       if (result._tag === "Success") {
         this.#lastMarkOffset = result.success[copies.length]?.baseOffset ?? this.#lastMarkOffset
+        yield* this.#untilMarksAreVisible()
         return this.#machine.marked()
       }
       const { error, isFenced, refused } = result.failure
@@ -195,7 +191,9 @@ export class RedriveShell {
         one._tag === "Failure" ? { job: jobs[at]!, error: one.failure } : []
       )
       const fatal = failed.find(({ error }) => !refusesRecord(error))
-      this.#machine.sent(new Map(failed.map(({ job, error }) => [job, error.message])), fatal === undefined)
+      const areAnswered = failed.every(({ error }) => refusesRecord(error) || isForbidden(error))
+      const worst = fatal === undefined ? "refused" : areAnswered ? "denied" : "unanswered"
+      this.#machine.sent(new Map(failed.map(({ job, error }) => [job, error.message])), worst)
       if (fatal !== undefined) yield* Effect.andThen(this.#runWhile("Mark"), Effect.fail(fatal.error))
     })
   }

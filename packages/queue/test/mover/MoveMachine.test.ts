@@ -53,7 +53,7 @@ it("keeps later jobs out of a repeated round, and leaves out a count that makes 
 })
 
 it("limits a round, but always takes one job", () => {
-  const large = { ...JOB, value: new Uint8Array(1_000_000) }
+  const large = { ...JOB, value: new Uint8Array(2_000_000) }
   expect(withDue([large, large]).next(ATOMIC)).toMatchObject({ copies: { length: 1 }, offsets: [{ offset: 1 }] })
 })
 
