@@ -14,6 +14,8 @@ services:
       KAFKA_ADVERTISED_LISTENERS: INSIDE://kafka:29092,HOST://localhost:9092
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,HOST:PLAINTEXT
       CHRONIK_ADMIN_HOST: 0.0.0.0
+      # For topics, users and ACLs from a file (docs/apply.md), add it to the volumes:
+      # CHRONIK_APPLY: /etc/kafka.yaml
     # For a continuous backup (docs/backup.md), a file with CHRONIK_ARCHIVE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY:
     # env_file: archive.env
 volumes:
