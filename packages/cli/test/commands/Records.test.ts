@@ -52,6 +52,7 @@ const consumed = async (...args: ReadonlyArray<string>): Promise<string> => {
 
 describe("produce and consume", () => {
   it("deliver lines in order and count them", async () => {
+    await run(["topic", "create", "lines"])
     const { code, err } = await run(["produce", "lines"], "one\ntwo\n\nfour")
     expect({ code, err }).toEqual({ code: 0, err: "4 records written to lines.\n" })
     expect(await consumed("lines")).toBe("one\ntwo\n\nfour\n")
