@@ -120,8 +120,9 @@ it("switches to TLS in two rolling restarts under writes, and warns until no nod
     }
     expect((await output("doctor")).includes(ALLOW_PLAINTEXT)).toBe(allowsPlaintext)
   }
-  const acknowledged = new Set(writer.acknowledged)
-  expect(acknowledged.difference(new Set((await run("consume orders")).stdout.split("\n")))).toEqual(new Set())
+  const acknowledged = [...writer.acknowledged]
+  const stored = new Set((await run("consume orders")).stdout.split("\n"))
+  expect(acknowledged.filter((value) => !stored.has(value))).toEqual([])
 }, 300_000)
 
 it("does not fall back to plaintext if a node's certificate is not trusted", async () => {

@@ -6,7 +6,7 @@ import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
-import { layerWallClock } from "./actor/WallClock.ts"
+import { layerPeerClocks } from "./actor/WallClock.ts"
 import type { NodeRef, NodeServices } from "./admin/AdminServer.ts"
 import type * as ArchiveCode from "./archive/ArchiveLayer.ts"
 import { type RestoreCode, restoreLayers } from "./ClusterRestore.ts"
@@ -60,6 +60,7 @@ import { ShareGroups } from "./share/ShareGroups.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
+import { layerClockHistory } from "./storage/directory/ClockFile.ts"
 import { migrate } from "./storage/directory/Migration.ts"
 import { markFormat, reachedFormat } from "./storage/directory/NodeFile.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
@@ -432,12 +433,15 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR, RS>(
   const Base = Layer.mergeAll(
     platform.registryPort?.(registry.Port) ?? registry.Port,
     platform.adminPort?.(nodeRef) ?? layerAdminPort(config, nodeRef),
-    Layer.merge(platform.disk, layerWallClock(platform.lastRunMillis)),
+    Layer.merge(platform.disk, layerPeerClocks()),
     Deadlines.layer,
     BatchProposer.layer,
     layerPort(config)
   )
-  const Storage = layerWal(config, platform).pipe(Layer.provideMerge(layerIdentity(config, platform)))
+  const Storage = layerWal(config, platform).pipe(
+    Layer.provideMerge(platform.locks ? layerClockHistory(directory, platform.lastRunMillis) : Layer.empty),
+    Layer.provideMerge(layerIdentity(config, platform))
+  )
   const Serving = layerHandlers.pipe(
     Layer.provideMerge(ShareGroups.layer),
     Layer.provideMerge(layerArchiveIfUsed(config, platform)),

@@ -1,5 +1,5 @@
 /** Ordinary mistakes of an operator, made with the command line and Kafka's protocol against a real node. */
-import { mkdtempSync, readdirSync, rmSync, utimesSync } from "node:fs"
+import { mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
@@ -52,27 +52,49 @@ it("a clock that jumps a year ahead expires no record, and the node warns once",
   expect(node.warnings).toEqual([expect.stringContaining("The clock has jumped ahead by 365 days")])
 })
 
-it("a start a year ahead expires no record and no offset, until the next start accepts the time", async () => {
+it.each(["stopped", "running"])(
+  "a jump of a year on a %s node expires nothing after restarts, until it is accepted",
+  async (state) => {
+    const dataDir = mkdtempSync(join(tmpdir(), "mistakes-"))
+    onTestFinished(() => rmSync(dataDir, { recursive: true }))
+    {
+      await using node = await startNode({ dataDir })
+      await produce(node.peer, await createTopic(node.peer, "orders"), batchOf(["a"]))
+      await node.run("group reset billing --topic orders --to-latest --execute")
+      if (state === "running") shiftClock(YEAR_MS)
+    }
+    shiftClock(YEAR_MS)
+    for (let start = 0; start < 2; start++) {
+      // The kernel's clock was not shifted, so give the files the time that they would have.
+      const wal = join(dataDir, "wal")
+      if (start > 0 || state === "running")
+        for (const name of readdirSync(wal)) utimesSync(join(wal, name), Date.now() / 1_000, Date.now() / 1_000)
+      await using node = await startNode({ dataDir })
+      await node.run("group describe billing")
+      expect(await node.settled("orders")).toBe("a\n")
+      expect((await node.run("group describe billing")).stdout).toMatch(/orders +0 +1 +1 +0/)
+      expect(node.warnings.join()).toMatch(/ahead by 365 days.*accept-clock/)
+    }
+    if (state === "running") {
+      writeFileSync(join(dataDir, "clock.json"), "{}")
+      await expect(startNode({ dataDir })).rejects.toThrow("it is damaged. Check the clock")
+    }
+    expect((await commandLine("directory", "accept-clock", "--data-dir", dataDir, "--execute")).code).toBe(0)
+    await using node = await startNode({ dataDir })
+    expect(await node.settled("orders")).toBe("")
+    await expect.poll(async () => (await node.run("group describe billing")).stderr).toContain("GROUP_ID_NOT_FOUND")
+  }
+)
+
+it("a held upgrade stores no jump of the clock, and the warning says what a restart does", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mistakes-"))
   onTestFinished(() => rmSync(dataDir, { recursive: true }))
-  {
-    await using node = await startNode({ dataDir })
-    await produce(node.peer, await createTopic(node.peer, "orders"), batchOf(["a"]))
-    await node.run("group reset billing --topic orders --to-latest --execute")
-  }
+  await using node = await startNode({ dataDir, holdsUpgrade: true })
+  await produce(node.peer, await createTopic(node.peer, "orders"), batchOf(["a"]))
   shiftClock(YEAR_MS)
-  {
-    await using node = await startNode({ dataDir })
-    await node.run("group describe billing")
-    expect(await node.settled("orders")).toBe("a\n")
-    expect((await node.run("group describe billing")).stdout).toMatch(/orders +0 +1 +1 +0/)
-  }
-  // The kernel's clock was not shifted, so give the files the time that they would have.
-  const wal = join(dataDir, "wal")
-  for (const name of readdirSync(wal)) utimesSync(join(wal, name), Date.now() / 1_000, Date.now() / 1_000)
-  await using node = await startNode({ dataDir })
-  expect(await node.settled("orders")).toBe("")
-  await expect.poll(async () => (await node.run("group describe billing")).stderr).toContain("GROUP_ID_NOT_FOUND")
+  expect(await node.settled("orders")).toBe("a\n")
+  expect(node.warnings.join()).toContain("correct it before you restart")
+  expect(readdirSync(dataDir)).not.toContain("clock.json")
 })
 
 it("timestamps in seconds cause one warning per topic, unless the topic keeps such records", async () => {

@@ -51,7 +51,9 @@ export const FORMATS: Formats = [
   // The metadata records the cluster's format: the command `RaiseFormat`, and version 6 of the snapshot.
   { format: 15, archive: 2, commands: {} },
   // The archive has pages, and its timelines share packs.
-  { format: 16, archive: 3, commands: {} }
+  { format: 16, archive: 3, commands: {} },
+  // A node stores the jumps of its clock.
+  { format: 17, archive: 3, commands: {} }
 ]
 
 export const newestOf = (formats: Formats): Format => formats.at(-1)!

@@ -1,4 +1,5 @@
-import { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { ClockJumps, recentJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import { expect, it } from "vitest"
 
 const DAY = 86_400_000
@@ -49,4 +50,30 @@ it.each([
     excludedMs,
     excludedMs > 0
   ])
+})
+
+it("ages data only by the time that has passed, through jumps and restarts", () => {
+  for (let seed = 1; seed <= 50; seed++) {
+    const random = new Prng(seed)
+    const records: Array<readonly [timestamp: number, writtenMs: number]> = []
+    let [jumps, wallMs] = [new ClockJumps(START, 0), START]
+    for (let nowMs = 0; nowMs < 29 * DAY; nowMs += DAY / 4, wallMs += DAY / 4) {
+      records.push([wallMs, nowMs])
+      if (random.chance(0.5)) jumps = new ClockJumps(wallMs, nowMs, recentJumps(jumps.all, wallMs))
+      if (random.chance(seed / 50)) wallMs += (1 + random.below(400)) * DAY
+      jumps.observe(wallMs, nowMs)
+      const errors = records.map(([timestamp, at]) => wallMs - timestamp - jumps.excludedMs(timestamp) - (nowMs - at))
+      expect(Math.max(...errors)).toBe(0)
+      if (jumps.all.length !== 64) expect(Math.min(...errors)).toBe(0)
+      expect(jumps.all.length).toBeLessThanOrEqual(64)
+    }
+  }
+})
+
+it("accepts a jump at a restart after 30 days of running", () => {
+  const jumps = [
+    { toMs: START, byMs: DAY },
+    { toMs: START + 101 * DAY, byMs: 100 * DAY }
+  ]
+  expect([129, 130, 131].map((days) => recentJumps(jumps, START + days * DAY).length)).toEqual([2, 1, 0])
 })

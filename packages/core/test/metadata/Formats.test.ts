@@ -19,7 +19,8 @@ it("never changes what a format allows, so anything new needs a row of its own",
   expect(rows).toEqual([
     "14: archive 2, snapshot 5, commands 2898690",
     "15: archive 2, snapshot 6, commands 2745614147",
-    "16: archive 3, snapshot 6, commands 2745614147"
+    "16: archive 3, snapshot 6, commands 2745614147",
+    "17: archive 3, snapshot 6, commands 2745614147"
   ])
   expect(FORMATS.map(({ format }) => format)).toEqual(FORMATS.map((_, i) => FORMAT_BASE + i))
 })

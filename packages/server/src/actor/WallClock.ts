@@ -1,19 +1,25 @@
 /** The evidence that a node has about its wall clock: the time of its last run, and the clocks of the other nodes. */
-import { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
+import { ClockJumps, type Jump } from "@chronik-effect/core/log/ClockJumps.ts"
 import { Clock, Context, Effect, Layer } from "effect"
 
-/** When the node last wrote to its data directory. Undefined if the directory is new or in memory. */
-const LastRunMillis = Context.Reference<number | undefined>("chronik/LastRunMillis", {
-  defaultValue: () => undefined
-})
+/** What the data directory knows about the clock. Undefined if the node has no directory on disk. */
+export const ClockHistory = Context.Reference<
+  | {
+      /** When the node last wrote to the directory, and the jumps until then. */
+      readonly lastRunMs: number
+      readonly jumps: ReadonlyArray<Jump>
+      /** Stores any new jump. Returns whether a restart would know all jumps. */
+      readonly save: () => boolean
+    }
+  | undefined
+>("chronik/ClockHistory", { defaultValue: () => undefined })
 
 /** By node id, a peer's wall clock minus this node's monotonic clock, as of the peer's latest connection. */
 export const PeerClocks = Context.Reference<Map<number, number> | undefined>("chronik/PeerClocks", {
   defaultValue: () => undefined
 })
 
-export const layerWallClock = (lastRunMillis: number | undefined): Layer.Layer<never> =>
-  Layer.succeedContext(Context.add(Context.make(LastRunMillis, lastRunMillis), PeerClocks, new Map()))
+export const layerPeerClocks = (): Layer.Layer<never> => Layer.succeed(PeerClocks, new Map())
 
 export const monotonicMsOf = (clock: Clock.Clock): number => Number(clock.monotonicTimeNanosUnsafe() / 1_000_000n)
 
@@ -25,11 +31,13 @@ export const watchClockJumps = Effect.fnUntraced(function* (reads: "always" | "a
   const clock = yield* Clock.Clock
   const peers = yield* PeerClocks
   const [startMs, startMonotonicMs] = [clock.currentTimeMillisUnsafe(), monotonicMsOf(clock)]
-  const jumps = new ClockJumps((yield* LastRunMillis) ?? startMs, startMonotonicMs)
+  const history = yield* ClockHistory
+  const jumps = new ClockJumps(history?.lastRunMs ?? startMs, startMonotonicMs, history?.jumps)
   return (): ClockJumps => {
     const monotonicMs = monotonicMsOf(clock)
     const wallMs = reads === "always" ? clock.currentTimeMillisUnsafe() : startMs + monotonicMs - startMonotonicMs
     jumps.observe(wallMs, monotonicMs, peers?.size ? monotonicMs + Math.max(...peers.values()) : undefined)
+    history?.save()
     return jumps
   }
 })

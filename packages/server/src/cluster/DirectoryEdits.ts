@@ -2,13 +2,14 @@
  * The changes of the `directory` commands. Each is prepared without a write, so that it can be shown first. A path must
  * be one that this module finds by itself, so a typing mistake cannot reach the files that a node uses.
  */
-import { Data, Effect } from "effect"
+import { Clock, Data, Effect } from "effect"
 import { holderOf } from "../io/DirectoryClaim.ts"
 import { lockDirectory } from "../io/DirectoryLock.ts"
 import { attemptDisk, Disk } from "../io/Disk.ts"
 import * as DiskNode from "../io/DiskNode.ts"
 import { listSaved } from "../replication/SavedFiles.ts"
 import { CONFLICTS_FOLDER } from "../replication/SavedRecords.ts"
+import { CLOCK_FILE, writeClockFile } from "../storage/directory/ClockFile.ts"
 import { TOPICS_DIRECTORY } from "../storage/directory/Entries.ts"
 import { NODE_FILE } from "../storage/directory/NodeFile.ts"
 import { freeSpaceForStartup } from "../storage/directory/Reserve.ts"
@@ -171,7 +172,19 @@ const rotateKey: Prepare = Effect.fnUntraced(function* (place) {
   return { effect: `Discard the key in ${path}. The next start generates a new one.`, perform: remove(place, [path]) }
 })
 
+const acceptClock: Prepare = Effect.fnUntraced(function* ({ disk, directory }) {
+  if (!(yield* attemptDisk(() => disk.exists(disk.join(directory, CLOCK_FILE)))))
+    return yield* reject(`${directory} has no record of a clock jump.`)
+  const savedMs = yield* Clock.currentTimeMillis
+  return {
+    effect: `Accept ${new Date(savedMs).toISOString()} as the right time.`,
+    warning: "The next start deletes all records and committed offsets that have expired by that time.",
+    perform: attemptDisk(() => writeClockFile(disk, directory, { savedMs, jumps: [] }))
+  }
+})
+
 const EDITS = {
+  "accept-clock": acceptClock,
   delete: deleteLeftover,
   "accept-loss": acceptLoss,
   "set-aside": setFileAside,

@@ -21,7 +21,7 @@ import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Clock, Context, Duration, Effect, Layer } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { watchClockJumps } from "../../actor/WallClock.ts"
+import { ClockHistory, watchClockJumps } from "../../actor/WallClock.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
@@ -64,6 +64,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const stores = yield* PartitionStores
   const clock = yield* Clock.Clock
   const observeJumps = yield* watchClockJumps("always")
+  const history = yield* ClockHistory
   const undoMs = Math.min(UNDO_MS, options.checkIntervalMs)
   /** When each topic was postponed, on the monotonic clock. Every periodic round removes the expired entries. */
   const postponed = new Map<string, bigint>()
@@ -100,7 +101,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     const { jumpedMs, isAheadOfPeers } = observeJumps()
     if (hasSpared && jumpedMs > 0 && jumpedMs !== warnedJumpMs) {
       warnedJumpMs = jumpedMs
-      yield* Effect.logWarning(isAheadOfPeers ? aheadWarning(jumpedMs) : jumpWarning(jumpedMs))
+      yield* Effect.logWarning(isAheadOfPeers ? aheadWarning(jumpedMs) : jumpWarning(jumpedMs, history?.save()))
     }
     yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
@@ -129,10 +130,12 @@ const aheadWarning = (aheadMs: number): string =>
   `The clock of this node is ${durationInWords(aheadMs)} ahead of all other nodes. Retention follows their time, and ` +
   "keeps records that would have expired. Correct the clock that is wrong, and restart its node."
 
-const jumpWarning = (jumpedMs: number): string =>
+const jumpWarning = (jumpedMs: number, isStored: boolean = false): string =>
   `The clock has jumped ahead by ${durationInWords(jumpedMs)}, or this node ` +
   "was not running for that long. Retention does not count that time, and keeps records that would have expired. " +
-  "If the clock is wrong, correct it before you restart the node. If it is right, a restart deletes those records."
+  (isStored
+    ? 'If the clock is wrong, correct it. If it is right, "chronik-effect directory accept-clock" lets those records expire.'
+    : "If the clock is wrong, correct it before you restart the node. If it is right, a restart deletes those records.")
 
 /** Returns whether a jump of the clock is the only reason why some of the partition's records have not expired. */
 const isSpared = (store: PartitionStore, nowMillis: number, jumps: ClockJumps): boolean =>
