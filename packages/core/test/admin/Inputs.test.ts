@@ -11,7 +11,9 @@ const problemOf = (tag: string, input: object) =>
 it("accepts every row in every call, unless the call would change more than the row describes", () => {
   // A single field, such as `startOffset`, cannot be told from a misspelled one.
   const rows = ROWS.filter((row) => row.length > 1).map((row) => Object.fromEntries(row.map(({ name }) => [name, 1])))
-  const rejected = [...AdminRpcs.requests.keys()].flatMap((tag) =>
+  // A plan follows the rules of the call that it names.
+  const tags = [...AdminRpcs.requests.keys()].filter((tag) => tag !== "Plan")
+  const rejected = tags.flatMap((tag) =>
     rows.flatMap((row) => {
       const field = problemOf(tag, { group: "g", ...row })?.split('"')[1]
       return field === undefined ? [] : `${tag}: ${tag.startsWith("Delete") ? field : Object.keys(row)}`
@@ -23,6 +25,7 @@ it("accepts every row in every call, unless the call would change more than the 
       "DeleteSubject: version",
       "ResetGroup: topic,partitions",
       "ResetGroup: partitions,replicationFactor",
+      "ResetGroup: partition,problem",
       "ResetGroup: partition,offset"
     ])
   )
@@ -36,6 +39,7 @@ it.each([
   ["ResetGroup", { group: "g", to: "latest", topicCount: 2 }],
   ["DeleteRecords", { topic: "t", partition: 0, folder: "a" }],
   ["AlterConfigs", { kind: "topic", name: "t", reset: ["a"], configuredBy: "me" }],
+  ["Plan", { call: "deleteTopic", topic: "t", partitions: 3, owner: "me" }],
   ["Status", { _: 1, verbose: true }],
   ["DeleteTopic", { topic: "t", partitions: 3, owner: "me", dryRun: false }],
   ["Reassign", { topic: "t", partition: 0, partitions: [0], replicas: [1] }],
