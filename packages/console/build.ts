@@ -1,7 +1,7 @@
 /**
  * Builds the console's page, script and stylesheet as texts that the admin port serves.
  *
- * The console imports only types from the admin API, so the bundle contains no broker code. The build fails if the
+ * The console imports only types from the admin API, so the bundle contains none of its schemas. The build fails if the
  * gzipped bundle exceeds the size limit.
  */
 import { readFileSync } from "node:fs"

@@ -1,4 +1,5 @@
 /** The dialogs that move a group's offsets: a reset by topic and partition, and skipping one record. */
+
 import { useState } from "preact/hooks"
 import type { Payload, Success } from "../api/Calls.ts"
 import { useItems } from "../api/Hooks.ts"
@@ -7,6 +8,7 @@ import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
 import { type Change, PlanDialog } from "../parts/PlanDialog.tsx"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
+import { recordHref } from "../Route.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
 
 interface Props {
@@ -148,7 +150,9 @@ export function SkipRecord({
       ) : (
         <>
           <p>
-            The group's next record is at offset {count(record.offset)} ({formatTime(record.timestampMs)}):
+            The group's next record is at{" "}
+            <a href={recordHref(topic, partition, record.offset)}>offset {count(record.offset)}</a> (
+            {formatTime(record.timestampMs)}):
           </p>
           <pre {...SCROLLABLE} class="text">
             {withVisibleControls(

@@ -15,6 +15,9 @@ type Plan = Success<"Plan">
 /** A plan may read from every partition, so it waits for a pause in the typing. */
 const TYPING_PAUSE_MS = 250
 
+/** A longer list may scroll, so it shows its length. */
+const SHORT_LIST = 5
+
 const NO_RESPONSE = "The node did not respond, so the change may or may not have been made. It is safe to try again."
 
 interface Planned {
@@ -78,6 +81,7 @@ function PlanView({ effects, warnings, unknowns }: Plan) {
           ))}
         </ul>
       )}
+      {effects.length > SHORT_LIST && <p class="soft">The list has {plural(effects.length, "effect")}.</p>}
       {effects.length + unknowns.length === 0 && <p>This changes nothing.</p>}
     </section>
   )
