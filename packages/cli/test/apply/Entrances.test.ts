@@ -57,6 +57,13 @@ test.each(["retention.ms: 1h", "retention.ms: 3h", "retention.bytes: 1", "cleanu
   }
 )
 
+test("a run fails if the cluster accepts a change but does not show it", async () => {
+  await using broker = await startBroker()
+  broker.faults.on("CreateTopics").times(2).error("TOPIC_ALREADY_EXISTS")
+  const printed = await commandLine("apply", fileWith("topics: { a: {} }"), "-b", broker.bootstrap, "--timeout", "3")
+  expect(printed).toMatchObject({ code: 1, stdout: "", stderr: expect.stringContaining("still needs this change") })
+})
+
 test("a password that cannot be compared is written as the same credential", async () => {
   await using broker = await startBroker({ users: { admin: "root" }, config: { "sasl.enabled.mechanisms": "PLAIN" } })
   const properties = fileWith("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n")

@@ -93,6 +93,9 @@ function withProtected(given: Model): Model {
     }
     const acl = { ...resource, principal: `User:${user}`, host: "*", operation, permission: Permission.ALLOW }
     model.acls.set(aclKey(acl), acl)
+    const writes = { resourceType: ResourceType.TOPIC, resourceName: "orders", operation: Operation.WRITE }
+    const fence = { ...acl, ...writes, principal: "User:*", permission: Permission.DENY }
+    model.acls.set(aclKey(fence), fence)
     model.users.set(user, new Map([["SCRAM-SHA-512", "own"]]))
   }
   return model
