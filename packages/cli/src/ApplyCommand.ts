@@ -19,7 +19,7 @@ export const apply: Command = {
     ...CLUSTER
   ],
   examples: [
-    ["Start a file from what the cluster has", "chronik-effect apply --export > kafka.yaml"],
+    ["Print what the cluster has, to start a file", "chronik-effect apply --export"],
     ["See what would change", "chronik-effect apply kafka.yaml --dry-run"],
     ["Make the changes", "chronik-effect apply kafka.yaml"]
   ],

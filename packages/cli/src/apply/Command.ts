@@ -94,11 +94,14 @@ const applyFile = Effect.fnUntraced(function* (parsed: Parsed, target: Target, f
     return yield* Effect.fail(mistakesFailure(file.path, [...mistakes, ...conflicts]))
   const plans = yield* plansOf(target.client, file.declared, steps)
   const [changes, losses] = [steps.filter(isChange), lossesOf(steps, plans)]
-  const notes = remarkLines(file.path, [...file.warnings, ...found.warnings])
+  const notes = remarkLines(file.path, found.warnings)
   const uncompared = ofKind(steps, "rewritePassword").map(({ name }) => name)
   const rewrite = `Only a listener with both SCRAM mechanisms can compare passwords, so each run writes those of ${uncompared.join(", ")}. That has no effect if a password is the same.`
   const effects = plans.flatMap(({ plan }) => plan.effects)
-  const warnings = plans.flatMap(({ plan }) => plan.warnings)
+  const ofPlans = plans
+    .flatMap(({ plan }) => plan.warnings)
+    .filter((one) => !file.warnings.some(({ text }) => text === one))
+  const warnings = changes.length === 0 ? [] : [...remarkLines(file.path, file.warnings), ...ofPlans]
   const unknowns = [...plans.flatMap(({ plan }) => plan.unknowns), ...(uncompared.length > 0 ? [rewrite] : [])]
   if (losses.size > 0) warnings.push(`${plural(losses.size, "change")} will delete records, access or settings.`)
   // The steps already say what happens to values and to access.

@@ -19,7 +19,10 @@ const MERGE_DEPTH_MAX = 20
 
 /** Replaces line ends and indentation that editors write but YAML forbids. Tabs among spaces have no known width. */
 function standardized(text: string): string {
-  const lines = text.replace(/\r*\n|\r/g, "\n").replace(/^[ \u00a0]+/gm, (indent) => " ".repeat(indent.length))
+  const lines = text
+    .replace(/\r*\n|\r/g, "\n")
+    .replace(/^[ \u00a0]+/gm, (indent) => " ".repeat(indent.length))
+    .replace(/^([\w\t .-]+:)\u00a0/gm, "$1 ")
   return /^ +[^\s#]/m.test(lines) ? lines : lines.replace(/^\t+/gm, (tabs) => "  ".repeat(tabs.length))
 }
 
@@ -38,7 +41,10 @@ export class YamlReader {
     // A pretty error quotes its line, which may hold a password.
     const options = { schema: "failsafe", uniqueKeys: false, prettyErrors: false, lineCounter: this.#lines }
     const documents = [...parseAllDocuments(standardized(text), options)]
-    for (const { pos, message } of documents.flatMap(({ errors }) => errors)) {
+    const errors = documents.flatMap((document) => document.errors)
+    // A stray tab also causes errors in the correct lines after it.
+    const tabs = errors.filter(({ code }) => code === "TAB_AS_INDENT")
+    for (const { pos, message } of tabs.length > 0 ? tabs : errors) {
       const { line } = this.#lines.linePos(pos[0])
       const advice = message.startsWith("Alias") ? ' Write a wildcard in quotes: "*".' : ""
       if (this.mistakes.at(-1)?.line !== line) this.reject({ line }, `This is not valid YAML. ${message}.${advice}`)

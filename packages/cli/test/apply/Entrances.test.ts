@@ -82,9 +82,9 @@ test("a password that cannot be compared is written as the same credential", asy
     )
   expect((await apply("admin", "root", "one")).stdout).toBe("Made 1 change.\n")
   expect((await apply("alice", "one", "one")).stdout).toBe("No changes, apart from any new passwords.\n")
-  // A new credential would have ended alice's session between her two requests.
-  const [, , first, second] = broker.requests({ api: "AlterUserScramCredentials" })
-  expect(second?.connection).toBe(first!.connection)
+  const written = broker.requests({ api: "AlterUserScramCredentials" }).map(({ request }) => request.upsertions[0]!)
+  expect(written[0]!.salt).not.toEqual(written[1]!.salt)
+  expect(written.slice(2)).toEqual(written.slice(0, 2))
   await apply("admin", "root", "two")
   expect((await apply("alice", "two", "two")).code).toBe(0)
 })

@@ -13,7 +13,7 @@ test.each<[string, (text: string) => string | Uint8Array]>([
   ["UTF-16BE", (text) => Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
   ["CR", (text) => text.trimEnd().replaceAll("\n", "\r")],
   ["tabs", (text) => text.replaceAll("  ", "\t")],
-  ["no-break spaces", (text) => text.replaceAll("  ", "\u00a0 ")],
+  ["no-break spaces", (text) => text.replaceAll("  ", "\u00a0 ").replaceAll(": ", ":\u00a0")],
   ["no final newline", (text) => text.trimEnd()]
 ])("reads a file and a password that are saved with %s", (_, save) => {
   const read = (how: typeof save) =>
