@@ -4,6 +4,10 @@ import { once } from "node:events"
 import { writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { promisify } from "node:util"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
+import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
+import * as Effect from "effect/Effect"
 import { expect, onTestFinished, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
@@ -64,29 +68,24 @@ test("a run fails if the cluster accepts a change but does not show it", async (
   expect(printed).toMatchObject({ code: 1, stdout: "", stderr: expect.stringContaining("still needs this change") })
 })
 
+const saltOfAlice = Effect.fnUntraced(function* (bootstrap: string) {
+  const connection = yield* (yield* makeKafkaClient({ bootstrap })).any
+  yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism: "SCRAM-SHA-256" })
+  const { authBytes } = yield* connection.request(SaslAuthenticateApi, { authBytes: Buffer.from("n,,n=alice,r=nonce") })
+  return /,s=(.+)/.exec(Buffer.from(authBytes).toString())![1]
+}, Effect.scoped)
+
 test("a password that cannot be compared is written as the same credential", async () => {
-  await using broker = await startBroker({ users: { admin: "root" }, config: { "sasl.enabled.mechanisms": "PLAIN" } })
-  const properties = fileWith("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n")
-  const apply = (user: string, password: string, next: string) =>
-    commandLine(
-      "apply",
-      fileWith("users: { alice: { passwordFile: p } }", { p: next }),
-      "-b",
-      broker.bootstrap,
-      "--command-config",
-      properties,
-      "--user",
-      user,
-      "--password-file",
-      fileWith(password)
-    )
-  expect((await apply("admin", "root", "one")).stdout).toBe("Made 1 change.\n")
-  expect((await apply("alice", "one", "one")).stdout).toBe("No changes, apart from any new passwords.\n")
-  const written = broker.requests({ api: "AlterUserScramCredentials" }).map(({ request }) => request.upsertions[0]!)
-  expect(written[0]!.salt).not.toEqual(written[1]!.salt)
-  expect(written.slice(2)).toEqual(written.slice(0, 2))
-  await apply("admin", "root", "two")
-  expect((await apply("alice", "two", "two")).code).toBe(0)
+  const [plain, sasl] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
+  await using _ = await startBroker({ config: { listeners: `PLAINTEXT://${plain},SASL_PLAINTEXT://${sasl}` } })
+  const apply = (p: string) =>
+    commandLine("apply", fileWith("users: { alice: { passwordFile: p } }", { p }), "-b", plain)
+  expect((await apply("one")).stdout).toBe("Made 1 change.\n")
+  const salt = await Effect.runPromise(saltOfAlice(sasl))
+  expect((await apply("one")).stdout).toBe("No changes, apart from any new passwords.\n")
+  expect(await Effect.runPromise(saltOfAlice(sasl))).toBe(salt)
+  await apply("two")
+  expect((await commandLine("ready", "-b", sasl, "--user", "alice", "--password-file", fileWith("two"))).code).toBe(0)
 })
 
 test.each([
