@@ -16,7 +16,7 @@ export interface Limits {
   readonly newest?: (api: string, lowest: number) => number | undefined
   /** Returns the error code for every part of an API's responses. */
   readonly refusal?: (api: string) => number | undefined
-  /** Returns the fields to replace in an API's responses. */
+  /** Returns the fields to replace in an API's responses. A function gets the field's value. */
   readonly fields?: (api: string) => Readonly<Record<string, unknown>> | undefined
   /** Returns what happens in place of a response. Bytes replace its body. */
   readonly instead?: (api: string, request: DecodedRequest) => "close" | "close all" | "hang" | Buffer | undefined
@@ -26,10 +26,11 @@ export interface Limits {
 function replaced(value: unknown, fields: Readonly<Record<string, unknown>>): unknown {
   if (Array.isArray(value)) return value.map((one) => replaced(one, fields))
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value
+  const changed = (field: unknown, one: unknown): unknown => (typeof field === "function" ? field(one) : field)
   // A port of 0 belongs to another version of the message.
   const next = ([name, one]: [string, unknown]) => [
     name,
-    name in fields && (name !== "port" || one !== 0) ? fields[name] : replaced(one, fields)
+    name in fields && (name !== "port" || one !== 0) ? changed(fields[name], one) : replaced(one, fields)
   ]
   return Object.fromEntries(Object.entries(value).map(next))
 }

@@ -151,6 +151,29 @@ it("says that it cannot know about recent producers, unless the source denies wr
   expect(await reportOf("--topic", "hosted")).toMatchObject({ unknowns: [has("only pausing: hosted.")] })
 })
 
+it("repeats what it cannot know about producers, until the source is fenced", async () => {
+  for (const name of ["first", "second"]) await write(pair.source, name, "a")
+  await save({})
+  for (const flags of [["--topic", "first"], ["--topic", "first"], []])
+    expect((await reportOf(...flags)).unknowns).toContainEqual(has("only pausing: first."))
+  await addAcl(Permission.ALLOW, Operation.ALL, "first")
+  await addAcl(Permission.DENY, Operation.WRITE, "first")
+  expect(await reportOf()).toMatchObject({ topics: [], unknowns: [has("only pausing: second.")] })
+})
+
+it("says that dead letters may stay behind if only the workers know their topic", async () => {
+  await create("jobs", "usual", "dlq.usual", retryTopicOf("deleted", "jobs"))
+  await write(pair.source, "failed", "letter")
+  for (const topic of ["jobs", "usual"]) await run(setShareOffsets(source, topic, [{ topic, partition: 0, offset: 0 }]))
+  await save({ topic: ["jobs", "usual"] })
+  expect(await reportOf("--topic", "usual")).toMatchObject({ unknowns: [] })
+  expect(await reportOf()).toMatchObject({ unknowns: [has("name no topic for them: deleted, jobs.")] })
+  expect(await reportOf("--topic", "jobs", "--topic", "failed")).toMatchObject({
+    topics: ["failed"],
+    unknowns: [has("only pausing: failed.")]
+  })
+})
+
 it("moves a queue's topics and groups with its job topic, even if the mirror had not copied them", async () => {
   const topics = await createQueue("emails")
   await save({ topic: ["emails"] })
@@ -160,7 +183,7 @@ it("moves a queue's topics and groups with its job topic, even if the mirror had
   expect(await reportOf()).toMatchObject({
     topics: [],
     earlierTopics: topics,
-    unknowns: [has("queue.retry.late.emails")]
+    unknowns: [has("only pausing"), has("name no topic for them: late."), has("queue.retry.late.emails")]
   })
 })
 

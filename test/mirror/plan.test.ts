@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from "vitest"
 import { aclFollower } from "../../packages/cli/src/mirror/settings/Acls.ts"
 import { clientChanges } from "../../packages/cli/src/mirror/settings/Clients.ts"
-import { OPEN } from "../../packages/cli/src/mirror/settings/Fence.ts"
+import { lacksSuperUsers, OPEN } from "../../packages/cli/src/mirror/settings/Fence.ts"
 import { chooseFence } from "../../packages/cli/src/mirror/settings/FencePlan.ts"
 import { syncTopics } from "../../packages/cli/src/mirror/topics/Topics.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
@@ -48,12 +48,23 @@ it.for([true, false])("prints a fence that ends only writes, and is not copied (
     expect([await allowed("read"), await allowed("delete")]).toEqual(others)
   }
   expect(await allowed("write")).toEqual(isOpen ? ["other"] : [])
-  expect(JSON.parse(await succeeds(cutover("--skip-topic", "other"))).unknowns).toEqual([])
+  expect(JSON.parse(await succeeds(cutover("--skip-topic", "other"))).unknowns).toEqual(
+    isOpen ? [] : [expect.stringMatching(/only pausing: bare, frozen, listed\..*super users/)]
+  )
   const later = await plan("--topic", "bare", "--topic", "listed")
   expect(later.fence).toMatchObject({ add: [], liftExisting: fence.lift })
   await succeeds(paste(fence.lift.join("\n")))
   expect(await atSource("acl list")).toBe(before)
 })
+
+it.for<[Record<string, string | null>, boolean]>([
+  [{ "authorizer.class.name": "kafka.security.auth.SimpleAclAuthorizer" }, true],
+  [{ "authorizer.class.name": "kafka.security.auth.SimpleAclAuthorizer", "super.users": null }, false],
+  [{ "authorizer.class.name": "com.example.Authorizer" }, false],
+  [{}, false]
+])("knows from the configs %j that a broker has no super users: %s", ([configs, expected]) =>
+  expect(lacksSuperUsers(Object.entries(configs).map(([name, value]) => ({ name, value })))).toBe(expected)
+)
 
 it("names the config if a denial locks out the cutover, and its advice works", async () => {
   await using pair = await startPair({ source: { topics: ["t"], config: OPENED } })

@@ -11,6 +11,7 @@ import { Operation, PatternType, Permission, ResourceType } from "@chronik-effec
 import { waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
+import { SELECTION_KEY } from "../../packages/cli/src/commands/MirrorSelection.ts"
 import { aclFollower } from "../../packages/cli/src/mirror/settings/Acls.ts"
 import { chooseFence } from "../../packages/cli/src/mirror/settings/FencePlan.ts"
 import { type BrokerOptions, startBroker } from "../../packages/cli/src/testing.ts"
@@ -271,6 +272,26 @@ describe.each([
     expect(after.stdout + after.stderr).not.toContain(advice)
     expect(after.code, after.stderr).toBe(0)
   })
+})
+
+it("moves a topic after an inherited config that the target rejects is changed in the source", async () => {
+  const { pair, flags, atSource, atTarget, command } = await start({ config: { "log.retention.ms": 123_456_789 } })
+  const value = (text: unknown) => (text === "123456789" ? "-2" : text)
+  using relay = await limitedSource(pair.source.bootstrap, { fields: () => ({ value }) })
+  flags["--from"] = relay.bootstrap
+  await run((await pair.open()).state.set([[SELECTION_KEY, { topic: [], "skip-topic": [], "skip-group": [] }]]))
+  const commands = ["mirror --dry-run", "mirror cutover --idle 0"]
+  for (const words of commands) {
+    const { code, stdout, stderr } = await command(words)
+    expect([code, stdout + stderr]).toEqual([
+      1,
+      expect.stringMatching(/orders.*retention\.ms.*Change it in the source/)
+    ])
+  }
+  await atSource("topic alter orders --config retention.ms=-1")
+  for (const words of commands) await succeeds(command(words))
+  expect(await atTarget("config describe topic orders")).toMatch(/^ *retention\.ms +-1/m)
+  await expectSame(pair, "orders")
 })
 
 it("adds a revoked permission again, for good", async () => {

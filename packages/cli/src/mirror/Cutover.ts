@@ -5,8 +5,9 @@ import { type MirrorPhase, mirrorSource } from "@chronik-effect/core/config/Mirr
 import { swapImportSources } from "@chronik-effect/server/client/restore/ImportState.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
 import { CliFailure } from "../CliFailure.ts"
-import { type Decision, decide, type Observations, type Reading } from "./cutover/Decision.ts"
+import { type Decision, decide, type Observations, pausingProducers, type Reading } from "./cutover/Decision.ts"
 import { unconfirmedEnds } from "./cutover/LaggingEnds.ts"
 import { readHistories } from "./cutover/Tails.ts"
 import { moveGroups, readGroups } from "./groups/Groups.ts"
@@ -18,7 +19,7 @@ import { pollBounds, readBounds } from "./records/Bounds.ts"
 import { Copies, type OnFailure } from "./records/Copies.ts"
 import { doubtNotes } from "./records/Doubts.ts"
 import { lateWrites } from "./records/LateWrites.ts"
-import { cutoverKey, originKey, saveMoved } from "./State.ts"
+import { cutoverKey, originKey, pauseKey, saveMoved } from "./State.ts"
 import { naming } from "./settings/Entries.ts"
 import { readFences } from "./settings/Fence.ts"
 import { requireCurrentLeaders } from "./topics/StaleBrokers.ts"
@@ -189,16 +190,17 @@ const prepare = Effect.fnUntraced(function* (
     Effect.all([move, watchProducers(mirror, topics, start, copies, options), Effect.all(settings, AT_ONCE)], AT_ONCE),
     Effect.forever(Effect.delay(poll, INFORM_MS))
   )
-  const fenced = yield* readFences(mirror.source, topics)
-  const known = { ...start, topics: watched.map((one) => ({ ...one, isFenced: fenced.has(one.name) })), copies: copyOf }
+  const known = { ...start, topics: watched, fences: yield* readFences(mirror.source, topics), copies: copyOf }
   const conclude = Effect.flatMap(readAgain(mirror, taken, options), (last) => judge({ ...known, last }))
   let decision = yield* conclude
   // The clock may have been set back.
   while (decision._tag !== "Proceed") decision = yield* Effect.delay(conclude, REPEAT_MS)
+  const pauses = new Map(decision.pauses.map(({ name, untilMs }) => [name, untilMs]))
   yield* mirror.state.set(
     topics.flatMap(
       ({ name, sourceId, targetId }): Array<[string, unknown]> => [
         [originKey(targetId), sourceId],
+        [pauseKey(targetId), pauses.get(name)],
         [cutoverKey(targetId), observed.get(name)!.map(({ end }) => end)]
       ]
     )
@@ -216,9 +218,16 @@ const checkEarlier = Effect.fnUntraced(function* (
   mirror: Mirror,
   { mirrored, moved }: Topics
 ): Effect.fn.Return<Findings, Failure> {
+  const atMs = yield* Clock.currentTimeMillis
+  const pauses = moved.flatMap(({ name, targetId }) => {
+    const untilMs = mirror.state.get(pauseKey(targetId), Schema.Number)
+    return untilMs === undefined ? [] : { name, untilMs }
+  })
+  const fences = pauses.length === 0 ? undefined : yield* readFences(mirror.source, pauses)
+  const unknowns = [...pausingProducers(pauses, atMs, fences), ...doubtNotes(mirror.state, moved)]
   const bounds = yield* (mirrored.length === 0 ? readBounds : pollBounds)(mirror.source, moved)
   const late = yield* lateWrites(mirror, moved, () => Effect.succeed(bounds))
-  if (mirrored.length === 0) return { problems: late, unknowns: doubtNotes(mirror.state, moved) }
+  if (mirrored.length === 0) return { problems: late, unknowns }
   for (const problem of late) mirror.warn(problem)
   const unread = moved
     .filter(({ name, partitions }) =>
@@ -227,7 +236,7 @@ const checkEarlier = Effect.fnUntraced(function* (
     .map(({ name }) => name)
   const what = "A leader does not respond, so it is unknown whether these topics got records after their cutover"
   // Whether the operator has produced late records again is unknown too.
-  return { problems: [], unknowns: [...late, ...naming(what, unread), ...doubtNotes(mirror.state, moved)] }
+  return { problems: [], unknowns: [...late, ...naming(what, unread), ...unknowns] }
 })
 
 export const cutover = Effect.fnUntraced(function* (

@@ -148,6 +148,9 @@ export const cutoverKey = (targetId: string): string => `cutover/${targetId}`
 /** The key of the id that the topic had in the source at its cutover. */
 export const originKey = (targetId: string): string => `origin/${targetId}`
 
+/** The key of the time until which the source's producers of a topic that is cut over may only be pausing. */
+export const pauseKey = (targetId: string): string => `pause/${targetId}`
+
 /** It is set only after the topic was opened, and outlives the topic. */
 export const movedKey = (name: string): string => `moved/${name}`
 

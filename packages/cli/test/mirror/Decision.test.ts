@@ -1,7 +1,7 @@
 /** Runs the cutover's decision against a model source, whose future shows what a cutover would leave behind. */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { expect, it } from "vitest"
-import { decide, type Observations, type Reading } from "../../src/mirror/cutover/Decision.ts"
+import { decide, type Observations, pausingProducers, type Reading } from "../../src/mirror/cutover/Decision.ts"
 import { historyOf, WAIT_MS_MAX, type Write } from "../../src/mirror/cutover/Rhythm.ts"
 import { type Activity, withTotal } from "../../src/mirror/records/Activity.ts"
 
@@ -19,6 +19,8 @@ const REASONS = {
 interface Producer {
   readonly periodMs: number
   readonly skewMs: number
+  /** How fast its timestamps advance. A replay of old events can be slower than they were. */
+  readonly pace: number
   /** Undefined while it runs. */
   readonly stoppedMs: number | undefined
   readonly writes: ReadonlyArray<Write & { readonly atMs: number }>
@@ -27,7 +29,8 @@ interface Producer {
 /** Producers without an id have a partition each, and only one changes its id. Others could not be told apart. */
 function makeProducer(random: Prng, index: number): Producer {
   const periodMs = random.pick([300, 3 * SECOND, 10 * SECOND, 30 * SECOND, MINUTE, 5 * MINUTE, HOUR])
-  const skewMs = random.pick([0, 0, -20 * SECOND, -5 * HOUR, 2 * HOUR])
+  const skewMs = random.pick([0, 0, -20 * SECOND, -5 * HOUR, 2 * HOUR, -400 * DAY])
+  const pace = skewMs < -DAY && periodMs < HOUR ? random.pick([1, 0.1, 0]) : 1
   const stoppedMs = random.pick([undefined, 0, 20 * SECOND, 3 * DAY])
   const kind = random.pick(["anonymous", "idempotent", ...(index === 0 ? ["scheduled"] : [])])
   const burst = random.pick([1, 1, 5])
@@ -38,9 +41,9 @@ function makeProducer(random: Prng, index: number): Producer {
     const atMs = lastMs + (turn + 1 - past) * periodMs + (at % burst)
     const producerId = kind === "anonymous" ? -1 : kind === "scheduled" ? 100 + turn : index
     const partition = kind === "anonymous" ? index : random.below(PARTITIONS)
-    return { atMs, timestamp: atMs + skewMs, producerId, partition }
+    return { atMs, timestamp: lastMs + Math.round((atMs - lastMs) * pace) + skewMs, producerId, partition }
   })
-  return { periodMs, skewMs, stoppedMs, writes }
+  return { periodMs, skewMs, pace, stoppedMs, writes }
 }
 
 function simulate(seed: number) {
@@ -52,8 +55,10 @@ function simulate(seed: number) {
   const all = producers.flatMap(({ writes }) => writes)
   const logAt = (timeMs: number) => all.filter(({ atMs }) => atMs <= timeMs)
   let activity: Activity | undefined
-  for (let timeMs = START_MS - random.pick([0, 5, 100]) * SECOND; timeMs <= START_MS; timeMs += SECOND)
-    activity = withTotal(activity, logAt(timeMs).length, timeMs, timeMs - SECOND)
+  const watchedMs = random.pick([0, 5 * SECOND, 100 * SECOND, isPartial ? 0 : 20 * MINUTE, 2 * DAY])
+  const stepMs = Math.max(SECOND, watchedMs / 100)
+  for (let timeMs = START_MS - watchedMs; timeMs <= START_MS; timeMs += stepMs)
+    activity = withTotal(activity, logAt(timeMs).length, timeMs, timeMs - stepMs)
   const read = (atMs: number, seen: string | undefined): Reading => ({
     atMs,
     bounds: (_, index) => {
@@ -82,13 +87,13 @@ function simulate(seed: number) {
     decision = decide(observed)
   }
   const hasGrown = logAt(observed.last.atMs).length > logAt(START_MS).length
-  return { producers, hazard, isPartial, observed, decision, hasGrown }
+  return { producers, hazard, isPartial, observed, decision, hasGrown, watchedMs }
 }
 
 it("never leaves a producer behind in silence, and always lets a stopped source move", () => {
   const outcomes = new Set<string>()
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const { producers, hazard, isPartial, observed, decision, hasGrown } = simulate(seed)
+    const { producers, hazard, isPartial, observed, decision, hasGrown, watchedMs } = simulate(seed)
     const [label, waitedMs] = [`seed ${seed}`, observed.last.atMs - START_MS]
     expect(waitedMs, label).toBeLessThanOrEqual(observed.idleMs ?? WAIT_MS_MAX)
     expect(decision._tag, label).toBe(hazard !== undefined || hasGrown ? "Refuse" : "Proceed")
@@ -99,15 +104,22 @@ it("never leaves a producer behind in silence, and always lets a stopped source 
       continue
     }
     outcomes.add(`${decision.unknowns.length} unknown`)
-    for (const { periodMs, skewMs } of producers.filter(({ stoppedMs }) => stoppedMs === undefined)) {
-      const noticedMs = isPartial || observed.idleMs !== undefined ? 0 : skewMs < 0 ? 40 * SECOND : MINUTE
+    const fence = (mayHaveSuperUsers: boolean) => ({ topics: new Set(["t"]), mayHaveSuperUsers })
+    for (const { periodMs, skewMs, pace, writes } of producers.filter(({ stoppedMs }) => stoppedMs === undefined)) {
+      const noticedMs = isPartial || observed.idleMs !== undefined || pace < 1 ? 0 : skewMs < 0 ? 40 * SECOND : MINUTE
       expect(periodMs, label).toBeGreaterThan(noticedMs)
       expect(decision.unknowns.join(), label).toContain("only pausing: t.")
+      expect(decide({ ...observed, fences: fence(true) }), label).toMatchObject({
+        unknowns: [expect.stringContaining("super users")]
+      })
+      // From its next write on, a repeated cutover reports that write. An unread rhythm has only the 15 minutes.
+      const nextMs = writes.find(({ atMs }) => atMs > START_MS)!.atMs
+      const repeatMs = isPartial && periodMs === HOUR ? observed.last.atMs : nextMs - 1
+      expect(pausingProducers(decision.pauses, repeatMs), label).toEqual(decision.unknowns)
     }
-    if (!isPartial && producers.every(({ stoppedMs }) => stoppedMs === 3 * DAY))
+    if (watchedMs === 2 * DAY && producers.every(({ stoppedMs, skewMs }) => stoppedMs === 3 * DAY && skewMs > -DAY))
       expect([waitedMs, decision.unknowns], label).toEqual([observed.idleMs ?? 2 * SECOND, []])
-    const fenced = observed.topics.map((topic) => ({ ...topic, isFenced: true }))
-    expect(decide({ ...observed, topics: fenced }), label).toEqual({ _tag: "Proceed", unknowns: [] })
+    expect(decide({ ...observed, fences: fence(false) }), label).toEqual({ ...decision, unknowns: [] })
   }
   expect(outcomes).toEqual(new Set([...Object.values(REASONS), "still gets records", "0 unknown", "1 unknown"]))
 })
@@ -134,14 +146,19 @@ const afterTwoSeconds = (timestamps: Array<number>, pausesMs: Array<number>, ver
   })
 }
 
-it("waits for a replay of old events if the mirror has seen one arrive", () => {
+it("waits for a replay of old events, whether or not the mirror has seen one arrive", () => {
   const times = [0, 1, 2, 3].map((at) => START_MS - 400 * DAY + at * 10 * SECOND)
-  expect(afterTwoSeconds(times, [])).toEqual({ _tag: "Proceed", unknowns: [] })
-  expect(afterTwoSeconds(times, [0])).toEqual({ _tag: "Wait", untilMs: START_MS + 15 * SECOND, topic: "t" })
+  for (const pausesMs of [[], [0]])
+    expect(afterTwoSeconds(times, pausesMs)).toEqual({ _tag: "Wait", untilMs: START_MS + 15 * SECOND, topic: "t" })
 })
 
-it.each([START_MS - MINUTE, -1, START_MS * 1e6])("cannot judge a single write with the timestamp %d", (timestamp) =>
-  expect(afterTwoSeconds([timestamp], [])).toMatchObject({ unknowns: [expect.stringContaining("only pausing")] })
+it("stops reporting a pause once the silence has outlasted it", () =>
+  expect(pausingProducers([{ name: "t", untilMs: START_MS }], START_MS)).toEqual([]))
+
+it.each([START_MS - MINUTE, START_MS - 400 * DAY, -1, START_MS * 1e6])(
+  "cannot judge a single write with the timestamp %d",
+  (timestamp) =>
+    expect(afterTwoSeconds([timestamp], [])).toMatchObject({ unknowns: [expect.stringContaining("only pausing")] })
 )
 
 it("cannot rule out a slow producer between the recent writes of a busy one without an id", () => {

@@ -26,6 +26,18 @@ function subscriptionsIn(name: string): ReadonlyArray<Subscription> {
     .filter(({ group, topic }) => retryTopicOf(group, topic) === name)
 }
 
+/** Returns the subscriptions whose dead-letter topic, if they have one, is named only in their workers' options. */
+export function withUnknownDeadLetters(
+  topics: ReadonlyArray<string>,
+  subscriptions: ReadonlyArray<Subscription>
+): ReadonlyArray<Subscription> {
+  const names = new Set(topics)
+  const configured = new Set(subscriptions.filter((one) => one.deadLetterTopic).map(({ group }) => group))
+  return [...subscriptions, ...topics.flatMap(subscriptionsIn)].filter(
+    ({ group, topic }) => names.has(topic) && !configured.has(group) && !names.has(deadLetterTopicOf(group))
+  )
+}
+
 /**
  * Returns each companion of a cluster's `topics`, with the job topics that it belongs to. A companion need not exist.
  * The movers of a wait topic have a group of the same name.

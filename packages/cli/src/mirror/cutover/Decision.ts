@@ -20,8 +20,19 @@ export interface ObservedTopic {
   readonly partitions: number
   readonly activity?: Activity | undefined
   readonly history?: History | undefined
-  /** Whether the source denies `write` to all users. */
-  readonly isFenced?: boolean
+}
+
+export interface Fences {
+  /** The topics on which the source denies `write` to all users. */
+  readonly topics: ReadonlySet<string>
+  /** False only if the source is known to have none. */
+  readonly mayHaveSuperUsers: boolean
+}
+
+/** A topic whose producers may only be pausing until `untilMs`. */
+export interface Pause {
+  readonly name: string
+  readonly untilMs: number
 }
 
 export interface Observations {
@@ -30,6 +41,7 @@ export interface Observations {
   readonly last: Reading
   /** Undefined unless the records and offsets were copied before the last reading. */
   readonly copies?: ByPartition<{ readonly end: number; readonly verified: number }> | undefined
+  readonly fences?: Fences | undefined
   /** The value of --idle. */
   readonly idleMs: number | undefined
 }
@@ -38,7 +50,8 @@ export type Decision =
   | { readonly _tag: "Refuse"; readonly reasons: ReadonlyArray<string> }
   /** It needs a reading after `untilMs` and after the copy. `topic` is set if its producers' pauses decide that time. */
   | { readonly _tag: "Wait"; readonly untilMs: number; readonly topic: string | undefined }
-  | { readonly _tag: "Proceed"; readonly unknowns: ReadonlyArray<string> }
+  /** `pauses` must be saved for later cutovers. It includes fenced topics, because a fence can be lifted. */
+  | { readonly _tag: "Proceed"; readonly unknowns: ReadonlyArray<string>; readonly pauses: ReadonlyArray<Pause> }
 
 const IDLE_MS = 2_000
 
@@ -80,8 +93,20 @@ export function groupChanges(before: Pick<Reading, "groups">, after: Pick<Readin
     .map((id) => `The offsets of group ${id} changed on the source during the cutover. Stop its consumers.`)
 }
 
+/** Returns the unknowns about the producers of topics that have had no new record up to `atMs`. */
+export function pausingProducers(pauses: ReadonlyArray<Pause>, atMs: number, fences?: Fences): ReadonlyArray<string> {
+  const names = pauses.filter(({ untilMs }) => atMs < untilMs).map(({ name }) => name)
+  const what = "It is unknown whether the producers of these topics have stopped, or are only pausing"
+  const open = names.filter((name) => !fences?.topics.has(name))
+  const fenced = names.filter((name) => fences?.topics.has(name) && fences.mayHaveSuperUsers)
+  return [
+    ...naming(what, open, "Make sure that they have stopped."),
+    ...naming(what, fenced, "The fence does not apply to super users, so make sure that those have stopped.")
+  ]
+}
+
 export function decide(observed: Observations): Decision {
-  const { topics, first, last, copies, idleMs } = observed
+  const { topics, first, last, copies, fences, idleMs } = observed
   const reasons = new Set([
     ...topics.flatMap((topic) => topicProblems(topic, observed)),
     ...first.problems,
@@ -108,10 +133,9 @@ export function decide(observed: Observations): Decision {
       partitionsOf(topic).every((index) => copies(topic.name, index).verified === last.bounds(topic.name, index).end),
       "A cutover verifies every partition to the source's end."
     )
-  const unsure = naming(
-    "It is unknown whether the producers of these topics have stopped, or are only pausing",
-    silences.filter(({ conclusiveMs, isFenced }) => silentMs < conclusiveMs && !isFenced).map(({ name }) => name),
-    "Make sure that they have stopped."
-  )
-  return { _tag: "Proceed", unknowns: [...new Set([...unsure, ...first.unknowns, ...last.unknowns])] }
+  const pauses = silences
+    .filter(({ conclusiveMs }) => silentMs < conclusiveMs)
+    .map(({ name, conclusiveMs }): Pause => ({ name, untilMs: first.atMs + conclusiveMs }))
+  const unknowns = new Set([...pausingProducers(pauses, last.atMs, fences), ...first.unknowns, ...last.unknowns])
+  return { _tag: "Proceed", unknowns: [...unknowns], pauses }
 }

@@ -46,8 +46,8 @@ export const WAIT_MS_MAX = 60_000
 export const LOOKBACK_MS = 3 * WAIT_MS_MAX
 /** A producer without a known rhythm may be running for this long after its last write. */
 const RECENT_MS = 15 * 60_000
-/** How far a producer's clock may be behind, for example in the wrong time zone. */
-const SKEW_MS_MAX = 24 * 3_600_000
+/** A timestamp this close to the last change that was seen counts as the time of its write. */
+const SKEW_MS_MAX = 60_000
 /** The default idle time covers shorter gaps. */
 const PAUSE_MS_MIN = 1_000
 const WRITES_MIN = 4
@@ -126,14 +126,12 @@ export function silenceOf({ rhythms, isPartial }: History, activity: Activity | 
   waitFor(pausesOf(seen.pausesMs), watchedMs)
   for (const rhythm of rhythms) {
     const { lastTimestamp, usualMs, longestMs, isBrief, isAnonymous } = rhythm
+    // Old events show how often they happened, but their producer may write them more slowly.
+    const isCurrent = Math.abs(seen.sinceMs - lastTimestamp) <= SKEW_MS_MAX
     const ageMs = Math.max(watchedMs, producersNow - lastTimestamp)
-    const certainMs = Math.max(watchedMs, ageMs - SKEW_MS_MAX)
-    waitFor(rhythm, MARGIN * usualMs - certainMs <= WAIT_MS_MAX ? certainMs : ageMs)
-    conclusiveMs = Math.max(
-      conclusiveMs,
-      MARGIN * longestMs - certainMs,
-      isBrief || isAnonymous ? RECENT_MS - ageMs : 0
-    )
+    waitFor(rhythm, MARGIN * usualMs - watchedMs <= WAIT_MS_MAX ? watchedMs : ageMs)
+    const pauseMs = Math.max(MARGIN * longestMs, isBrief || isAnonymous || !isCurrent ? RECENT_MS : 0)
+    conclusiveMs = Math.max(conclusiveMs, pauseMs - watchedMs)
   }
   return { waitMs, conclusiveMs: Math.max(waitMs, conclusiveMs) }
 }

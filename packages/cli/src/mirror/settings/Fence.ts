@@ -1,6 +1,7 @@
 /** Recognizes a fence: the ACLs with which an operator stops the source's producers (docs/internals/mirror.md). */
 import { listAcls } from "@chronik-effect/client/AclAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { describeConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import {
   type Acl,
@@ -13,11 +14,14 @@ import {
   WILDCARD_PRINCIPAL
 } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
+import type { Fences } from "../cutover/Decision.ts"
 import { ifOffered } from "../Refusal.ts"
 import { coveredBy } from "./Coverage.ts"
 import { isForTopics, isWide } from "./Revocations.ts"
 
 export const OPEN = "allow.everyone.if.no.acl.found"
+export const APACHE_AUTHORIZER = /^(org\.apache\.)?kafka\..*\.(Standard|Acl|SimpleAcl)Authorizer$/
+const CONFIGS_MS_MAX = 5_000
 
 export const LOCKED_OUT =
   `With ${OPEN}=true, a topic's first ACL ends all other access to it. If you have denied writes, undo that with ` +
@@ -57,16 +61,38 @@ export function fenceGrants<A extends Acl>(acls: ReadonlyArray<A>, user: string 
   })
 }
 
-/** Returns the topics that only the source's super users may write. Unreadable ACLs prove nothing. */
+/** Apache Kafka lists `super.users` only if it is set, and hides its value. */
+export function lacksSuperUsers(configs: ReadonlyArray<{ name: string; value: string | null }>): boolean {
+  const values = new Map(configs.map(({ name, value }) => [name, value]))
+  if (values.has("super.users")) return values.get("super.users") === ""
+  return APACHE_AUTHORIZER.test(values.get("authorizer.class.name") ?? "")
+}
+
+/** Each broker has its own list. One that does not show it may have some, which the cutover reports. */
+const mayHaveSuperUsers = (source: KafkaClient): Effect.Effect<boolean> =>
+  source
+    .atAny(() => source.metadata([]))
+    .pipe(
+      Effect.flatMap(({ brokers }) =>
+        Effect.forEach(brokers, ({ nodeId }) => describeConfigs(source, { kind: "broker", name: `${nodeId}` }), {
+          concurrency: "unbounded"
+        })
+      ),
+      Effect.timeout(CONFIGS_MS_MAX),
+      Effect.match({ onSuccess: (all) => !all.every(lacksSuperUsers), onFailure: () => true })
+    )
+
+/** Returns undefined without a fence. Unreadable ACLs prove nothing. */
 export const readFences = Effect.fnUntraced(function* (
   source: KafkaClient,
   topics: ReadonlyArray<{ readonly name: string }>
-): Effect.fn.Return<ReadonlySet<string>, ClientError> {
+): Effect.fn.Return<Fences | undefined, ClientError> {
   const fences = (yield* ifOffered(listAcls(source, { ...EVERY_ACL, permission: Permission.DENY })))?.filter(
     deniesWrites
   )
-  if (!fences?.length || (yield* isMsk(source))) return new Set()
-  return coveredBy(fences, topics.map(({ name }) => name).sort())
+  if (!fences?.length || (yield* isMsk(source))) return undefined
+  const fenced = coveredBy(fences, topics.map(({ name }) => name).sort())
+  return fenced.size === 0 ? undefined : { topics: fenced, mayHaveSuperUsers: yield* mayHaveSuperUsers(source) }
 })
 
 /** Amazon MSK lists ACLs, but does not apply them to IAM identities. */

@@ -19,7 +19,7 @@ import { ifOffered, orRefusal } from "../Refusal.ts"
 import { describeAt } from "../topics/TopicRequests.ts"
 import { coveredBy, coversAny } from "./Coverage.ts"
 import { naming } from "./Entries.ts"
-import { ALL_BUT_WRITE, deniesWrites, fenceGrants, isMsk, OPEN } from "./Fence.ts"
+import { ALL_BUT_WRITE, APACHE_AUTHORIZER, deniesWrites, fenceGrants, isMsk, OPEN } from "./Fence.ts"
 import { isForTopics } from "./Revocations.ts"
 
 /** Each list of commands must run in its order. */
@@ -49,7 +49,6 @@ export interface FenceFacts {
 }
 
 const TOPICS_PER_COMMAND = 200
-const APACHE_AUTHORIZER = /^(org\.apache\.)?kafka\..*\.(Standard|Acl|SimpleAcl)Authorizer$/
 const GRANTED = ALL_BUT_WRITE.map((one) => cliNameOf(Operation, one)).join()
 const EVERYONE = quoted(WILDCARD_PRINCIPAL)
 const DENIAL = `${EVERYONE} write --deny`

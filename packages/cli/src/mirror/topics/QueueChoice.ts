@@ -1,4 +1,5 @@
 /** Selects the topics of the job queue together with their job topics, and finds a queue that would be split. It is pure. */
+import { type Subscription, withUnknownDeadLetters } from "@chronik-effect/queue/topics/Companions.ts"
 import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import type { Findings, Mirror } from "../Mirror.ts"
 import { naming } from "../settings/Entries.ts"
@@ -41,7 +42,12 @@ export function selects(
 }
 
 /** Reviews the companions among the source's `topics`. A split that a flag asks for is obeyed. */
-export function splitQueues(flags: TopicFlags, queues: Queues, topics: ReadonlyArray<string>): Findings {
+export function splitQueues(
+  flags: TopicFlags,
+  queues: Queues,
+  topics: ReadonlyArray<string>,
+  subscriptions: ReadonlyArray<Subscription>
+): Findings {
   const isSelected = (name: string): boolean => selects(flags, queues, name, queues.hasCopy(name))
   const problems: Array<string> = []
   const [left, early, withoutMovers]: [Array<string>, Array<string>, Array<string>] = [[], [], []]
@@ -62,7 +68,16 @@ export function splitQueues(flags: TopicFlags, queues: Queues, topics: ReadonlyA
     else if (staying.length > 0) early.push(name)
     if (name.startsWith(WAIT_PREFIX) && !flags.wantsGroup(name)) withoutMovers.push(name)
   }
+  const isPartial = topics.some((name) => !isSelected(name) && !queues.isMoved(name))
+  const unnamed = isPartial
+    ? withUnknownDeadLetters(topics, subscriptions).filter(({ topic }) => isSelected(topic))
+    : []
   const unknowns = [
+    ...naming(
+      "It is unknown whether dead letters stay behind, because the configs of these share groups name no topic for them",
+      [...new Set(unnamed.map(({ group }) => group))],
+      "If their workers name one in the deadLetter option, select it with --topic."
+    ),
     ...naming("These topics of the job queue stay behind, and may hold jobs of the selected topics", left),
     ...naming("These topics of the job queue may get more jobs in the source, where their job topics stay", early),
     ...naming("Delayed jobs and retries may run again, because --skip-group omits these groups", withoutMovers)

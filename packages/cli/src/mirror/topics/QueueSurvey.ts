@@ -107,7 +107,7 @@ export class QueueSurvey {
     return reviewing(mirror, (topics) =>
       Effect.gen({ self: this }, function* () {
         if (topics !== undefined) yield* this.refresh
-        const split = splitQueues(this.#flags, this.#queues, this.#topics)
+        const split = splitQueues(this.#flags, this.#queues, this.#topics, [...this.#subscriptions.values()].flat())
         const all = topics === undefined || isCutover ? [split, yield* this.#hidden] : [split]
         const [problems, unknowns] = [all.flatMap((one) => one.problems), all.flatMap((one) => one.unknowns)]
         return isCutover ? { problems, unknowns } : { differences: problems, unknowns }
