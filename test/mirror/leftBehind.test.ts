@@ -168,6 +168,7 @@ it("says that dead letters may stay behind if only the workers know their topic"
   await save({ topic: ["jobs", "usual"] })
   expect(await reportOf("--topic", "usual")).toMatchObject({ unknowns: [] })
   expect(await reportOf()).toMatchObject({ unknowns: [has("name no topic for them: deleted, jobs.")] })
+  await save({ topic: ["jobs", "usual", "failed"] })
   expect(await reportOf("--topic", "jobs", "--topic", "failed")).toMatchObject({
     topics: ["failed"],
     unknowns: [has("only pausing: failed.")]

@@ -96,6 +96,25 @@ const deleteOvertaken = async ({ java, output }: Run): Promise<void> => {
   }
 }
 
+/** The kills let the source overtake a copy only by chance. */
+const overtake = async (run: Run): Promise<void> => {
+  const { java } = run
+  const copyUpTo = async (end: number): Promise<void> => {
+    const mirror = run.mirror("--topic", "overtaken")
+    await mirror.reported("a complete copy", ({ isCaughtUp }) => isCaughtUp)
+    await java(`target await-end overtaken ${end}`)
+    await mirror.kill()
+  }
+  for (const step of ["create overtaken 1,2,3", "write overtaken a 3"]) await java(`source ${step}`)
+  await copyUpTo(3)
+  for (const step of ["write overtaken b 4", "delete-records overtaken 0 5"]) await java(`source ${step}`)
+  await copyUpTo(7)
+  assert.equal(await java("target values overtaken"), "aaabb")
+  await deleteOvertaken(run)
+  assert.doesNotMatch(await run.mirror("cutover", "--topic", "overtaken").exits(0), /created again|leaders report/)
+  assert.equal(await java("target values overtaken"), "bb")
+}
+
 export const move = async (
   run: Run,
   { random, partitions, rounds, protocol, keepsMirror }: MoveOptions
@@ -135,4 +154,5 @@ export const move = async (
     await java(`target ${step}`)
   say(await java("target audit"))
   if (keepsMirror) await killMirror(mirror)
+  if (run.source.isOldest) await overtake(run)
 }

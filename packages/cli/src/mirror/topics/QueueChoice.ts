@@ -76,7 +76,7 @@ export function splitQueues(
     ...naming(
       "It is unknown whether dead letters stay behind, because the configs of these share groups name no topic for them",
       [...new Set(unnamed.map(({ group }) => group))],
-      "If their workers name one in the deadLetter option, select it with --topic."
+      'If their workers name one in the deadLetter option, select it for both "mirror" and "mirror cutover".'
     ),
     ...naming("These topics of the job queue stay behind, and may hold jobs of the selected topics", left),
     ...naming("These topics of the job queue may get more jobs in the source, where their job topics stay", early),
