@@ -97,7 +97,7 @@ const deleteOvertaken = async ({ java, output }: Run): Promise<void> => {
 }
 
 /** The kills let the source overtake a copy only by chance. */
-const overtake = async (run: Run): Promise<void> => {
+export const overtake = async (run: Run): Promise<void> => {
   const { java } = run
   const copyUpTo = async (end: number): Promise<void> => {
     const mirror = run.mirror("--topic", "overtaken")
@@ -111,7 +111,7 @@ const overtake = async (run: Run): Promise<void> => {
   await copyUpTo(7)
   assert.equal(await java("target values overtaken"), "aaabb")
   await deleteOvertaken(run)
-  assert.doesNotMatch(await run.mirror("cutover", "--topic", "overtaken").exits(0), /created again|leaders report/)
+  assert.doesNotMatch(await run.mirror("cutover", "--topic", "overtaken").exits(0), /beyond the end|leaders report/)
   assert.equal(await java("target values overtaken"), "bb")
 }
 
@@ -154,5 +154,4 @@ export const move = async (
     await java(`target ${step}`)
   say(await java("target audit"))
   if (keepsMirror) await killMirror(mirror)
-  if (run.source.isOldest) await overtake(run)
 }

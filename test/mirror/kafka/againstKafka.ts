@@ -10,7 +10,7 @@ import { reportStall } from "../../support/stalls/Stalls.ts"
 import { type Cluster, startChronik, startKafka } from "./Clusters.ts"
 import { divergence } from "./Divergence.ts"
 import { hardship } from "./Hardship.ts"
-import { move } from "./Move.ts"
+import { move, overtake } from "./Move.ts"
 import { makeRun, say } from "./Run.ts"
 
 const SOURCES = ["4.3.1", "3.9.2", "2.8.2", "2.1.1", "chronik"] as const
@@ -46,6 +46,7 @@ try {
   const wants = (scenario: string): boolean => (values.only ?? scenario) === scenario
   if (wants("move"))
     await move(run, { random: streamOf(seed, "move"), partitions, rounds, protocol, keepsMirror: seed % 2 === 0 })
+  if (wants("hardship") && run.source.isOldest) await overtake(run)
   if (wants("hardship")) await hardship(run)
   if (wants("divergence")) await divergence(run, version !== "chronik")
 } catch (error) {
