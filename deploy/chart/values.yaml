@@ -112,7 +112,7 @@ serviceAccount:
   name: ""
   # Such as "eks.amazonaws.com/role-arn: arn:aws:iam::123456789012:role/kafka".
   annotations: {}
-  # Mounts the token for the Kubernetes API, which only a sidecar may need. EKS mounts the token for a role itself.
+  # Mounts the token for the Kubernetes API for a sidecar, as zones.nodeLabel does. EKS mounts the token for a role itself.
   automount: false
 
 monitoring:
