@@ -174,5 +174,5 @@ it("lists waiting jobs, names them in the other group commands, and rejects wron
   const reset = await cli("reset", t.topic, "--to-earliest")
   expect(rowsOf(reset.stdout).slice(1, -1)).toEqual([[t.topic, "0", expect.any(String), "0"]])
   expect(reset.stderr).toContain("a reset does not cancel")
-  expect((await cli("delete", t.topic)).stderr).toContain("had 2 delayed or retrying jobs")
+  expect((await cli("delete", t.topic)).stderr).toContain("has 2 delayed or retrying jobs")
 })

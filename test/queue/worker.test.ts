@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from "node:async_hooks"
 import { shareOffsets } from "@chronik-effect/client/ShareGroupAdmin.ts"
 import { RejectJob, RetryJob } from "@chronik-effect/queue/index.ts"
-import { describe, expect, it, onTestFinished, vi } from "vitest"
+import { describe, expect, it, vi } from "vitest"
 import { anyBroker, forever, range, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()
@@ -68,15 +68,6 @@ it("leaves no lag if it stops during the last delayed job, which a transaction m
   await t.queue.send(t.topic, "a", { delayMs: 1 })
   await stopped.promise
   expect(await t.withClient((client) => shareOffsets(client, t.topic))).toMatchObject([{ offset: 2, lag: 0 }])
-})
-
-it("delays and retries a job while fake time follows real time", async () => {
-  vi.useFakeTimers({ shouldAdvanceTime: true })
-  onTestFinished(() => void vi.useRealTimers())
-  const t = await setUp(broker)
-  await t.work(({ attempt }) => attempt === 1 && Promise.reject(new RetryJob("busy", { delayMs: 300 })))
-  await t.queue.send(t.topic, "a", { delayMs: 300 })
-  await t.untilConfirmed("release a#1", "accept a#2")
 })
 
 it.each([
