@@ -3,11 +3,14 @@
  *
  * Kafka's protocol has no conditional changes, so another client can act between the last check and the change.
  */
+
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
 import { ClientError, clientError } from "../ClientError.ts"
+import { runtime } from "../io/Runtime.ts"
 import { RetryMsMax } from "../KafkaClient.ts"
 import type { Attempts } from "./Attempts.ts"
 import { type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
@@ -100,7 +103,7 @@ export const prepare = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   )
   const perform = yield* Effect.cached(Effect.suspend(() => kind.perform(target, change)))
   return {
-    plan: { id: crypto.randomUUID(), change: shown, effects, warnings, unknowns, basis },
+    plan: { id: makeUuid(runtime.randomBytes(16)), change: shown, effects, warnings, unknowns, basis },
     apply: Effect.andThen(checkPlan(kind, target, { change, basis }), perform),
     perform
   }
