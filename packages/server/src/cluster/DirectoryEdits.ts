@@ -177,8 +177,8 @@ const acceptClock: Prepare = Effect.fnUntraced(function* ({ disk, directory }) {
     return yield* reject(`${directory} has no record of a clock jump.`)
   const savedMs = yield* Clock.currentTimeMillis
   return {
-    effect: `Accept ${new Date(savedMs).toISOString()} as the right time.`,
-    warning: "The next start deletes all records and committed offsets that have expired by that time.",
+    effect: "Accept the clock of this host as right.",
+    warning: "The next start deletes all records and committed offsets that have expired by that clock.",
     perform: attemptDisk(() => writeClockFile(disk, directory, { savedMs, jumps: [] }))
   }
 })

@@ -2,6 +2,7 @@
  * `clock.json` keeps the jumps of the wall clock across restarts, as `{ savedMs, jumps: [{ toMs, byMs }] }`. It exists
  * only after a jump. Without it, a second start with a wrong clock would trust the time of the first.
  */
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { ClockJumps, type Jump, recentJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import { Clock, Effect, Layer } from "effect"
@@ -29,7 +30,13 @@ const readClockFile = Effect.fnUntraced(function* (disk: Disk["Service"], path: 
   const bytes = yield* attemptDisk(() => (disk.exists(path) ? readWhole(disk, path) : undefined))
   if (bytes === undefined) return undefined
   const rejection = () => new NodeFileRejected({ path, reason: DAMAGED })
-  const file = yield* Effect.try({ try: (): ClockFile | null => JSON.parse(utf8Text(bytes)), catch: rejection })
+  const file = yield* Effect.try({
+    try: (): ClockFile | null => JSON.parse(utf8Text(bytes)),
+    catch: (error) => {
+      rethrowAssertion(error)
+      return rejection()
+    }
+  })
   if (file === null || !Array.isArray(file.jumps)) return yield* rejection()
   const numbers = [file.savedMs, ...file.jumps.flatMap((jump) => [jump?.toMs, jump?.byMs])]
   return numbers.every(Number.isFinite) ? file : yield* rejection()
