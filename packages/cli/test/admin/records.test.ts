@@ -103,6 +103,8 @@ it("searches keys, values, headers and decoded data, ignoring case", async () =>
   const texts = [["GRÖßE", "(a+b) \\D"], ["заказ"], ["trace", "5 k"], ["0123456789".repeat(9)], ["4711"]]
   for (const [offset, all] of texts.entries()) for (const text of all) await expectScan(topic, text, [offset])
   await expectScan(topic, "gr.", [])
+  const ranges = [{ partition: 0, startOffset: 0, endOffset: 6 }]
+  await expect(admin.scanRecords({ topic, ranges })).rejects.toThrow("committed records end at 5")
   await expect(admin.scanRecords({ topic, topicId: "other", ranges: [] })).rejects.toThrow("created again")
 })
 

@@ -51,12 +51,8 @@ function RecordPage(props: PageProps) {
     setStopped(!isPaused)
     setOpened([])
   }
-  const activity = isPaused
-    ? isStopped || isExporting
-      ? "paused"
-      : "paused while a record is open"
-    : activityOf(query, loaded)
-  const state = error === undefined ? activity : "interrupted"
+  const pause = isStopped || isExporting ? "paused" : "paused while a record is open"
+  const state = error !== undefined ? "interrupted" : isPaused ? pause : activityOf(query, loaded)
   return (
     <>
       <Bar>

@@ -83,6 +83,20 @@ const sizeOf = ({ key, value, headers, decodedKey, decodedValue }: RecordView): 
     0
   )
 
+/** A scan would wait for offsets beyond the end. If an end is unknown, the scan itself retries or reports the cause. */
+const requireCommitted = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { topic, ranges }: Input<"ScanRecords">
+): Effect.fn.Return<void, ClientError | NotFound> {
+  const ends = yield* boundsAt(client, topic, new Set(ranges.map(({ partition }) => partition)), LATEST)
+  for (const { partition, endOffset } of ranges) {
+    const end = ends.get(partition)!
+    if (end instanceof ClientError || endOffset <= end.offset) continue
+    const message = `Cannot read ${topic}-${partition} up to offset ${endOffset}, because its committed records end at ${end.offset}.`
+    return yield* new NotFound({ message, code: "OFFSET_OUT_OF_RANGE" })
+  }
+})
+
 const scanRecords = Effect.fnUntraced(function* (
   client: KafkaClient,
   request: Input<"ScanRecords">,
@@ -92,6 +106,7 @@ const scanRecords = Effect.fnUntraced(function* (
   const { topicId } = yield* client.placement(topic)
   if (topicId !== (request.topicId ?? topicId))
     return yield* new NotFound({ message: `Topic "${topic}" was deleted and created again.`, code: "UNKNOWN_TOPIC_ID" })
+  yield* requireCommitted(client, request)
   const clock = yield* Clock.Clock
   const deadline = clock.monotonicTimeNanosUnsafe() + SCAN_NANOS
   let [bytes, count] = [0, 0]
