@@ -126,7 +126,6 @@ it("fails if the log was truncated and has grown again", { timeout: 120_000 }, a
   await expect
     .poll(elect, { timeout: 30_000 })
     .toMatchObject({ replicaElectionResults: [{ partitionResult: [{ errorCode: 0 }] }] })
-  await cluster.waitForLeader(topic, 0)
   await cluster.restart(first!)
   await cluster.produce(topic, [{ value: "other" }, { value: "more" }])
   const read = withClient(cluster.bootstrap, (client) =>
