@@ -11,7 +11,7 @@ import { type Order, useOrder } from "../parts/Order.ts"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { Pager, Table } from "../parts/Table.tsx"
 import { hrefOf, type Route } from "../Route.ts"
-import { NewSubject } from "./NewSubject.tsx"
+import { CreateSubject } from "./CreateSubject.tsx"
 import { SchemaIdPage, SubjectPage } from "./Subject.tsx"
 
 const POLL_MS = 10_000
@@ -93,7 +93,7 @@ function Subjects({ isExternal }: { readonly isExternal: boolean }) {
           </button>
         )}
       </header>
-      {isCreating && <NewSubject onClose={() => setCreating(false)} />}
+      {isCreating && <CreateSubject onClose={() => setCreating(false)} />}
       <Bar>
         <Search label="Search subjects" value={search} onValue={find} />
         {value !== undefined && <span class="soft">{plural(total, "subject")}</span>}

@@ -14,7 +14,7 @@ const TYPES = [
   ["JSON", "JSON Schema"]
 ] as const
 
-export function NewSubject({ onClose }: { readonly onClose: () => void }) {
+export function CreateSubject({ onClose }: { readonly onClose: () => void }) {
   const [name, setName] = useState("")
   const [type, setType] = useState<(typeof TYPES)[number][0]>("")
   const [schema, setSchema] = useState("")
