@@ -22,7 +22,9 @@ export const configMistakes = ({ configs }: DeclaredTopic): ReadonlyArray<Remark
     if (definition === undefined)
       return { line, text: `There is no topic config "${key}".${didYouMean(key, TOPIC_CONFIGS.keys())}` }
     const reason = invalidReason(definition, withinSizeLimit(key, value))
-    return reason === undefined ? [] : { line, text: `${reason}.` }
+    const advice =
+      key.endsWith(".ms") && Number.isNaN(Number(value)) ? " The units are ms, s, m, h, d and w, as in 30d." : ""
+    return reason === undefined ? [] : { line, text: `${reason}.${advice}` }
   })
 
 /** A broker reports only the first mistake of a topic, so the definitions supply the others. */

@@ -106,7 +106,7 @@ function readTopics(yaml: YamlReader, section: Field, warnings: Array<Remark>): 
     for (const config of yaml.entries(fields.configs)) {
       const items = yaml.items(config).map((item) => yaml.text(item)?.trim())
       const text = withoutExponent(items.join())
-      const warning = config.name === "retention.ms" ? unitWarning(config.name, text) : undefined
+      const warning = unitWarning(config.name, text)
       if (warning !== undefined) warnings.push({ line: config.line, text: warning })
       if (config.name === IMPORT_SOURCE)
         yaml.reject(config, `Only a mirror or a restore sets ${IMPORT_SOURCE}. Remove it.`)

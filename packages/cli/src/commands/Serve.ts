@@ -8,7 +8,7 @@
 import { constants, readFileSync, statSync } from "node:fs"
 import { flushCompileCache } from "node:module"
 import { join, resolve } from "node:path"
-import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { isUrl } from "@chronik-effect/server/client/objects/Location.ts"
 import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { shellWord } from "@chronik-effect/server/io/ShellWord.ts"
@@ -62,8 +62,7 @@ export async function serve(parsed: Parsed): Promise<number> {
     dev: devLink()
   }
   for (const message of warnings) warn(message)
-  const shortRetention = unitWarning("log.retention.ms", values.broker.get("log.retention.ms"))
-  if (shortRetention !== undefined) warn(shortRetention)
+  for (const message of unitWarnings(values.broker)) warn(message)
   const signals = listenToSignals(config)
   const readyFile = parsed.flags.get("ready-file")?.[0]
   removeReadyFile(readyFile)

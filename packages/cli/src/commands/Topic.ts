@@ -6,11 +6,12 @@ import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { nodeCount } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import type { Prepared } from "@chronik-effect/client/plans/Engine.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { type EffectiveConfigs, TIERED, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -24,7 +25,7 @@ import { print, stderr, type Text, warn } from "../render/Output.ts"
 import { plural } from "../render/plural.ts"
 import { type Column, renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
-import { confirm, planOf, runChange } from "./Confirm.ts"
+import { confirm, planOf } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 import { checkSizes } from "./SizeWarning.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
@@ -48,8 +49,11 @@ function typedPairs(parsed: Parsed, name: string): ReadonlyMap<string, string> {
   return found
 }
 
+const inConfigUnits = (typed: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
+  new Map(Array.from(typed, ([config, text]) => [config, toConfigUnit(config, text)]))
+
 export const pairs = (parsed: Parsed, name: string): ReadonlyMap<string, string> =>
-  new Map(Array.from(typedPairs(parsed, name), ([config, text]) => [config, toConfigUnit(config, text)]))
+  inConfigUnits(typedPairs(parsed, name))
 
 const effectiveOf = (configs: ReadonlyArray<Admin.CreatedConfig>): EffectiveConfigs => ({
   text: (key) => configs.find(({ name }) => name === key)?.value ?? "",
@@ -59,12 +63,12 @@ const effectiveOf = (configs: ReadonlyArray<Admin.CreatedConfig>): EffectiveConf
 /** Runs `action` for each topic argument in order, and prints its result. Stops at the first failure. */
 async function forEachTopic(
   parsed: Parsed,
-  action: (client: KafkaClient, name: string) => Effect.Effect<Text | undefined, ClientError | CliFailure>
+  action: (client: KafkaClient, name: string) => Effect.Effect<Text, ClientError | CliFailure>
 ): Promise<number> {
   await withClient(parsed, (client) =>
     Effect.forEach(new Set(parsed.arguments), (name) =>
       action(client, name).pipe(
-        Effect.map((text) => text && print(text)),
+        Effect.map((text) => print(text)),
         Effect.catch((error) => explainUnknownTopic(client, [name], error))
       )
     )
@@ -73,13 +77,12 @@ async function forEachTopic(
 }
 
 export function create(parsed: Parsed): Promise<number> {
-  const retention = parsed.flags.get("config")?.findLast((text) => text.startsWith("retention.ms="))
-  const shortRetention = unitWarning("retention.ms", retention?.slice("retention.ms=".length))
-  if (shortRetention !== undefined) warn(shortRetention)
+  const typed = typedPairs(parsed, "config")
+  for (const text of unitWarnings(typed)) warn(text)
   const settings = {
     partitions: optionalInt(parsed, "partitions", 100_000, "a partition count"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
-    configs: pairs(parsed, "config")
+    configs: inConfigUnits(typed)
   }
   return forEachTopic(parsed, (client, name) =>
     Effect.gen(function* () {
@@ -220,13 +223,53 @@ function renderTopic(name: string, { topic, offsets, isTiered, configs }: Descri
   ]
 }
 
+interface TopicChange {
+  readonly parts: ReadonlyArray<Prepared>
+  /** The line to print afterward. */
+  readonly done: string
+}
+
+/** Like `forEachTopic`, but plans for all topics first, so that no topic has changed if the answer is no. */
+async function changeTopics(
+  parsed: Parsed,
+  planFor: (client: KafkaClient, name: string) => Effect.Effect<TopicChange, ClientError>
+): Promise<number> {
+  const program = Effect.fnUntraced(function* (client: KafkaClient) {
+    const changes = new Map<string, TopicChange>()
+    const planning = yield* Effect.forEach(new Set(parsed.arguments), (name) =>
+      planFor(client, name).pipe(
+        Effect.map((change) => changes.set(name, change)),
+        Effect.catch((error) => explainUnknownTopic(client, [name], error))
+      )
+    ).pipe(Effect.exit)
+    const plans = [...changes.values()].flatMap(({ parts }) => parts.map(({ plan }) => plan))
+    const step = plans.length === 0 ? "perform" : yield* confirm(parsed, plans)
+    if (step === undefined) return yield* planning
+    for (const [name, { parts, done }] of changes) {
+      for (const part of parts) {
+        if (part !== parts[0]) stderr.print(`The configs of ${name} have changed. Adding the partitions.`)
+        yield* Effect.catch(part[step], (error) =>
+          isExcused(parsed, error) ? Effect.void : explainUnknownTopic(client, [name], error)
+        )
+      }
+      print(done)
+    }
+    return yield* planning
+  })
+  await withClient(parsed, program)
+  return 0
+}
+
+const isExcused = (parsed: Parsed, { code }: ClientError): boolean =>
+  code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && isSet(parsed, "if-exists")
+
 export const remove = (parsed: Parsed): Promise<number> =>
-  forEachTopic(parsed, (client, name) =>
-    runChange(parsed, deleteTopic, client, { call: "deleteTopic", topic: name }).pipe(
-      Effect.map((done) => done && `Topic ${name} deleted.`),
+  changeTopics(parsed, (client, name) =>
+    planOf(deleteTopic, client, { call: "deleteTopic", topic: name }).pipe(
+      Effect.map((part) => ({ parts: [part], done: `Topic ${name} deleted.` })),
       Effect.catch((error) =>
-        "code" in error && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && isSet(parsed, "if-exists")
-          ? Effect.succeed(`Topic ${name} does not exist.`)
+        isExcused(parsed, error)
+          ? Effect.succeed({ parts: [], done: `Topic ${name} does not exist.` })
           : Effect.fail(error)
       )
     )
@@ -241,29 +284,19 @@ export function alter(parsed: Parsed): Promise<number> {
   if (partitions === undefined && !hasConfigs) {
     throw usage("Specify a change with --partitions N, --config NAME=VALUE or --unset NAME.")
   }
-  return forEachTopic(parsed, (client, name) =>
+  return changeTopics(parsed, (client, name) =>
     Effect.gen(function* () {
       const change = { call: "alterConfigs", kind: "topic", name, set, reset } as const
       const configs = hasConfigs ? [yield* planOf(alterConfigs, client, change)] : []
       const growth = partitions
         ? [yield* planOf(addPartitions, client, { call: "addPartitions", topic: name, partitions })]
         : []
-      const all = [...configs, ...growth]
-      const step = yield* confirm(
-        parsed,
-        all.map(({ plan }) => plan)
-      )
-      if (step === undefined) return undefined
-      for (const prepared of all) {
-        if (prepared !== all[0]) stderr.print(`The configs of ${name} have changed. Adding the partitions.`)
-        yield* prepared[step]
-      }
       const changed = [
         ...(partitions === undefined ? [] : [plural(partitions, "partition")]),
         ...Object.entries(configs[0]?.plan.change.set ?? {}).map(([config, value]) => `${config} = ${value}`),
         ...reset.map((config) => `the default ${config}`)
       ]
-      return `Topic ${name} now has ${changed.join(", ")}.`
+      return { parts: [...configs, ...growth], done: `Topic ${name} now has ${changed.join(", ")}.` }
     })
   )
 }

@@ -1,4 +1,5 @@
 /** Ordinary mistakes of an operator, made with the command line and Kafka's protocol against a real node. */
+
 import { mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -11,6 +12,7 @@ import { afterEach, expect, it, onTestFinished, vi } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, createTopic, produce, utf8 } from "../../../../test/badinput/Requests.ts"
 import { SpanLog } from "../../../server/test/observe/SpanLog.ts"
+import { fileWith } from "../apply/Files.ts"
 import { commandLine } from "./CommandLine.ts"
 
 const YEAR_MS = 365 * 86_400_000
@@ -128,6 +130,22 @@ it("topic create warns about a short retention that has no unit", async () => {
     (await node.run(`topic create ${topic} --config retention.ms=${value}`)).stderr
   expect(await create("a", "86400")).toContain("retention.ms=86400 keeps records for only 1.4 minutes.")
   expect([await create("b", "10m"), await create("c", "3600000"), await create("d", "-1")]).toEqual(["", "", ""])
+})
+
+it.each([
+  ["retention.bytes", "10", "retention.bytes=10 is in bytes"],
+  ["retention.ms", "31536000", "keeps records for only 8.8 hours"]
+])("topic create and apply warn about a new topic with %s=%s", async (name, value, warning) => {
+  await using node = await startNode()
+  expect((await node.run(`topic create a --config ${name}=${value}`)).stderr).toContain(warning)
+  const file = fileWith(`topics: { b: { configs: { ${name}: ${value} } } }`)
+  expect((await node.run(`apply ${file}`)).stderr).toContain(warning)
+})
+
+it("apply lists the units of a time that it cannot read", async () => {
+  await using node = await startNode()
+  const file = fileWith("topics: { a: { configs: { retention.ms: 30 days } } }")
+  expect((await node.run(`apply ${file}`)).stderr).toContain("as in 30d")
 })
 
 it("an AlterConfigs request that drops cleanup.policy=compact causes a warning", async () => {

@@ -8,8 +8,6 @@ import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import type { Transition, Values } from "./ConfigValues.ts"
 import { present } from "./Plan.ts"
 
-const SMALL_BYTES = 1024 * 1024
-
 /** What follows if one of these configs is lowered. */
 const LOWERED: ReadonlyArray<readonly [RegExp, string]> = [
   [/^min\.insync\.replicas$/, "writes will be accepted with fewer replicas in sync"],
@@ -28,11 +26,7 @@ export function valueWarnings(name: string, typed: string | undefined, values: T
   const isLower = !!from && !!to && Number(to) >= 0 && (Number(to) < Number(from) || Number(from) < 0)
   const consequence = LOWERED.find(([names]) => names.test(name))?.[1]
   return present([
-    /^(log\.)?retention\.ms$/.test(name) && unitWarning(name, typed),
-    /^(log\.)?retention\.bytes$/.test(name) &&
-      /^\d+$/.test(typed ?? "") &&
-      Number(typed) < SMALL_BYTES &&
-      `${name}=${typed} is in bytes. If you meant another unit, add it, as in ${name}=10GB. For no limit, use -1.`,
+    unitWarning(name, typed),
     isLower && consequence && `${name} will be lowered from ${from} to ${to}, so ${consequence}.`,
     name === "unclean.leader.election.enable" &&
       booleanOf(to ?? "") &&

@@ -54,7 +54,7 @@ const nameWarnings = ({ entity }: ClientQuota, logins: Logins): ReadonlyArray<st
       return `${start} matches only "${name}" itself. Set one quota per client ID.`
     if (type !== "user" || name === anonymous.name || logins === "unknown") return []
     if (logins === "none")
-      return `${start} has no effect, because no listener authenticates its clients. Use only --client-id.`
+      return `${start} has no effect, because no listener authenticates its clients. Limit a client ID without a user instead.`
     if (logins.includes(name)) return []
     return `${start} has no effect unless a certificate, a token or a JAAS config provides that user, who is not in "user list".${didYouMean(name, logins)}`
   })

@@ -1,6 +1,6 @@
 /** The topics page: a searchable list of topics, and a dialog to create one. */
 
-import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { useState } from "preact/hooks"
 import { useAllowed } from "../api/Allowed.ts"
 import { call, type Payload, type Success } from "../api/Calls.ts"
@@ -143,7 +143,7 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
   const [replicas, setReplicas] = useState("")
   const [configs, setConfigs] = useState("")
   const { busy, error, run } = useAction()
-  const warning = unitWarning("retention.ms", configsOf(configs)["retention.ms"])
+  const warning = unitWarnings(Object.entries(configsOf(configs))).join(" ")
   const create = () =>
     run(async () => {
       const payload: Payload<"CreateTopic"> = {
@@ -171,7 +171,7 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
         <Field label="Replicas" type="number" value={replicas} onValue={setReplicas} hint="broker default" />
       </div>
       <Field label="Configs, one per line" rows={3} value={configs} onValue={setConfigs} hint="retention.ms=86400000" />
-      {warning !== undefined && <p class="warn">{warning}</p>}{" "}
+      {warning !== "" && <p class="warn">{warning}</p>}
     </Dialog>
   )
 }

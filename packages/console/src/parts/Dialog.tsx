@@ -18,6 +18,11 @@ export interface DialogProps {
   readonly children: ComponentChildren
 }
 
+/** A fast action ends between the two clicks of a double click, and would run twice. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail > 1) event.preventDefault()
+}
+
 export function Dialog(props: DialogProps) {
   const element = useRef<HTMLDialogElement>(null)
   useEffect(() => element.current?.showModal(), [])
@@ -42,6 +47,7 @@ export function Dialog(props: DialogProps) {
             type="submit"
             class={props.isDangerous ? "main danger" : "main"}
             disabled={!props.ready || props.busy}
+            onClick={ignoreSecondClick}
           >
             {props.action}
           </button>

@@ -40,14 +40,24 @@ export const newlyDeleted = (before: RetentionRules, after: RetentionRules): str
 }
 
 const SHORT_RETENTION_MS = 3_600_000
+const SMALL_RETENTION_BYTES = 1024 * 1024
+const DAY_SECONDS = 86_400
 
-/** Returns a warning if a retention time, as the user wrote it, is probably meant in another unit. */
-export function unitWarning(name: string, text: string | undefined): string | undefined {
-  if (/\d\s*M$/.test(text ?? ""))
-    return `${name}=${text} means minutes. If you meant months, use days, as in ${name}=30d.`
-  if (text === undefined || !/^\d+$/.test(text) || Number(text) >= SHORT_RETENTION_MS) return undefined
-  return `${name}=${text} keeps records for only ${durationInWords(Number(text))}. If you meant another unit, add it, as in ${name}=7d.`
+/** Returns a warning if a config is a retention limit that, as the user wrote it, is probably meant in another unit. */
+export function unitWarning(name: string, text: string = ""): string | undefined {
+  const bare = /^\d+$/.test(text) ? Number(text) : Number.NaN
+  if (/^(log\.)?retention\.bytes$/.test(name) && bare < SMALL_RETENTION_BYTES)
+    return `${name}=${text} is in bytes. If you meant another unit, add it, as in ${name}=10GB. For no limit, use -1.`
+  if (!/^(log\.)?retention\.ms$/.test(name)) return undefined
+  if (/\d\s*M$/.test(text)) return `${name}=${text} means minutes. If you meant months, use days, as in ${name}=30d.`
+  // Such a number is whole days if read as seconds, but not even whole minutes as milliseconds.
+  const looksLikeSeconds = bare % DAY_SECONDS === 0 && bare % 60_000 !== 0
+  if (!(bare < SHORT_RETENTION_MS || looksLikeSeconds)) return undefined
+  return `${name}=${text} keeps records for only ${durationInWords(bare)}. If you meant another unit, add it, as in ${name}=7d.`
 }
+
+export const unitWarnings = (configs: Iterable<readonly [name: string, text: string]>): ReadonlyArray<string> =>
+  [...configs].flatMap(([name, text]) => unitWarning(name, text) ?? [])
 
 const NAMED_MAX = 10
 

@@ -163,10 +163,16 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
       return count === 0 ? [] : [{ kind: "records", topic, partition, count, from, to, text }]
     })
     const deleted = (logs ?? []).map((log, at) => ({ ...log, end: offsets[at]!.offset }))
+    const total = logs?.length === metadata?.partitions.length ? countOf(logs ?? []) : 0
+    const empties = total > 0 && logs?.every(({ start, end }, at) => start === end || offsets[at]!.offset === end)
     return {
       change: { call, topic, offsets },
       effects,
-      warnings: present([effects.length > 0 && roleWarning(topic), unreadWarning(readers, deleted)]),
+      warnings: present([
+        effects.length > 0 && roleWarning(topic),
+        unreadWarning(readers, deleted),
+        empties && `This change empties topic ${topic}, which has ${counted(total, "record")}.`
+      ]),
       basis: idFact(topic, metadata?.topicId)
     }
   },
