@@ -103,7 +103,13 @@ const applyFile = Effect.fnUntraced(function* (parsed: Parsed, target: Target, f
     .filter((one) => !file.warnings.some(({ text }) => text === one))
   const warnings = changes.length === 0 ? [] : [...remarkLines(file.path, file.warnings), ...ofPlans]
   const unknowns = [...plans.flatMap(({ plan }) => plan.unknowns), ...(uncompared.length > 0 ? [rewrite] : [])]
-  if (losses.size > 0) warnings.push(`${plural(losses.size, "change")} will delete records, access or settings.`)
+  // The address lets a person notice that the file is meant for another cluster.
+  const where = `On the cluster at ${bootstrapOf(parsed)}`
+  const replaced = ofKind(steps, "changePassword").map(({ name }) => name)
+  if (replaced.length > 0)
+    warnings.push(`${where}, the passwords of these users will be replaced: ${replaced.join(", ")}.`)
+  if (losses.size > 0)
+    warnings.push(`${where}, ${plural(losses.size, "change")} can delete records, access or settings.`)
   // The steps already say what happens to values and to access.
   const lines = [
     ...changes.map(stepText),

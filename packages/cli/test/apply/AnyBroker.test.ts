@@ -81,6 +81,9 @@ for (const isKafka of [false, true]) {
       const file = fileWith(SAMPLE.replace("7d", "6d").replace(": 3", ": 4").replace("1MB", "2MB"), {
         "alice.txt": "two"
       })
+      expect((await apply(file, "--dry-run")).stderr).toContain(
+        `warning: On the cluster at ${broker.sasl}, the passwords of these users will be replaced: alice.`
+      )
       expect(await changes(file)).toEqual([
         "grow topic orders from 3 to 4 partitions",
         "configure topic orders (retention.ms from 604800000 to 518400000)",
