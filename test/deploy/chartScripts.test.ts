@@ -140,6 +140,7 @@ it.each([
   [{ down: 0, values: { image: "new" } }, "node 0 is down"],
   [{ down: 0, pods: STUCK }, "node 0 is down"],
   [{ down: 3, pods: { ...STUCK, updatedReplicas: 2 } }, "node 3 is down"],
+  [{ down: 4, pods: { ...STUCK, updatedReplicas: 2 } }, "node 4 is down"],
   [{ health: { healthy: false, controller: -1 } }, "there is no controller"],
   [{ health: { healthy: false, behind: [{ behind: [1] }] } }, "node 1 has replicas that are out of sync"],
   [{ health: { healthy: false, problems: [{ node: 2, kind: "disk-full" }] } }, "node 2 reports disk-full"],

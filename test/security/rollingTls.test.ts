@@ -14,7 +14,7 @@ import { HandshakeInitiator } from "@chronik-effect/server/peer/PeerAuthenticati
 import { FrameType, frame } from "@chronik-effect/server/peer/PeerFrames.ts"
 import { Effect, Result } from "effect"
 import { Kafka, logLevel } from "kafkajs"
-import { afterAll, beforeAll, expect, it, vi } from "vitest"
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { freePort } from "../support/BrokerProcess.ts"
@@ -129,4 +129,22 @@ it("does not fall back to plaintext if a node's certificate is not trusted", asy
   const layer = layerPeerSecurity(Result.getOrThrow(makeNodeConfig(valuesOf(1, tls("other", true)))))
   const connecting = connectSocket({ ...peers[0]!, timeoutMs: PATIENCE.timeout }, { data: () => {}, closed: () => {} })
   await expect(Effect.runPromise(Effect.provide(connecting, layer))).rejects.toThrow("not signed by a trusted CA")
+})
+
+it("connects to a node without TLS only while plaintext is allowed", async () => {
+  const peer = { node: 0, host: "127.0.0.1", port: await freePort() }
+  const plain = await startCluster({
+    ...valuesOf(0, {}),
+    dataDir: join(root, "plain"),
+    kafkaPort: await freePort(),
+    peers: [peer]
+  })
+  onTestFinished(() => plain.close())
+  const connectWith = (allowsPlaintext: boolean) => {
+    const layer = layerPeerSecurity(Result.getOrThrow(makeNodeConfig(valuesOf(1, tls("ours", allowsPlaintext)))))
+    const connecting = connectSocket({ ...peer, timeoutMs: PATIENCE.timeout }, { data: () => {}, closed: () => {} })
+    return Effect.runPromise(Effect.provide(Effect.asVoid(connecting), layer))
+  }
+  await connectWith(true)
+  await expect(connectWith(false)).rejects.toMatchObject({ code: "ECONNRESET" })
 })

@@ -1,14 +1,17 @@
 import { LATEST } from "@chronik-effect/client/Admin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { boundsAt, everyBound } from "@chronik-effect/client/LogBounds.ts"
+import { boundsAt, everyBound, requireEnds } from "@chronik-effect/client/LogBounds.ts"
 import { TopicReader } from "@chronik-effect/client/TopicReader.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { ATTRIBUTES_AT, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
+import { scanHandlers } from "@chronik-effect/server/admin/ScanHandlers.ts"
 import { importBatches } from "@chronik-effect/server/client/restore/Importer.ts"
 import { Effect } from "effect"
 import { CompressionTypes, Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it } from "vitest"
+import { limitedSource } from "../../../../test/mirror/LimitedSource.ts"
 import { startBroker, startCluster } from "../../src/testing.ts"
 import { commandLine } from "../commands/CommandLine.ts"
 
@@ -132,4 +135,30 @@ it("fails if the log was truncated and has grown again", { timeout: 120_000 }, a
     new TopicReader(client, topic, new Map([[0, 0]]), { ends }).round([0])
   )
   await expect(read).rejects.toThrow("The log of regrown-0 was truncated")
+})
+
+it.each([
+  ["ends earlier", { leaderEpoch: 3, endOffset: 9 }],
+  ["is missing from a longer log", { leaderEpoch: 2, endOffset: 11 }]
+])("fails if the epoch of the known end %s", async (_, end) => {
+  await broker.produce("epochs", { value: "a" })
+  using relay = await limitedSource(broker.bootstrap, { fields: (api) => (api === "OffsetForLeaderEpoch" ? end : {}) })
+  const ends = new Map([[0, { leaderEpoch: 3, offset: 10 }]])
+  const check = withClient(relay.bootstrap, (client) => requireEnds(client, "epochs", ends))
+  await expect(check).rejects.toThrow("The log of epochs-0 was truncated")
+})
+
+it("fails a search at a batch that cannot be decompressed", async () => {
+  const topic = "unreadable"
+  await broker.produce(topic, { value: "a" })
+  const records = buildBatch([{ timestamp: 0, value: Buffer.from("a") }], { baseOffset: 0 })
+  records[ATTRIBUTES_AT + 1] = CompressionTypes.GZIP
+  updateCrc(records, 0)
+  using relay = await limitedSource(broker.bootstrap, { fields: () => ({ records }) })
+  const { ranges } = await admin.recordRanges({ topic })
+  const search = withClient(relay.bootstrap, (client) => {
+    const { ScanRecords } = scanHandlers((use) => Effect.orDie(use(client)), undefined, Effect.succeed(0))
+    return ScanRecords({ topic, ranges, search: "a" })
+  })
+  await expect(search).rejects.toThrow("The batch at offset 0:")
 })

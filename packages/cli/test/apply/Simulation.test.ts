@@ -221,3 +221,11 @@ test("applying an export changes nothing, even with pruning", () => {
     expect(difference, `seed ${seed}`).toEqual({ steps: [], mistakes: [], conflicts: [], warnings: [] })
   }
 })
+
+test("pruning keeps a topic whose configs cannot be read, because a mirror may be writing it", () => {
+  const topics = new Map([["orders", { partitions: 1, replicationFactor: 1, configs: "Access is denied" }]])
+  expect(differenceOf({ declared: { topics: new Map() }, present: { topics }, prune: true, caller })).toMatchObject({
+    steps: [],
+    warnings: [{ text: expect.stringContaining("its configs cannot be read") }]
+  })
+})

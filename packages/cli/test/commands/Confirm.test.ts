@@ -4,6 +4,7 @@ import { once } from "node:events"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
+import { fileWith } from "../apply/Files.ts"
 import { commandLine, type Printed } from "./CommandLine.ts"
 
 const QUESTION = "Continue? [y/N]"
@@ -67,6 +68,19 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     terminal.type("YES\n")
     expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Make a new plan") })
     expect([await exists(first), await exists(second)]).toEqual([false, true])
+  })
+
+  it.each([
+    ["config alter", (topic: string) => `config alter topic ${topic} --set retention.ms=30`],
+    ["apply", (topic: string) => `apply ${fileWith(`topics: { ${topic}: { configs: { retention.ms: 30 } } }`)}`]
+  ])("%s keeps a retention that was set during the question", async (_, lineFor) => {
+    const topic = await busyTopic()
+    const terminal = onTerminal(lineFor(topic))
+    await terminal.asked()
+    await run(`topic alter ${topic} --config retention.ms=-1`)
+    terminal.type("y\n")
+    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("The plan is out of date") })
+    expect((await broker.adminClient.topic({ topic })).configs["retention.ms"]).toBe("-1")
   })
 
   it("records that arrive during the question stay", async () => {
