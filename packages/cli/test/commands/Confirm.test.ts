@@ -61,8 +61,6 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     const [first, second] = [await busyTopic(), await busyTopic()]
     const terminal = onTerminal(`topic delete ${first} ${second}`)
     await terminal.asked()
-    terminal.type("y\n")
-    await terminal.asked(2)
     await run(`topic delete ${second}`)
     await busyTopic(second)
     terminal.type("YES\n")
@@ -103,6 +101,17 @@ describe.runIf(process.platform === "linux")("on a terminal", () => {
     const topic = await busyTopic()
     expect(await onTerminal(`topic delete ${topic} ${suffix}`, ci).ended).toMatchObject({ code: 0 })
     expect(await exists(topic)).toBe(false)
+  })
+
+  it.each(["delete", "alter -p 2"])("topic %s changes no topic before its question", async (command) => {
+    const empty = `empty-${topics++}`
+    await run(`topic create ${empty} -p 1`)
+    const before = await run(`topic describe ${empty}`)
+    const terminal = onTerminal(`topic ${command} ${empty} ${await busyTopic()}`)
+    await terminal.asked()
+    terminal.type("n\n")
+    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Cancelled") })
+    expect(await run(`topic describe ${empty}`)).toEqual(before)
   })
 
   it("there is no question without a likely mistake", async () => {
@@ -197,7 +206,7 @@ describe("topic delete-records", () => {
     })
     const { stdout } = await run("topic delete-records log --before-time 2020-01-03T00:00:00Z --json")
     expect(JSON.parse(stdout).startOffsets).toMatchObject([{ offset: 2 }, { offset: 1 }])
-    await run("topic delete-records log --all")
+    expect((await run("topic delete-records log --all")).stderr).toContain("warning: This change empties topic log")
     expect(await broker.topic("log").records()).toEqual([])
   })
 })
