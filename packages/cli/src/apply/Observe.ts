@@ -7,8 +7,10 @@ import { listQuotas } from "@chronik-effect/client/QuotaAdmin.ts"
 import { listUsers } from "@chronik-effect/client/UserAdmin.ts"
 import { type QuotaEntityType, sortedEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
+import { ifOffered } from "../mirror/Refusal.ts"
 import { readConfigs } from "../mirror/topics/TopicRequests.ts"
 import type { Caller, Credential, Declared, Limit, Present, PresentTopic, Section } from "./State.ts"
 
@@ -27,10 +29,23 @@ export interface Observation {
 
 export const AT_ONCE = { concurrency: 8 } as const
 
+/** Returns how many replicas each moving partition will have. Until then, its metadata lists the old and the new ones. */
+const readMoves = Effect.fnUntraced(function* (
+  client: KafkaClient
+): Effect.fn.Return<ReadonlyMap<string, number>, ClientError> {
+  const response = yield* client.atAny((at) => ifOffered(at.request(ListPartitionReassignmentsApi, { topics: null })))
+  const counts = new Map<string, number>()
+  for (const { name, partitions } of response?.topics ?? [])
+    for (const { partitionIndex, replicas, addingReplicas, removingReplicas } of partitions)
+      counts.set(`${name}-${partitionIndex}`, new Set([...replicas, ...addingReplicas]).size - removingReplicas.length)
+  return counts
+})
+
 const readTopics = Effect.fnUntraced(function* (
   client: KafkaClient,
   wants: (name: string) => boolean
 ): Effect.fn.Return<Present["topics"], ClientError> {
+  const moves = yield* readMoves(client)
   const topics = (yield* listTopics(client)).flatMap(({ name, partitions }) =>
     name !== null && wants(name) ? { name, partitions } : []
   )
@@ -41,7 +56,9 @@ const readTopics = Effect.fnUntraced(function* (
   )
   return new Map(
     topics.map(({ name, partitions }): [string, PresentTopic] => {
-      const [factor, other] = new Set(partitions.map(({ replicaNodes }) => replicaNodes.length))
+      const [factor, other] = new Set(
+        partitions.map((one) => moves.get(`${name}-${one.partitionIndex}`) ?? one.replicaNodes.length)
+      )
       const found = configsOf(name)
       const configs = typeof found === "string" ? found : new Map(Object.entries(found.own))
       return [

@@ -21,12 +21,17 @@ export const SYSTEM_CONFIG = /^import\.source$|\.throttled\.replicas$/
 export const isSystemTopic = (name: string): boolean =>
   /^(__|_schemas$|_mirror(-check)?$|queue\.(retry|wait|redriven|keep)\.)/.test(name)
 
-/** The usual names of the state of Kafka Streams, Kafka Connect, MirrorMaker and similar tools. */
-const TOOL_TOPIC = /^_|-(changelog|repartition)$|\.internal$|connect[-_](configs?|offsets?|status(es)?)$/
+/** The usual names of the state of Kafka Streams, Kafka Connect, MirrorMaker, Debezium and similar tools. */
+const TOOL_TOPICS = [
+  /^_|-(changelog|repartition)$|\.internal$/,
+  /-subscription-(registration|response)(-\d+)?-topic$/i,
+  /(connect|mirrormaker2)(-cluster)?[-_.](configs?|offsets?|status(es)?)$/,
+  /^(schema-changes|schema-?history|dbhistory)\./
+]
 
 /** Returns the reason why neither the topic nor its configs are pruned. */
 export function topicProtection(name: string, { configs }: PresentTopic): string | undefined {
-  if (isSystemTopic(name) || TOOL_TOPIC.test(name)) return "its name marks it as internal"
+  if (isSystemTopic(name) || TOOL_TOPICS.some((pattern) => pattern.test(name))) return "its name marks it as internal"
   if (typeof configs === "string") return "its configs cannot be read"
   if (configs.get(IMPORT_SOURCE)) return "a mirror or a restore is writing it"
   return name.startsWith("dlq.") || isDeadLetterTopic({ configs }) ? "it is a dead-letter topic" : undefined
