@@ -11,32 +11,52 @@ const RECORDS_PER_STEP = 128
 const BYTES_PER_STEP = 64 * 1024
 /** The length of the text's part that raw bytes are tested for. */
 const PART_LENGTH_MAX = 64
-/** U+0130 and U+212A in UTF-8. No other character beyond ASCII has an ASCII letter in its lower case. */
-const FOLDED_TO_ASCII = ["\xc4\xb0", "\xe2\x84\xaa"]
+/** The length of an escape in JSON. */
+const ESCAPE_LENGTH = 6
+/** U+0130 and U+212A. No other character beyond ASCII has an ASCII letter in its lower case. */
+const FOLDED_TO_ASCII = ["\xc4\xb0", "\xe2\x84\xaa", "\\u0130"]
 
 const lenient = new TextDecoder()
+
+/** JSON encoders escape punctuation and characters beyond ASCII, each by its own rules. */
+const unescaped = (text: string): string =>
+  text.replace(/\\(?:u([\da-fA-F]{4})|["/\\])/g, (all, code?: string) =>
+    code === undefined ? all[1]! : String.fromCharCode(Number.parseInt(code, 16))
+  )
+
+/** Matches an ASCII text in every spelling that a search accepts. */
+const patternOf = (text: string): string =>
+  text.replace(/[^\w -]|(?<=":) /g, (char) => {
+    if (char === " ") return " ?"
+    return `(?:${'"/'.includes(char) ? "\\\\?" : ""}\\${char}|\\\\u00${char.charCodeAt(0).toString(16)})`
+  })
 
 const mayBeFramed = ({ bytes, keyStart, keyLength, valueStart, valueLength }: RecordReader): boolean =>
   schemaAt(bytes, keyStart, keyLength) !== undefined || schemaAt(bytes, valueStart, valueLength) !== undefined
 
 export class RecordSearch {
   readonly #text: string
+  /** The text without the spaces that the console adds to JSON. */
+  readonly #compact: string
   readonly #decodes: boolean
-  /** Matches the longest ASCII part of the text. */
+  /** Matches the longest part of the text that is ASCII and has no backslash. */
   readonly #part: RegExp
   /** Bytes that keep a batch from being ruled out. */
   readonly #doubts: ReadonlyArray<string>
 
   constructor(text: string, decodes: boolean) {
     this.#text = text.toLowerCase()
+    this.#compact = this.#text.replaceAll('": ', '":')
     this.#decodes = decodes
-    const part = this.#text.split(/[^ -~]/).reduce((a, b) => (b.length > a.length ? b : a))
-    this.#part = new RegExp(part.slice(0, PART_LENGTH_MAX).replace(/\W/g, "\\$&"), "i")
-    this.#doubts = [...FOLDED_TO_ASCII.filter((_, at) => part.includes("ik"[at]!)), ...(decodes ? ["_schema_id"] : [])]
+    const part = this.#text.split(/[^ -~]|\\/).reduce((a, b) => (b.length > a.length ? b : a))
+    this.#part = new RegExp(patternOf(part.slice(0, PART_LENGTH_MAX)), "i")
+    this.#doubts = [...FOLDED_TO_ASCII.filter((_, at) => part.includes("iki"[at]!)), ...(decodes ? ["_schema_id"] : [])]
   }
 
   matches(record: ReadRecord, { key, value }: DecodedParts = {}): boolean {
-    const has = (text: string | undefined): boolean => text?.toLowerCase().includes(this.#text) === true
+    const isIn = (text: string): boolean => text.includes(this.#text) || text.includes(this.#compact)
+    const has = (text = ""): boolean =>
+      isIn(text.toLowerCase()) || (text.includes("\\") && isIn(unescaped(text).toLowerCase()))
     const holds = (bytes: Uint8Array | null): boolean => bytes !== null && has(lenient.decode(bytes))
     if (this.#text === "" || has(key?.json) || has(value?.json)) return true
     return holds(record.value) || holds(record.key) || record.headers.some((one) => has(one.key) || holds(one.value))
@@ -61,7 +81,7 @@ export class RecordSearch {
   *#mayHold(bytes: Uint8Array): Work<boolean> {
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     for (let at = 0; at < buffer.length; at += BYTES_PER_STEP) {
-      const raw = buffer.toString("latin1", at, at + BYTES_PER_STEP + PART_LENGTH_MAX)
+      const raw = buffer.toString("latin1", at, at + BYTES_PER_STEP + PART_LENGTH_MAX * ESCAPE_LENGTH)
       if (this.#part.test(raw) || this.#doubts.some((doubt) => raw.includes(doubt))) return true
       yield
     }
