@@ -28,6 +28,9 @@
 {{- if and (kindIs "string" .Values.apply) (regexMatch "^\\S+\\.(ya?ml|json)$" (toString .Values.apply)) }}
 {{- fail "apply takes a file's content, not its name. Pass --set-file apply=FILE." }}
 {{- end }}
+{{- if and (.Values.applyJob).prune (kindIs "map" .Values.apply) }}
+{{- fail "applyJob.prune needs apply as text, because Helm can drop or rename the entries of a map, which would delete their topics. Write \"apply: |\", or pass --set-file apply=FILE." }}
+{{- end }}
 {{- if and .Values.tls.caSecret (not .Values.tls.existingSecret) }}
 {{- fail "tls.caSecret alone does not enable TLS. Set tls.existingSecret." }}
 {{- end }}

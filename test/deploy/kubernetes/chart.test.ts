@@ -213,7 +213,7 @@ it("passes a document to apply unchanged, and deletes only on request", { tags: 
   writeFileSync(file, JSON.stringify({ apply }))
   const find = render(`replicas=3 -f ${file}`)
   expect(parse(find("ConfigMap", "kafka-apply").data["apply.yaml"])).toEqual(apply)
-  const pruning = render(`applyJob.prune=true,applyJob.allowDeletion=true -f ${file}`)
+  const pruning = render(`applyJob.prune=true,applyJob.allowDeletion=true --set-file apply=${file}`)
   const flags = [find, pruning].map((one) => one("Job", "kafka-apply").spec.template.spec.containers[0].args.slice(1))
   expect(flags).toEqual([[], ["--prune", "--yes"]])
 })
@@ -223,6 +223,7 @@ it.each([
   ["zones.enabled=false,zones.nodeLabel=a", "zones.nodeLabel has no effect"],
   ["podLabels.app\\.kubernetes\\.io/name=a", "Remove it from podLabels"],
   ["applyJob.prune=true", "nothing to apply"],
+  ["applyJob.prune=true,apply.topics.a.partitions=1", "needs apply as text"],
   ["apply=topics.yaml", "not its name"],
   ["tls.caSecret=a", "does not enable TLS"],
   ["external.tlsSecret=a", "Set external.enabled"],
