@@ -1,5 +1,5 @@
 /** Browser tests for plans, and for the defaults that keep a change safe. `console.test.ts` runs them in a shared tab. */
-import { expect, it } from "vitest"
+import { expect, it, onTestFinished } from "vitest"
 import { call } from "../../packages/server/test/admin/Node.ts"
 import type { Session } from "./Browser.ts"
 
@@ -88,6 +88,32 @@ async function skipsRecord(session: Session): Promise<void> {
   expect(await offsetsOf(session, "stuck")).toEqual([2, 0])
 }
 
+async function neverRewinds(session: Session): Promise<void> {
+  const group = "recovered"
+  await fill(session, "passed")
+  await session.call("ResetGroup", { group, to: "earliest", topics: [{ topic: "passed" }] })
+  const json = await session.call("Group", { group })
+  await session.page.route("**/api/Group", (route) => route.fulfill({ json }))
+  onTestFinished(() => session.page.unrouteAll())
+  const page = await session.open("groups", group)
+  await session.call("ResetGroup", { group, to: "latest" })
+  await click(session, "Skip a record of passed-0")
+  await page.locator(".plan", { hasText: "from offset 3 to 1" }).waitFor()
+  expect(await submitOf(session).isDisabled()).toBe(true)
+  await click(session, "Close")
+}
+
+async function resetsToTime(session: Session): Promise<void> {
+  await fill(session, "timed")
+  await session.call("ResetGroup", { group: "early", to: "earliest", topics: [{ topic: "timed" }] })
+  const page = await session.open("groups", "early")
+  await click(session, "Reset")
+  await page.getByLabel("Reset to").selectOption("time")
+  await page.getByLabel("Time, in your time zone").fill("2999-01-01T00:00")
+  await session.expectTexts(".plan .bad", [expect.stringContaining("is in the future")])
+  await click(session, "Close")
+}
+
 async function deletesShownRecords(session: Session): Promise<void> {
   await fill(session, "emptied", 2)
   const page = await session.open("topics", "emptied", "partitions")
@@ -149,6 +175,8 @@ async function producesWithSchemas(session: Session): Promise<void> {
 export function changeCases(session: () => Session): void {
   it("asks before a retention deletes records, and again if the input or the config changes", () =>
     guardsRetention(session()))
+  it("does not rewind a group that has passed the record to skip", () => neverRewinds(session()))
+  it("warns about a reset to a future time", () => resetsToTime(session()))
   it("names every topic of a reset, and shifts one partition once despite a lost response", () => resetsOnce(session()))
   it("skips the record that a group reads next, even after a gap", () => skipsRecord(session()))
   it("deletes only the records that the plan has shown", () => deletesShownRecords(session()))

@@ -91,6 +91,16 @@ async function showsOddData(): Promise<void> {
   await session.expectTexts(".records :is(.key, .value)", ["-9223372036854775807", "a\\u202eb"])
 }
 
+async function filtersRepeatedHeaders(): Promise<void> {
+  const page = await openTopic("hops", 1)
+  const headers = ["a", "b"].map((value) => ({ name: "via", value }))
+  await session.call("Produce", { topic: "hops", records: [{ value: "twice", headers }] })
+  await page.getByLabel("Filter").fill('headers.via == "a"')
+  await session.expectTexts(".records .value", ["twice"])
+  await page.getByLabel("Filter").fill('headers.via != "a"')
+  await session.expectTexts(".records .value", ["order 0"])
+}
+
 async function opensTabs(): Promise<void> {
   await openTopic("tabs", 1)
   const context = await browser.newContext()
@@ -121,5 +131,6 @@ describe("the record browser", { tags: ["chromium"], timeout: 120_000 }, () => {
   it("pauses for an open record, reconnects without a gap, and notices a new topic", pausesAndReconnects)
   it("links to a search, a record and a time", links)
   it("shows integer keys and characters that reverse text", showsOddData)
+  it("filters by every value of a repeated header", filtersRepeatedHeaders)
   it("works in more visible tabs than the browser has connections", opensTabs)
 })

@@ -88,7 +88,7 @@ export function ResetGroup({ view, onClose }: Props) {
           options={KINDS}
           onValue={(next) => setTarget({ kind: next, detail: "" })}
         />
-        {kind === "time" && <Field label="Time" type="datetime-local" {...field} />}
+        {kind === "time" && <Field label="Time, in your time zone" type="datetime-local" {...field} />}
         {kind === "offset" && <Field label="Offset" type="number" {...field} />}
         {kind === "shift" && <Field label="Records" type="number" {...field} hint="-100" />}
       </div>
@@ -132,6 +132,7 @@ export function SkipRecord({
       title={`Skip a record of ${topic}-${partition}`}
       action="Skip"
       change={hasMoved || view.members.length > 0 ? undefined : change}
+      fits={({ effects }) => effects.every(({ from }) => from === committed)}
       onClose={onClose}
     >
       <StopMembers view={view} />

@@ -95,6 +95,8 @@ interface Props {
   readonly change: Change | undefined
   /** False while the form lacks a confirmation of its own. */
   readonly ready?: boolean
+  /** Whether the plan does what the form says. */
+  readonly fits?: (plan: Plan) => boolean
   /** Whether the submit button is red even without a warning. */
   readonly isDangerous?: boolean
   /** Called after the change. Default: `onClose`. */
@@ -103,7 +105,7 @@ interface Props {
   readonly children?: ComponentChildren
 }
 
-export function PlanDialog({ change, ready = true, isDangerous = true, onDone, children, ...props }: Props) {
+export function PlanDialog({ change, ready = true, fits, isDangerous = true, onDone, children, ...props }: Props) {
   const [round, setRound] = useState(0)
   const { plan, error: planError } = usePlan(change, round)
   const [accepted, setAccepted] = useState<Plan>()
@@ -127,7 +129,7 @@ export function PlanDialog({ change, ready = true, isDangerous = true, onDone, c
       busy={busy}
       error={planError ?? error}
       isDangerous={isDangerous || hasWarnings}
-      ready={ready && plan !== undefined && (!hasWarnings || accepted === plan)}
+      ready={ready && plan !== undefined && fits?.(plan) !== false && (!hasWarnings || accepted === plan)}
       onAction={() => plan && run(() => apply(plan))}
     >
       {children}

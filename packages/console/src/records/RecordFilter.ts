@@ -1,5 +1,5 @@
 /** Applies a filter expression to records. It sees the data as the automatic decoder shows it, or as an integer if that is chosen. */
-import { holds, parseExactly, parseFilter, type Root } from "../text/Filter.ts"
+import { type Condition, holds, parseExactly, parseFilter } from "../text/Filter.ts"
 import { type Decoders, decode, decodeHeader, type RecordItem, type Shown } from "./Decoders.ts"
 
 export type Matches = (record: RecordItem) => boolean
@@ -8,11 +8,17 @@ export type Matches = (record: RecordItem) => boolean
 const dataOf = (shown: Shown): unknown =>
   shown.as === "JSON" ? parseExactly(shown.content) : shown.as === "hex" ? {} : shown.content
 
-function rootOf(record: RecordItem, root: Root, decoders: Decoders): unknown {
+function meets(record: RecordItem, condition: Condition, decoders: Decoders): boolean {
+  const { root, path, operator } = condition
   if (root === "key" || root === "value")
-    return dataOf(decode(record, root, decoders[root] === "integer" ? "integer" : "automatic"))
-  if (root !== "headers") return record[root]
-  return Object.fromEntries(record.headers.map((header) => [header.name, dataOf(decodeHeader(header))]))
+    return holds(condition, dataOf(decode(record, root, decoders[root] === "integer" ? "integer" : "automatic")))
+  if (root !== "headers") return holds(condition, record[root])
+  // A header's name can repeat.
+  const results = record.headers
+    .filter(({ name }) => name === path[0])
+    .map((header) => holds(condition, { [header.name]: dataOf(decodeHeader(header)) }))
+  if (results.length === 0) return holds(condition, {})
+  return operator === "!=" ? results.every(Boolean) : results.some(Boolean)
 }
 
 /** An empty text gives neither a test nor a problem. */
@@ -20,5 +26,5 @@ export function filterOf(text: string, decoders: Decoders): { readonly matches?:
   const conditions = parseFilter(text)
   if (typeof conditions === "string") return { problem: conditions }
   if (conditions.length === 0) return {}
-  return { matches: (record) => conditions.every((one) => holds(one, rootOf(record, one.root, decoders))) }
+  return { matches: (record) => conditions.every((one) => meets(record, one, decoders)) }
 }

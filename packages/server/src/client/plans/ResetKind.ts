@@ -21,6 +21,7 @@ import {
   present
 } from "@chronik-effect/client/plans/Plan.ts"
 import { withoutRetryTopics } from "@chronik-effect/queue/topics/GroupTopics.ts"
+import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { type GroupState, lookAtGroup, membersWarning, moversWarning, offsetsFact } from "./GroupState.ts"
 
@@ -28,6 +29,7 @@ type Change = ChangeOf<"resetGroup">
 
 /** In milliseconds, such a time is before 1974. In seconds, it is after 1973. */
 const SECONDS = { min: 1e8, max: 1e11 }
+const CLOCK_SKEW_MS = 60_000
 
 export interface Move extends TopicPartition {
   readonly from: number | null
@@ -88,7 +90,7 @@ function effectOf(group: string, move: Move): PlanEffect {
   return { kind: "offsets", group, ...move, count, text: `In ${keyOf(move)}, group ${group} will ${action}.` }
 }
 
-function targetWarnings({ to, topics }: Change, moves: ReadonlyArray<Move>): ReadonlyArray<string> {
+function targetWarnings({ to, topics }: Change, moves: ReadonlyArray<Move>, nowMs: number): ReadonlyArray<string> {
   const target = targetOf(to)
   const moved = [...new Set(moves.filter((move) => move.from !== move.to).map(({ topic }) => topic))]
   const outside = moves.filter((move) =>
@@ -103,12 +105,16 @@ function targetWarnings({ to, topics }: Change, moves: ReadonlyArray<Move>): Rea
     target._tag === "Time" &&
       target.timestampMs > SECONDS.min &&
       target.timestampMs < SECONDS.max &&
-      `The time ${target.timestampMs} is before 1974. If it is in seconds, multiply it by 1,000.`
+      `The time ${target.timestampMs} is before 1974. If it is in seconds, multiply it by 1,000.`,
+    target._tag === "Time" &&
+      target.timestampMs > nowMs + CLOCK_SKEW_MS &&
+      "The time is in the future, so the group will skip every record until now. Check the date and the time zone."
   ])
 }
 
 interface Seen extends Moves {
   readonly state: GroupState
+  readonly nowMs: number
   readonly ids: ReadonlyArray<readonly [topic: string, id: string]>
 }
 
@@ -117,9 +123,10 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
     const { ref, moves } = yield* movesOf(client, change)
     const { topics } = yield* client.retry(() => client.metadata([...new Set(moves.map(({ topic }) => topic))]))
     const ids = topics.map(({ name, topicId }) => [name ?? "", topicId] as const)
-    return { ref, moves, ids, state: yield* lookAtGroup(client, change.group, look) }
+    const nowMs = yield* Clock.currentTimeMillis
+    return { ref, moves, ids, nowMs, state: yield* lookAtGroup(client, change.group, look) }
   }),
-  decide: ({ ref, moves, ids, state }, change) => {
+  decide: ({ ref, moves, ids, nowMs, state }, change) => {
     const { call, group } = change
     const offsets = moves.map(({ topic, partition, to }) => ({ topic, partition, offset: to }))
     return {
@@ -128,7 +135,7 @@ export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
       warnings: present([
         membersWarning(group, state),
         moversWarning(group),
-        ...targetWarnings(change, moves),
+        ...targetWarnings(change, moves, nowMs),
         state.waiting && `The group has ${state.waiting}, which a reset does not cancel. See "group jobs".`
       ]),
       basis: {
