@@ -19,8 +19,9 @@ zones:
 apply:
 applyJob:
   # Names of Secrets with passwords. Each key is a variable for passwordEnv, and a relative path for passwordFile.
+  # If two Secrets have the same key, the last one is used.
   secrets: []
-  # Also deletes what the document does not list. It needs allowDeletion.
+  # Also deletes what the document does not list. It needs allowDeletion, and the document as text.
   prune: false
   # Confirms changes that delete something, such as a shorter retention. Otherwise the Job fails without a change.
   allowDeletion: false
