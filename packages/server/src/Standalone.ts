@@ -155,7 +155,8 @@ export const start = async <E>(
       const { node: services } = started.nodeRef
       if (services === undefined) throw new Error("The node is stopping, or its cluster is being restored.")
       const client = Effect.flatMap(inProcessClients({ clientId: "chronik-effect-node" }), ({ make }) => make)
-      return Effect.runPromiseWith(services)(Effect.scoped(Effect.flatMap(client, call)))
+      const { image } = Context.get(services, MetadataStore)
+      return Effect.runPromiseWith(services)(Effect.scoped(Effect.flatMap(client, (own) => call(own, image()))))
     },
     failed: Effect.runPromise(Effect.raceFirst(started.failure, Effect.never)),
     close: () => (closing ??= close(Exit.void))

@@ -20,7 +20,7 @@ export interface Planned {
 
 /** Whether a topic will delete records that it has now, at once or later, or the plan cannot rule that out. */
 const losesRecords = ({ steps, plan }: Planned): boolean =>
-  plan.effects.some(({ kind, text }) => kind === "records" && !text.includes("has no records")) ||
+  plan.effects.some(({ kind, total }) => kind === "records" && total !== 0) ||
   (plan.unknowns.length > 0 &&
     ofKind(steps, "alterConfigs").some(({ configs }) => configs.some(({ key }) => LOSS_CONFIGS.includes(key))))
 

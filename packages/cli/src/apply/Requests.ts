@@ -106,6 +106,9 @@ const alterQuotas: Send<StepOf<"setQuota" | "deleteQuota">> = (at, steps, { vali
  * The salt is unique per cluster, user and mechanism, but not random. Writing the same password again therefore stores
  * the same credential, and ends no session.
  */
+export const saltOf = (clusterId: string | null, user: string, mechanism: number): Uint8Array =>
+  hashOf("sha256", Buffer.from(JSON.stringify([clusterId, user, mechanism]))).slice(0, SALT_BYTES)
+
 const setPasswords = (client: KafkaClient, { users }: Declared): Send<Extract<Step, { credentials: unknown }>> =>
   Effect.fnUntraced(function* (at, [step]) {
     const password = step && users?.get(step.name)?.value
@@ -114,7 +117,7 @@ const setPasswords = (client: KafkaClient, { users }: Declared): Send<Extract<St
     let outcomes: ReadonlyArray<Outcome> = []
     for (const { mechanism: mechanismName, iterations } of step.credentials) {
       const mechanism = SCRAM_MECHANISMS.get(mechanismName)!
-      const salt = hashOf("sha256", Buffer.from(JSON.stringify([clusterId, step.name, mechanism]))).slice(0, SALT_BYTES)
+      const salt = saltOf(clusterId, step.name, mechanism)
       const saltedPassword = yield* deriveKey(digestOf(mechanism), password, salt, iterations)
       const upsertions = [{ name: step.name, mechanism, iterations, salt, saltedPassword }]
       outcomes = (yield* at.request(AlterUserScramCredentialsApi, { deletions: [], upsertions })).results

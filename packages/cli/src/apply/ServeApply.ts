@@ -27,7 +27,10 @@ export function withFile({ values, startNode }: Mode, path: string, log: ApplyLo
   const untilApplied = async (node: RunningNode): Promise<ReadonlyArray<string>> => {
     const failed = node.failed.then((reason) => new CliFailure(`The node has to stop: ${reason}`))
     for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {
-      const result = await Promise.race([failed, node.withClient((client) => Effect.result(apply(client)))])
+      const result = await Promise.race([
+        failed,
+        node.withClient((client, image) => Effect.result(apply(client, image)))
+      ])
       if (result instanceof CliFailure) throw result
       if (result._tag === "Success") return result.success
       const { failure } = result

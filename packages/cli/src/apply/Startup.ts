@@ -2,11 +2,14 @@
  * Applies a file while a broker starts. No person is there to confirm, so it never prunes or deletes records. A cluster
  * that has drifted from the file must still start, so such differences are only warnings.
  */
+
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import * as Effect from "effect/Effect"
 import type { CliFailure } from "../CliFailure.ts"
 import { differenceOf } from "./Difference.ts"
+import { driftOf } from "./Drift.ts"
 import { isChange, perform } from "./Perform.ts"
 import { lossesOf, plansOf } from "./Plans.ts"
 import { mistakesFailure, remarkLines, stepText } from "./Report.ts"
@@ -35,7 +38,7 @@ function withinNodes(topic: DeclaredTopic, nodes: number): DeclaredTopic {
 export function loadForStart(
   source: FileSource,
   broker: StartingBroker
-): (client: KafkaClient) => Effect.Effect<ReadonlyArray<string>, ClientError | CliFailure> {
+): (client: KafkaClient, image?: MetadataImage) => Effect.Effect<ReadonlyArray<string>, ClientError | CliFailure> {
   const { nodesMax = Number.POSITIVE_INFINITY, skipsAcls } = broker
   const read = readStateFile(source)
   const { path, declared } = read
@@ -68,13 +71,16 @@ export function loadForStart(
       }
     ])
   const file: StateFile = { ...read, declared: { ...declared, topics, acls: skipsAcls ? undefined : declared.acls } }
-  return Effect.fnUntraced(function* (client) {
+  return Effect.fnUntraced(function* (client, image) {
     const { steps, mistakes, conflicts, warnings } = yield* review({ client }, file.declared, false)
     if (mistakes.length > 0) return yield* Effect.fail(mistakesFailure(path, mistakes))
     const plans = yield* plansOf(client, file.declared, steps)
     const losses = lossesOf(steps, plans)
-    const safe = steps.filter((step) => !losses.has(step))
+    const lossless = steps.filter((step) => !losses.has(step))
+    const drift = image && (yield* driftOf(image, file.declared, lossless))
+    const safe = lossless.filter((step) => !drift?.skipped.has(step))
     warn([
+      ...(drift?.warnings ?? []),
       ...conflicts,
       ...warnings,
       ...plans.flatMap(({ steps: [step], plan }) =>

@@ -61,6 +61,12 @@ test.each(["retention.ms: 1h", "retention.ms: 3h", "retention.bytes: 1", "cleanu
   }
 )
 
+test("a shorter retention of an empty topic needs no confirmation", async () => {
+  await using broker = await startBroker({ topics: ["orders"] })
+  const file = fileWith("topics: { orders: { configs: { retention.ms: 1h } } }")
+  expect((await commandLine("apply", file, "-b", broker.bootstrap)).stdout).toBe("Made 1 change.\n")
+})
+
 test("a run fails if the cluster accepts a change but does not show it", async () => {
   await using broker = await startBroker()
   broker.faults.on("CreateTopics").times(2).error("TOPIC_ALREADY_EXISTS")
@@ -148,6 +154,46 @@ test("serve admits clients after the file is applied, starts despite drift, and 
   await node.end()
   writeFileSync(file, "acls: [{ principal: a, topic: a, operations: read }]")
   await expect(node.start()).rejects.toThrow(/exited with 2.*kafka.yaml:1: The cluster has no authorizer/s)
+})
+
+test("a restart keeps a password that an operator has set, and warns when it restores access", async () => {
+  const file = fileWith("users: { alice: { passwordFile: p }, bob: { passwordFile: p } }", { p: "one" })
+  const [plain, sasl] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
+  const words = [
+    "serve",
+    "--data-dir",
+    join(dirname(file), "data"),
+    "--admin-port",
+    String(await freePort()),
+    "--apply",
+    file
+  ]
+  words.push("--listener", `plain=${plain},protocol=PLAINTEXT`, "--listener", `sasl=${sasl},protocol=SASL_PLAINTEXT`)
+  const logOfRun = async (...commands: Array<Array<string>>): Promise<string> => {
+    const running = promisify(execFile)(process.execPath, [LAUNCHER, ...words])
+    onTestFinished(() => void running.child.kill("SIGKILL"))
+    for (const command of [["ready", "-b", plain, "--timeout", "60"], ...commands])
+      expect(await commandLine(...command)).toMatchObject({ code: 0 })
+    running.child.kill()
+    const { stdout, stderr } = await running
+    return stdout + stderr
+  }
+  const login = (user: string, password: string) => [
+    "ready",
+    "-b",
+    sasl,
+    "--user",
+    user,
+    "--password-file",
+    fileWith(password)
+  ]
+  const rotate = ["user", "passwd", "alice", "--new-password-file", fileWith("rotated"), "-b", plain]
+  expect(await logOfRun(rotate, ["user", "remove", "bob", "-b", plain])).not.toContain("differs")
+  expect(await logOfRun(login("alice", "rotated"))).toMatch(/will create user bob.*is skipped.*user alice/s)
+  writeFileSync(join(dirname(file), "p"), "rotated")
+  const log = await logOfRun(login("bob", "rotated"))
+  expect(log).toContain("will set the password of user bob")
+  expect(log).not.toContain("user alice")
 })
 
 test("nodes that start with the same file are ready only when it is applied", async () => {

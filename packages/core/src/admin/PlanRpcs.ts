@@ -89,6 +89,8 @@ export const PlanEffect = Schema.Struct({
   name: Schema.optional(Schema.String),
   /** How many items are affected, if that is known. Records are counted by their offsets, which is an upper bound. */
   count: Schema.optional(Schema.Number),
+  /** How many records the topic has now, if a config will delete records and that number is known. */
+  total: Schema.optional(Schema.Number),
   /** The present value, or null if there is none. */
   from: Figure,
   /** The value after the change, or null if there is none. */

@@ -4,7 +4,9 @@
  * The server creates the report once, after its listener accepts connections, and never changes it.
  * `packages/cli/src/render/banner.ts` renders it for the terminal.
  */
+
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { Effect } from "effect/Effect"
 import type { RpcMessage } from "effect/rpc"
 import type { SecurityProtocol } from "../config/Listeners.ts"
@@ -93,8 +95,8 @@ export interface RunningNode {
   readonly bootstrap: string
   readonly report: StartReport
   readonly callAdmin: CallAdmin
-  /** Runs a call with a Kafka client that has the node's own permissions. */
-  readonly withClient: <A>(call: (client: KafkaClient) => Effect<A>) => Promise<A>
+  /** Runs a call with a Kafka client that has the node's own permissions, and with the node's present metadata. */
+  readonly withClient: <A>(call: (client: KafkaClient, image: MetadataImage) => Effect<A>) => Promise<A>
   /**
    * Resolves with the reason if the node cannot continue, for example after a failed fsync. Otherwise it stays pending,
    * even after `close`.

@@ -168,6 +168,7 @@ export function lossEffect({ topic, threat, total, expired, compacted }: Loss): 
     kind: "records",
     topic,
     count,
+    total,
     text: `From now on, topic ${topic} will delete ${threat.text}. ${now}`
   })
   if (total === undefined) return effect("The number of such records is unknown.")
