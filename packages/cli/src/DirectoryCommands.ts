@@ -36,7 +36,7 @@ export const directory: Command = {
     editing(
       "delete",
       'Delete an entry of "directory list"',
-      "The node may keep running, unless the entry is a failed replica that has not been replaced.",
+      "The node may keep running, unless the entry is a failed replica that has not been replaced. Without a terminal, add --yes.",
       REPLICA
     ),
     editing(

@@ -7,6 +7,8 @@ import { renderTable } from "../render/table.ts"
 import { confirm } from "./Confirm.ts"
 import { isSet } from "./Flags.ts"
 
+const UNCONFIRMED = "Nothing was deleted, because there is no terminal to confirm it. To delete these files, add --yes."
+
 const load = () => import("@chronik-effect/server/cluster/DirectoryEdits.ts")
 
 type EditName = Parameters<Awaited<ReturnType<typeof load>>["editDirectory"]>[0]["name"]
@@ -39,7 +41,12 @@ export async function edit(name: EditName, parsed: Parsed): Promise<number> {
   const editing = (await load()).editDirectory(request, ({ effect, warning }) => {
     const warnings = warning === undefined ? [] : [warning]
     print(effect)
-    if (isSet(parsed, "execute")) return Effect.as(confirm(parsed, [{ effects: [], warnings, unknowns: [] }]), true)
+    if (isSet(parsed, "execute"))
+      return Effect.flatMap(confirm(parsed, [{ effects: [], warnings, unknowns: [] }]), (step) =>
+        name === "delete" && step !== "apply" && !isSet(parsed, "yes")
+          ? Effect.fail(new CliFailure(UNCONFIRMED))
+          : Effect.succeed(true)
+      )
     for (const text of warnings) warn(text)
     return Effect.succeed(false)
   })

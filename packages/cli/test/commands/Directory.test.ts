@@ -1,9 +1,12 @@
 /** The `directory` commands, on the data directory of a real node. */
+
 import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { startCluster } from "@chronik-effect/server/Cluster.ts"
+import { editDirectory } from "@chronik-effect/server/cluster/DirectoryEdits.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import { Effect } from "effect"
 import { afterEach, beforeEach, expect, it } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, createTopic, produce } from "../../../../test/badinput/Requests.ts"
@@ -18,7 +21,7 @@ let dataDir: string
 let replica: string
 
 const directory = (...argv: ReadonlyArray<string>) => commandLine("directory", ...argv, "--data-dir", dataDir)
-const execute = (...argv: ReadonlyArray<string>) => directory(...argv, "--execute")
+const execute = (...argv: ReadonlyArray<string>) => directory(...argv, "--execute", "--yes")
 const rejected = (reason: string) => ({ code: 1, stderr: expect.stringContaining(reason) })
 const has = (path: string) => existsSync(join(dataDir, path))
 const put = (path: string, text = "") => {
@@ -72,6 +75,7 @@ it("deletes only what the node has set aside, and only with --execute, while the
     expect(await declining("directory", "delete", path, "--data-dir", dataDir, "--execute")).toMatchObject(
       rejected("was not made")
     )
+    expect(await directory("delete", path, "--execute")).toMatchObject(rejected("add --yes"))
     expect([has(path), await execute("delete", join(dataDir, path)), has(path)]).toMatchObject([true, DONE, false])
   }
   expect(await node.run("consume orders")).toHaveLength(900_001)
@@ -99,6 +103,15 @@ it("empties a replaced replica while the node runs, and keeps its marker and str
   for (const path of files) put(path)
   expect(await execute("delete", old)).toMatchObject(DONE)
   expect(files.map(has)).toEqual([false, true, true, true])
+})
+
+it("keeps a replica whose replacement disappears during the question", async () => {
+  fail(replica)
+  put(`${replica}.incarnation-1/${SEGMENT}`)
+  const removal = Effect.sync(() => rmSync(join(dataDir, `${replica}.incarnation-1`), { recursive: true }))
+  const edit = editDirectory({ directory: dataDir, name: "delete", path: replica }, () => Effect.as(removal, true))
+  await expect(Effect.runPromise(edit)).rejects.toThrow("has changed meanwhile")
+  expect(has(`${replica}/${SEGMENT}`)).toBe(true)
 })
 
 it("sets a partition's file aside, and the node reports the replica as failed", async () => {

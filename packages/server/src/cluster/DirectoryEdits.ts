@@ -2,6 +2,7 @@
  * The changes of the `directory` commands. Each is prepared without a write, so that it can be shown first. A path must
  * be one that this module finds by itself, so a typing mistake cannot reach the files that a node uses.
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Clock, Data, Effect } from "effect"
 import { holderOf } from "../io/DirectoryClaim.ts"
 import { lockDirectory } from "../io/DirectoryLock.ts"
@@ -76,8 +77,12 @@ const isNamed = ({ disk, directory }: Place, given: string, path: string): boole
 const findLeftover = (place: Place, given: string): Step<Leftover | undefined> =>
   attemptDisk(() => leftoversOf(place).find(({ path }) => isNamed(place, given, path)))
 
-const remove = ({ disk }: Place, paths: ReadonlyArray<string>): Step<void> =>
+const remove = ({ disk, directory }: Place, paths: ReadonlyArray<string>): Step<void> =>
   attemptDisk(() => {
+    assert(
+      paths.every((path) => parentOf(path).startsWith(directory)),
+      "an edit stays inside the data directory"
+    )
     for (const path of paths) disk.remove(path)
     for (const folder of new Set(paths.map(parentOf))) disk.syncDirectory(folder)
   })
@@ -108,6 +113,7 @@ const deleteLeftover: Prepare = Effect.fnUntraced(function* (place, given) {
       .filter(isOwnFile)
       .map((name) => disk.join(path, name))
   )
+  assert(!files.includes(disk.join(path, FAILURE_MARKER)), "an emptied replica keeps its failure marker")
   return {
     effect: `Delete the segments in ${path}.`,
     warning,
@@ -228,7 +234,10 @@ export const editDirectory = (
         yield* lockDirectory(directory)
       }
       // The node may have run since the change was shown.
-      yield* (yield* EDITS[name](place, path)).perform
+      const present = yield* EDITS[name](place, path)
+      if (present.isLive !== shown.isLive)
+        return yield* reject(`The state of ${path} has changed meanwhile. Nothing was changed. Run the command again.`)
+      yield* present.perform
       return true
     }, Effect.scoped)
   )
