@@ -140,7 +140,7 @@ export const readErrorOf = (error: ClientError): ReturnType<typeof adminErrorOf>
 
 const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: RecordDecoder | undefined) =>
   Effect.gen(function* () {
-    const { topic, follow = false, valueBytesMax = Number.POSITIVE_INFINITY } = request
+    const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = request
     const client = yield* kafka.dedicated
     const { topicId, partitions: placed } = yield* client.placement(topic)
     const known = placed.map((one) => one.partitionIndex)
