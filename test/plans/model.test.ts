@@ -127,8 +127,18 @@ it("applies exactly what a plan showed, once, unless its basis has changed", { t
 })
 
 it("remembers only the latest attempts", () => {
-  const attempts = new Attempts()
+  const attempts = new Attempts(1, "a")
   for (let key = 0; key <= ATTEMPTS_MAX; key++) attempts.begin(String(key))
   attempts.finish("0", null)
   expect([attempts.find("0"), attempts.find("1")]).toEqual([undefined, { _tag: "Begun" }])
+})
+
+it("trusts its own plans at any age, and those of another node for five minutes", () => {
+  const [own, other] = [new Attempts(1, "a"), new Attempts(2, "b")]
+  const id = own.nextId(0)
+  expect([own.mayHaveMissed(id, 1e9), other.mayHaveMissed(id, 300_000), other.mayHaveMissed(id, 300_001)]).toEqual([
+    false,
+    false,
+    true
+  ])
 })

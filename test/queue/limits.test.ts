@@ -355,8 +355,8 @@ it("retries and keeps a compressed job above the broker's record size limit", as
 
 it("warns the process, but not onError, if a worker with Read alone cannot see delayed jobs", async () => {
   const t = await start()
-  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
   await deny("topic", waitTopicOf(t.topic), "all")
+  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
   await t.work(down, { configureGroup: false, deadLetter: false, retry: undefined })
   expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining("cannot move delayed jobs")])
   t.expectWarnings()

@@ -73,7 +73,7 @@ const withFiniteLimit = (request: unknown): unknown =>
     ? { ...request, limit: Number.MAX_SAFE_INTEGER }
     : request
 
-/** An older node truncates values unless the request names a size. */
+/** A node truncates values unless the request names a size. */
 const withWholeValues = ({ _tag }: Rpc.AnyWithProps, payload: unknown): unknown =>
   _tag === "Records" && Predicate.isObject(payload)
     ? { ...payload, valueBytesMax: payload.valueBytesMax ?? 2 ** 31 }
@@ -90,10 +90,21 @@ const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<
   )
 }
 
+/** A node adds the likely mistakes of a call to the message that ends it, so that results keep their shape. */
+const emittingWarnings = (protocol: RpcClient.Protocol["Service"]): RpcClient.Protocol["Service"] => ({
+  ...protocol,
+  run: (id, receive) =>
+    protocol.run(id, (response) => {
+      if (Predicate.hasProperty(response, "warning"))
+        globalThis.process?.emitWarning?.(`chronik-effect: ${response.warning}`)
+      return receive(response)
+    })
+})
+
 /** Returns the call on a new `RpcClient`. `Call` is the Effect or the Stream that the call's schema declares. */
 const open = <Call>({ protocol }: Target, rpc: Rpc.AnyWithProps, payload: unknown) =>
   RpcClient.make(RpcGroup.make(rpc as AdminRpc), { flatten: true, spanPrefix: "AdminClient" }).pipe(
-    Effect.provideServiceEffect(RpcClient.Protocol, protocol),
+    Effect.provideServiceEffect(RpcClient.Protocol, Effect.map(protocol, emittingWarnings)),
     // The tag is known only at run time, so the client's signature for each tag is of no use here.
     Effect.map((client) => (client as (tag: string, payload: unknown) => Call)(rpc._tag, payload))
   )

@@ -4,12 +4,14 @@
  * Responses go through `respond`, which completes when the reader has capacity. This backpressure slows a stream to the
  * speed of its reader, so nothing piles up in between.
  */
+
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Context, Effect, type Layer, Option, Queue, type Scope } from "effect"
 import { type Rpc, type RpcGroup, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
 import { nodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { type HandlerServices, handlersFor } from "./AdminHandlers.ts"
 import { rejectionOf, withEffectiveInput } from "./InvalidCalls.ts"
+import { WarnCaller } from "./PlanHandlers.ts"
 import type { OpenStreams } from "./RecordHandlers.ts"
 import type { Fault } from "./Responses.ts"
 
@@ -73,11 +75,17 @@ export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rp
   return {
     submit: (caller, messages) => {
       const id = next++
-      callers.set(id, caller)
+      const warnings = new Map<RpcMessage.RequestEncoded["id"], { readonly warning: string }>()
+      const respond: Caller["respond"] = (message) =>
+        caller.respond(message._tag === "Exit" ? { ...message, ...warnings.get(message.requestId) } : message)
+      callers.set(id, { ...caller, respond })
       const handle = (message: RpcMessage.FromClientEncoded) => {
+        const warn = (warning: string): void => {
+          if (message._tag === "Request") warnings.set(message.id, { warning })
+        }
         const rejection = rejectionOf(group.requests, message)
         return rejection === undefined
-          ? receive(id, withEffectiveInput(group.requests, message))
+          ? Effect.provideService(receive(id, withEffectiveInput(group.requests, message)), WarnCaller, warn)
           : caller.respond(rejection)
       }
       run(

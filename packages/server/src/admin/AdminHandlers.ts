@@ -74,7 +74,12 @@ export const handlersFor = Effect.fnUntraced(function* (
     ...(yield* allowedCallHandlers(user, allows, registry)),
     ...(yield* devHandlers)
   })
-  return yield* withWarnings(handlers, unrestricted, registry?.kind === "built-in" ? yield* nodeRegistry : registry)
+  return yield* withWarnings(
+    handlers,
+    unrestricted,
+    registry?.kind === "built-in" ? yield* nodeRegistry : registry,
+    user
+  )
 })
 
 /** The node services that the handlers require. */

@@ -10,7 +10,7 @@ import type { ResourceError } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
-import { Effect } from "effect"
+import { Clock, Context, Effect } from "effect"
 import { capitalize } from "effect/String"
 import { KINDS } from "../client/plans/Kinds.ts"
 import { SCHEMA_KINDS } from "../client/plans/SchemaKinds.ts"
@@ -63,6 +63,12 @@ function resourceOf(change: Change): string {
   return change.call === "alterConfigs" ? `${change.kind} ${change.name}` : "cluster"
 }
 
+/** Consumers restore the basis of these plans when they read up to their old offsets again. */
+const REPEATABLE: ReadonlyArray<Change["call"]> = ["resetGroup", "deleteOffsets", "deleteGroup"]
+const UNKNOWN_PLAN =
+  "This plan may have been applied already: it is from before a restart, or an old plan of another node. Nothing was " +
+  "changed. Make a new plan."
+
 /** Each call of a user has new handlers, so the attempts belong to the node. */
 const attemptsByNode = new WeakMap<object, Attempts>()
 
@@ -73,14 +79,23 @@ export const planHandlers = Effect.fnUntraced(function* (
   unrestricted: InternalClient
 ) {
   const [withKind, node] = [yield* kindsOver(kafka, registry, unrestricted), yield* NodeConfig]
-  const attempts = attemptsByNode.get(node) ?? new Attempts()
+  const clock = yield* Clock.Clock
+  const attempts = attemptsByNode.get(node) ?? new Attempts(node.nodeId, crypto.randomUUID())
   attemptsByNode.set(node, attempts)
   return {
     Plan: (change: Change) =>
-      withKind(change.call, (kind, target) => Effect.map(prepare(kind, target, change), ({ plan }) => plan)),
+      withKind(change.call, (kind, target) =>
+        Effect.map(prepare(kind, target, change), ({ plan }) => ({
+          ...plan,
+          id: attempts.nextId(clock.currentTimeMillisUnsafe())
+        }))
+      ),
     ApplyPlan: (plan: Input<"ApplyPlan">) => {
       const { id, change } = plan
       const key = JSON.stringify([user?.principal, id, resourceOf(change), fingerprint(change)])
+      const isUnknown = attempts.find(key) === undefined && attempts.mayHaveMissed(id, clock.currentTimeMillisUnsafe())
+      if (isUnknown && REPEATABLE.includes(change.call))
+        return Effect.fail(adminErrorOf(clientError("stale", UNKNOWN_PLAN)))
       return inTurn(
         resourceOf(change),
         withKind(change.call, (kind, target) => applyOnce(kind, target, plan, attempts, key))
@@ -94,14 +109,23 @@ type Handler = (request: { readonly dryRun?: boolean } | undefined) => Effect.Ef
 /** The call `resetPartition` describes its own loss. */
 const WARNED = Object.keys({ ...KINDS, ...SCHEMA_KINDS }).filter((call) => call !== "resetPartition")
 
+/** Adds a warning to the response of the present call. */
+export const WarnCaller = Context.Reference<((warning: string) => void) | undefined>("chronik/admin/WarnCaller", {
+  defaultValue: () => undefined
+})
+
+/** The node's observation can name groups and topics that a user may not see. */
+const FOR_USER = `The node's log has the reasons. To see them before a change, call "plan".`
+
 /**
- * Makes each destructive call log the warnings that its plan would have shown. The clients must be the node's, so that
+ * Makes each destructive call report the warnings that its plan would have shown. The clients must be the node's, so that
  * the audit log shows no denial of something that the user never asked for.
  */
 export const withWarnings = Effect.fnUntraced(function* <Handlers extends object>(
   handlers: Handlers,
   kafka: InternalClient,
-  registry: NodeRegistry | undefined
+  registry: NodeRegistry | undefined,
+  user: Requester | undefined
 ) {
   const withKind = yield* kindsOver(kafka, registry)
   const warning = (call: string, handler: Handler): Handler =>
@@ -111,8 +135,11 @@ export const withWarnings = Effect.fnUntraced(function* <Handlers extends object
       const change = { ...request, call } as Change
       const warnings = yield* withKind(change.call, (kind, target) => warningsOf(kind, target, change))
       const result = yield* handler(request)
-      if (warnings.length > 0)
-        yield* Effect.logWarning(printable(`The admin call ${call} may be a mistake. ${warnings.join(" ")}`))
+      if (warnings.length === 0) return result
+      const [doubt, reasons] = [`The admin call ${call} may be a mistake.`, printable(warnings.join(" "))]
+      const warnCaller = yield* WarnCaller
+      warnCaller?.(`${doubt} ${user === undefined ? reasons : FOR_USER}`)
+      yield* Effect.logWarning(`${doubt} ${reasons}`)
       return result
     })
   const wrapped = WARNED.map((call) => [
