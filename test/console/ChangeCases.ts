@@ -172,7 +172,25 @@ async function producesWithSchemas(session: Session): Promise<void> {
   await click(session, "Close")
 }
 
+async function producesOnce(session: Session): Promise<void> {
+  await session.call("CreateTopic", { topic: "clicked", partitions: 1 })
+  const page = await session.open("topics", "clicked")
+  await click(session, "Produce")
+  await click(session, "Send")
+  await page.getByText("Committed at offset 0").waitFor()
+  await submitOf(session).hover()
+  await page.mouse.down({ clickCount: 2 })
+  await page.mouse.up({ clickCount: 2 })
+  await page.getByLabel("Value", { exact: true }).fill("next")
+  await click(session, "Send")
+  await page.locator(".records li", { hasText: "next" }).waitFor()
+  expect(await page.locator(".records li").count()).toBe(2)
+  await click(session, "Close")
+}
+
 export function changeCases(session: () => Session): void {
+  it("produces one record for a double click, even if the node responds between the clicks", () =>
+    producesOnce(session()))
   it("asks before a retention deletes records, and again if the input or the config changes", () =>
     guardsRetention(session()))
   it("does not rewind a group that has passed the record to skip", () => neverRewinds(session()))
