@@ -6,6 +6,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { ATTRIBUTES_AT, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { InternalClient } from "@chronik-effect/server/admin/InternalClient.ts"
 import { scanHandlers } from "@chronik-effect/server/admin/ScanHandlers.ts"
 import { importBatches } from "@chronik-effect/server/client/restore/Importer.ts"
 import { Effect } from "effect"
@@ -157,7 +158,9 @@ it("fails a search at a batch that cannot be decompressed", async () => {
   using relay = await limitedSource(broker.bootstrap, { fields: () => ({ records }) })
   const { ranges } = await admin.recordRanges({ topic })
   const search = withClient(relay.bootstrap, (client) => {
-    const { ScanRecords } = scanHandlers((use) => Effect.orDie(use(client)), undefined, Effect.succeed(0))
+    const call = (use: Parameters<InternalClient>[0]): unknown => use(client)
+    // A scan uses no other member of the internal client.
+    const { ScanRecords } = scanHandlers(call as InternalClient, undefined, Effect.succeed(0))
     return ScanRecords({ topic, ranges, search: "a" })
   })
   await expect(search).rejects.toThrow("The batch at offset 0:")
