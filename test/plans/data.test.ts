@@ -108,6 +108,12 @@ describe("a topic", () => {
     expect((await upTo(7)).warnings).toEqual([has("billing (3 records)")])
   })
 
+  it("predicts that a compacted topic rejects the deletion of records", async () => {
+    await fill(topic, { "cleanup.policy": "compact" })
+    const plan = await admin.plan({ call: "deleteRecords", topic, partition: 0, offset: 1 })
+    expect(plan.warnings).toEqual([has('lacks "delete"')])
+  })
+
   it("warns about the order of keys before it grows", async () => {
     await fill()
     const plan = await admin.plan({ call: "addPartitions", topic, partitions: 3 })

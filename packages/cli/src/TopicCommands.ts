@@ -199,7 +199,7 @@ export const consume: Command = {
       value: "POSITION",
       doc:
         "Where to start in each partition: earliest (or beginning), latest (or end), an offset, or a time. -N " +
-        "starts N offsets before the end. A time can be relative (-1h), ISO 8601, or epoch milliseconds (13 to 15 " +
+        "starts N records before the end. A time can be relative (-1h), ISO 8601, or epoch milliseconds (13 to 15 " +
         "digits)",
       fallback: "earliest"
     },

@@ -118,15 +118,23 @@ export const deleteAcls = (
     })
   )
 
-/** Reads the broker configs that the authorizer uses in addition to the ACLs. Apache Kafka hides their values. */
-export const authorizerOptions = (client: KafkaClient): Effect.Effect<AuthorizerOptions, ClientError> =>
+export interface SeenOptions extends AuthorizerOptions {
+  /** The configs that are set, but whose values the broker hides, as Apache Kafka does. They count as not set. */
+  readonly hidden: ReadonlyArray<string>
+}
+
+/** Reads the broker configs that the authorizer uses in addition to the ACLs. */
+export const authorizerOptions = (client: KafkaClient): Effect.Effect<SeenOptions, ClientError> =>
   Effect.gen(function* () {
     const { brokers } = yield* client.atAny(() => client.metadata([]))
     const configs = yield* describeConfigs(client, { kind: "broker", name: String(brokers[0]?.nodeId ?? 0) })
     const config = (name: string) => configs.find(({ name: known }) => known === name)?.value ?? ""
     return {
       superUsers: new Set(superUsersOf(config("super.users"))),
-      allowUnlisted: config("allow.everyone.if.no.acl.found").toLowerCase() === "true"
+      allowUnlisted: config("allow.everyone.if.no.acl.found").toLowerCase() === "true",
+      hidden: ["super.users", "allow.everyone.if.no.acl.found"].filter((name) =>
+        configs.some((one) => one.name === name && one.isSensitive)
+      )
     }
   })
 
@@ -136,9 +144,9 @@ export const explainAccess = Effect.fnUntraced(function* (
   requester: Requester,
   operation: Operation,
   { resourceType, resourceName }: { readonly resourceType: ResourceType; readonly resourceName: string }
-): Effect.fn.Return<Rule, ClientError> {
+): Effect.fn.Return<Rule & Pick<SeenOptions, "hidden">, ClientError> {
   const options = yield* authorizerOptions(client)
   const acls = yield* listAcls(client, { ...EVERY_ACL, resourceType })
   const authorizer = new Authorizer(options, acls)
-  return authorizer.explain(requester, operation, resourceType, resourceName)
+  return { ...authorizer.explain(requester, operation, resourceType, resourceName), hidden: options.hidden }
 })

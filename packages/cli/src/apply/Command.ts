@@ -6,6 +6,7 @@ import {
   makeKafkaClient,
   RetryMsMax
 } from "@chronik-effect/client/KafkaClient.ts"
+import { isLockout } from "@chronik-effect/client/plans/AclEffects.ts"
 import * as Effect from "effect/Effect"
 import type { Scope } from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"
@@ -93,7 +94,9 @@ const applyFile = Effect.fnUntraced(function* (parsed: Parsed, target: Target, f
   if (mistakes.length + conflicts.length > 0)
     return yield* Effect.fail(mistakesFailure(file.path, [...mistakes, ...conflicts]))
   const plans = yield* plansOf(target.client, file.declared, steps)
-  const [changes, losses] = [steps.filter(isChange), lossesOf(steps, plans)]
+  // The review rejects a certain lockout. One that depends on a hidden config needs confirmation.
+  const lockouts = plans.flatMap((one) => (one.plan.warnings.some(isLockout) ? one.steps : []))
+  const [changes, losses] = [steps.filter(isChange), new Set([...lossesOf(steps, plans), ...lockouts])]
   const notes = remarkLines(file.path, found.warnings)
   const uncompared = ofKind(steps, "rewritePassword").map(({ name }) => name)
   const rewrite = `Only a listener with both SCRAM mechanisms can compare passwords, so each run writes those of ${uncompared.join(", ")}. That has no effect if a password is the same.`

@@ -174,6 +174,11 @@ function compareUsers({ declared, present, prune, caller }: Comparison, out: Dif
       keep(out, `User ${name}`, IS_NEEDED)
     else out.steps.push({ kind: "deleteUser", line: 0, name })
   }
+  if (present.authorizer?.hidden.includes("super.users") && out.steps.some(({ kind }) => kind === "deleteUser"))
+    out.warnings.push({
+      line: 0,
+      text: "The broker hides super.users, so pruning also deletes super users, and brokers may log in as one. To keep them, list them in the file."
+    })
 }
 
 /** A broker accepts most of these ACLs, but they would never match. */

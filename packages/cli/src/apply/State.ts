@@ -1,7 +1,8 @@
 /** What a file declares, what a cluster has, and the steps from one to the other. An absent section is not managed. */
+
+import type { SeenOptions } from "@chronik-effect/client/AclAdmin.ts"
 import type { QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { Acl } from "@chronik-effect/core/security/Acl.ts"
-import type { AuthorizerOptions } from "@chronik-effect/core/security/Authorizer.ts"
 
 /** A mistake or a warning. Line 0 stands for the whole file. */
 export interface Remark {
@@ -65,7 +66,7 @@ export interface Present {
   readonly users?: ReadonlyMap<string, ReadonlyMap<string, Credential>> | undefined
   readonly acls?: ReadonlyArray<Acl> | undefined
   readonly quotas?: ReadonlyArray<Limit> | undefined
-  readonly authorizer?: AuthorizerOptions | undefined
+  readonly authorizer?: SeenOptions | undefined
 }
 
 export interface Caller {

@@ -215,6 +215,8 @@ export async function test(parsed: Parsed): Promise<number> {
   const rule = await withClient(withSaslUserOnly(parsed), (client) =>
     AclAdmin.explainAccess(client, requester, operation, resource)
   )
+  if (!rule.allowed && rule.hidden.length > 0)
+    warn(`The broker hides ${rule.hidden.join(" and ")}, so it may allow this although no ACL does.`)
   if (isSet(parsed, "json")) {
     print(
       JSON.stringify({

@@ -12,7 +12,11 @@ acls:
   - { principal: admin, cluster: true, operations: all }
   - { principal: admin, topic: "*", operations: all }
 `
-const SECURITY = { "super.users": "User:ANONYMOUS", "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512" }
+const SECURITY = {
+  "super.users": "User:ANONYMOUS",
+  "allow.everyone.if.no.acl.found": "false",
+  "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512"
+}
 const SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 
 async function start(isKafka: boolean) {
@@ -66,8 +70,27 @@ for (const isKafka of [false, true]) {
       return JSON.parse(stdout).changes.map(({ text }: { text: string }) => text)
     }
 
+    test("does not rely on the authorizer's configs if the broker hides them", async () => {
+      const file = fileWith(ADMIN, { "admin.txt": "root" })
+      const { stdout } = await commandLine("apply", file, "--dry-run", "--json", "-b", broker.plain)
+      expect(JSON.parse(stdout).changes[0]).toMatchObject({ kind: "createAcl", deletes: isKafka })
+      const { stderr } = await commandLine("acl", "test", "bob", "read", "--topic", "any", "-b", broker.plain)
+      expect(stderr.includes("hides super.users and allow.everyone")).toBe(isKafka)
+    })
+
+    test("warns about a range of hosts", async () => {
+      const file = fileWith("acls: [{ principal: bob, group: g, operations: read, host: 127.0.0.0/8, deny: true }]")
+      expect((await commandLine("apply", file, "--dry-run", "-b", broker.plain)).stderr).toContain("matches no client")
+    })
+
     test("creates everything once, after a dry run that changes nothing", async () => {
-      const first = await commandLine("apply", fileWith(ADMIN, { "admin.txt": "root" }), "-b", broker.plain)
+      const first = await commandLine(
+        "apply",
+        fileWith(ADMIN, { "admin.txt": "root" }),
+        "-b",
+        broker.plain,
+        ...(isKafka ? ["--yes"] : [])
+      )
       expect(first.stdout, first.stderr).toBe("Made 3 changes.\n")
       const file = fileWith(SAMPLE, { "alice.txt": "one" })
       const planned = await changes(file, "--dry-run")
@@ -136,7 +159,9 @@ quotas: [{ user: "*", limits: { producer_byte_rate: 1MB } }]`)
     test("pruning needs confirmation, and keeps the caller's access", async () => {
       const file = fileWith("{ topics: { 007: {} }, users: {}, acls: [], quotas: [] }")
       expect(await changes(file)).toEqual([])
-      expect(await apply(file, "--prune")).toMatchObject({ code: 1, stderr: expect.stringContaining("add --yes") })
+      const unconfirmed = await apply(file, "--prune")
+      expect(unconfirmed.stderr.includes("also deletes super users")).toBe(isKafka)
+      expect(unconfirmed).toMatchObject({ code: 1, stderr: expect.stringContaining("add --yes") })
       expect((await changes(file, "--prune", "--yes")).sort()).toEqual([
         "delete ACL (allow User:alice read on topic orders*)",
         "delete ACL (allow User:alice write on topic orders*)",

@@ -84,6 +84,10 @@ function grantedBy(acls: ReadonlyArray<Acl>): (acl: Acl) => boolean {
   }
 }
 
+const LOCKOUT = 'will lose "alter" on the cluster'
+
+export const isLockout = (warning: string): boolean => warning.includes(LOCKOUT)
+
 /** Warns if the caller could no longer change ACLs. A caller that does not know its address tries each that ACLs name. */
 function lockout({ acls, settings, caller }: SeenAccess, after: ReadonlyArray<Acl>): ReadonlyArray<string> {
   if (caller === undefined) return []
@@ -103,7 +107,7 @@ function lockout({ acls, settings, caller }: SeenAccess, after: ReadonlyArray<Ac
   if (host === undefined) return []
   const where = host === WILDCARD ? "" : ` from ${host}`
   const unless = settings?.superUsers === undefined ? ", unless you are a super user" : ""
-  return [`You (${name}) will lose "alter" on the cluster${where}, and cannot undo this change${unless}.`]
+  return [`You (${name}) ${LOCKOUT}${where}, and cannot undo this change${unless}.`]
 }
 
 /** Warns if a resource gets its first ACL or loses its last, where that changes the access of all other users. */
@@ -125,6 +129,10 @@ function openings(
 
 function breadth(acl: Acl, settings: AccessSettings | undefined): ReadonlyArray<string> {
   const warnings: Array<string> = []
+  if (acl.host.includes("/"))
+    warnings.push(
+      `The host ${acl.host} is a range, which matches no client of chronik-effect or of Apache Kafka 4.3. Add one ACL per address.`
+    )
   if (isDeny(acl) && acl.principal === WILDCARD_PRINCIPAL && acl.host === WILDCARD)
     warnings.push(`A deny rule overrides every allow rule, so only super users will keep ${accessText(acl)}.`)
   if (isEveryTopic(acl) && settings?.runsRegistry === true)

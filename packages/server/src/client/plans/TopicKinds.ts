@@ -24,10 +24,11 @@ import {
 } from "@chronik-effect/client/plans/Plan.ts"
 import { lookAtReaders, type Reader, unreadWarning } from "@chronik-effect/client/plans/Readers.ts"
 import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { countWaiting, waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { retryTopicOf, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import { configsOf, ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { roleOf, roleWarning } from "./TopicRoles.ts"
@@ -127,7 +128,14 @@ function offsetsOf({ partition, offset, offsets }: ChangeOf<"deleteRecords">): E
   )
 }
 
+const forbidsDeletion = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
+  Effect.map(
+    configsOf(client, topic),
+    (configs) => configs.get("cleanup.policy") === "compact" && !configs.get(IMPORT_SOURCE)
+  )
+
 interface RecordsSeen extends TopicSeen {
+  readonly isForbidden: boolean | undefined
   readonly offsets: Offsets
   readonly readers: ReadonlyArray<Reader>
 }
@@ -152,9 +160,10 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
       const what = `Deleting records of ${keyOf(log)} below ${offset}`
       return yield* brokerError(ErrorCode.OFFSET_OUT_OF_RANGE, what, `Use an offset from ${log.start} to ${log.end}.`)
     }
-    return { metadata, logs, offsets, readers: yield* lookAtReaders(client, topic, look) }
+    const isForbidden = yield* look(`the cleanup.policy of ${topic}`, forbidsDeletion(client, topic))
+    return { metadata, logs, offsets, isForbidden, readers: yield* lookAtReaders(client, topic, look) }
   }),
-  decide: ({ metadata, logs, offsets, readers }, { call, topic }) => {
+  decide: ({ metadata, logs, offsets, isForbidden, readers }, { call, topic }) => {
     const effects = offsets.flatMap(({ partition, offset: to }, at) => {
       const from = logs?.[at]?.start
       const count = from === undefined ? undefined : Math.max(0, to - from)
@@ -170,6 +179,7 @@ export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { reado
       effects,
       warnings: present([
         effects.length > 0 && roleWarning(topic),
+        isForbidden && `The broker will reject this change, because the cleanup.policy of ${topic} lacks "delete".`,
         unreadWarning(readers, deleted),
         empties && `This change empties topic ${topic}, which has ${counted(total, "record")}.`
       ]),
