@@ -1,9 +1,10 @@
-/** Computes the total lag of many consumer groups. Groups that read the same partition share one request for its end. */
-import { LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
+/** Computes the total lag of many consumer groups. One request reads the ends of many partitions. */
+import { LATEST } from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { groupOffsets, type TopicPartition } from "@chronik-effect/client/GroupAdmin.ts"
 import { pace } from "@chronik-effect/client/io/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { offsetsAt } from "@chronik-effect/client/plans/Logs.ts"
 import { Array as Arrays, Effect } from "effect"
 
 /** Bounds the offsets in memory, and the time between reading an offset and its partition's end. */
@@ -26,11 +27,7 @@ const endsOf = Effect.fnUntraced(function* (client: KafkaClient, places: Readonl
       .filter(({ leaderId }) => leaderId >= 0)
       .flatMap(({ partitionIndex }) => places.get(`${name} ${partitionIndex}`) ?? [])
   )
-  const ends = yield* Effect.forEach(
-    led,
-    ({ topic, partition }) => listOffset(client, topic, partition, LATEST),
-    CONCURRENT
-  )
+  const ends = yield* offsetsAt(client, led, LATEST)
   return new Map(Arrays.zip(led.map(keyOf), ends))
 })
 
