@@ -65,7 +65,7 @@ export interface CommittedOffset extends TopicPartition {
 export const BY_NAME_MAX = 9
 const ALL_TOPICS_FROM = 2
 export const STABLE_FROM = 7
-const MANY_GROUPS_FROM = 8
+export const MANY_GROUPS_FROM = 8
 const CONSUMER_PROTOCOL = "consumer"
 
 /** Returns all groups of the cluster, sorted by id. */

@@ -4,6 +4,7 @@ import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { checkPlan, prepare } from "@chronik-effect/client/plans/Engine.ts"
 import type { Kind, Plan } from "@chronik-effect/client/plans/Plan.ts"
+import { withOneSurvey } from "@chronik-effect/client/plans/Readers.ts"
 import { KINDS } from "@chronik-effect/server/client/plans/Kinds.ts"
 import { LOSS_CONFIGS } from "@chronik-effect/server/client/plans/Losses.ts"
 import * as Effect from "effect/Effect"
@@ -80,5 +81,5 @@ export function plansOf(
   const deleted = ofKind(steps, "deleteAcl")
   const deleteAcls = expecting(KINDS.deleteAcls, ({ acls }) => ({ acls: acls && [...acls, ...added] }))
   if (deleted.length > 0) plan(deleted, deleteAcls, { call: "deleteAcls", acls: deleted.map(({ acl }) => viewOf(acl)) })
-  return Effect.all(plans, AT_ONCE)
+  return withOneSurvey(client, Effect.all(plans, AT_ONCE))
 }

@@ -14,10 +14,12 @@ import { runtime } from "../io/Runtime.ts"
 import { RetryMsMax } from "../KafkaClient.ts"
 import type { Attempts } from "./Attempts.ts"
 import { type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
+import { GroupsMax } from "./Readers.ts"
 
 const LOOK_MS = 4_000
 const ALL_LOOKS_MS = 8_000
 const GLANCE_MS = 2_000
+const GLANCE_GROUPS = 1_000
 const RETRY_MS = 1_000
 
 const MISSING: ReadonlyArray<number> = [
@@ -76,7 +78,9 @@ export const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E
   target: Target,
   plan: Pick<Plan<C>, "change" | "basis">
 ): Effect.fn.Return<void, E | ClientError> {
-  const { basis, unknowns } = yield* Effect.mapError(decideNow(kind, target, plan.change), (error) =>
+  // The readers of a topic change with ordinary traffic, so they are in no basis.
+  const decided = Effect.provideService(decideNow(kind, target, plan.change), GroupsMax, 0)
+  const { basis, unknowns } = yield* Effect.mapError(decided, (error) =>
     isMissing(error) ? stale("what it would change no longer exists") : error
   )
   const verdict = verdictOf(plan.basis, basis)
@@ -139,6 +143,7 @@ export const warningsOf = <C, Seen, Result, Target, E>(
   decideNow(kind, target, change, GLANCE_MS).pipe(
     Effect.map(({ warnings }) => warnings),
     Effect.provideService(RetryMsMax, 0),
+    Effect.provideService(GroupsMax, GLANCE_GROUPS),
     Effect.timeout(GLANCE_MS + RETRY_MS),
     // The change itself reports what is wrong with it.
     Effect.catch((error) => Effect.as(Effect.logDebug("Cannot check a change for likely mistakes.", error), []))
