@@ -1,6 +1,7 @@
 /** Admin handlers that make and apply plans with the caller's identity, and the warnings for calls without a plan. */
 
 import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import { abortIfHanging } from "@chronik-effect/client/plans/AbortTransaction.ts"
 import { Attempts } from "@chronik-effect/client/plans/Attempts.ts"
 import { applyOnce, prepare, warningsOf } from "@chronik-effect/client/plans/Engine.ts"
@@ -9,6 +10,7 @@ import { finishUpgrade } from "@chronik-effect/client/plans/Versions.ts"
 import type { ResourceError } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Clock, Context, Effect } from "effect"
 import { capitalize } from "effect/String"
@@ -80,7 +82,7 @@ export const planHandlers = Effect.fnUntraced(function* (
 ) {
   const [withKind, node] = [yield* kindsOver(kafka, registry, unrestricted), yield* NodeConfig]
   const clock = yield* Clock.Clock
-  const attempts = attemptsByNode.get(node) ?? new Attempts(node.nodeId, crypto.randomUUID())
+  const attempts = attemptsByNode.get(node) ?? new Attempts(node.nodeId, makeUuid(runtime.randomBytes(16)))
   attemptsByNode.set(node, attempts)
   return {
     Plan: (change: Change) =>
