@@ -93,8 +93,10 @@ async function encodesAndDecodes(session: Session): Promise<void> {
   await page.keyboard.press("Escape")
 
   await session.call("Produce", { topic: "framed", records: [{ value: "AAAAA+cC", base64: ["value"] }] })
+  await page.getByRole("button", { name: "Resume" }).click()
   await page.getByRole("button", { name: "00 00 00 03 e7 02" }).click()
   await page.getByText("The registry has no schema 999.").waitFor()
+  await page.getByRole("button", { name: / 0:0 / }).click()
   await page.getByRole("link", { name: `schema ${id}` }).click()
   await session.expectTexts("h1, td", [`Schema ${id}`, SUBJECT, "2", "Size", "size", "1"])
 }

@@ -6,7 +6,7 @@ import type { edit } from "./commands/Directory.ts"
 const DATA_DIR: Flag = { name: "data-dir", value: "DIR", doc: "Data directory of the node (required)" }
 const EXECUTE: Flag = { name: "execute", doc: "Make the change. Without this flag, the command only shows it" }
 const LIST = ["List what a node has set aside", "chronik-effect directory list --data-dir data"] as const
-const REPLICA = "topics/orders-0.q3Zk1uXhT0mB7cVd9sLw2A"
+const REPLICA = "topics/orders-0.ID"
 
 const editing = (name: Parameters<typeof edit>[0], doc: string, note: string, path?: string): Command => ({
   name,
@@ -49,7 +49,7 @@ export const directory: Command = {
       "set-aside",
       "Rename an unreadable file of a partition, so that the node can start",
       "Stop the node first. The file is kept with the suffix .stray.",
-      `${REPLICA}/00000000000000000000.log`
+      `${REPLICA}/FILE`
     ),
     editing(
       "readmit",
