@@ -402,7 +402,7 @@ const layerLogs = (config: NodeConfigShape, { descriptors, ...platform }: Platfo
   Layer.mergeAll(
     Cleaning,
     Scrubbing,
-    Retention.layer({ checkIntervalMs: config.broker.integer("log.retention.check.interval.ms") })
+    Retention.layer({ checkIntervalMs: config.broker.integer("log.retention.check.interval.ms"), awaitsHolds: true })
   ).pipe(
     Layer.provideMerge(Flusher.layer),
     Layer.provideMerge(

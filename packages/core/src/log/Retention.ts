@@ -26,14 +26,15 @@ export interface RetentionLimits {
 
 /**
  * Returns the log start offset after retention: the end of the last deleted segment, or `logStartOffset` if nothing is
- * deleted.
+ * deleted. No record from `heldOffset` on expires by age.
  */
 export const planRetention = (
   segments: ReadonlyArray<RetentionSegment>,
   logStartOffset: number,
   endOffset: number,
   limits: RetentionLimits,
-  nowMillis: number
+  nowMillis: number,
+  heldOffset: number = Number.POSITIVE_INFINITY
 ): number => {
   let total = 0
   for (const segment of segments) total += segment.bytes
@@ -46,6 +47,7 @@ export const planRetention = (
       limits.retentionMs >= 0 && segment.maxTimestamp >= 0 && nowMillis - segment.maxTimestamp > limits.retentionMs
     const oversize = excess >= segment.bytes && segment.bytes > 0
     if (!below && !expired && !oversize) break
+    if (!below && !oversize && segment.endOffset > heldOffset) break
     excess -= segment.bytes
     start = Math.max(start, segment.endOffset)
   }

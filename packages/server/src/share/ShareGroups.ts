@@ -18,12 +18,14 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { PeerRpc, REQUEST_TIMEOUT_MS } from "../peer/PeerRpc.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { TieredLogs } from "../replication/TieredLogs.ts"
+import { Retention } from "../storage/cleaning/Retention.ts"
 import { appendDeadLetters } from "./DeadLetters.ts"
 import { deletionWarner } from "./DeletionWarnings.ts"
 import { ShareActor } from "./ShareActor.ts"
 import { ShareMemory } from "./ShareMemory.ts"
 import { progressOf, type ShareProgress } from "./ShareProgress.ts"
 import type { ShareServices } from "./ShareServices.ts"
+import { unfinishedJobs } from "./UnfinishedJobs.ts"
 
 const UNAVAILABLE: ShareReply = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, partitions: [] }
 const COLD_READS_MAX = 4
@@ -49,7 +51,7 @@ export class ShareGroups extends Context.Service<
   static readonly layer: Layer.Layer<
     ShareGroups,
     never,
-    MetadataStore | Partitions | Deadlines | NodeConfig | GroupCoordinator
+    MetadataStore | Partitions | Deadlines | NodeConfig | GroupCoordinator | Retention
   > = Layer.effect(
     ShareGroups,
     Effect.suspend(() => make)
@@ -82,6 +84,8 @@ const make = Effect.gen(function* () {
     })
   )
   yield* watchDeletions(services)
+  const retention = yield* Retention
+  retention.respect(unfinishedJobs(services))
   return ShareGroups.of({
     request: (groupId, request) =>
       Effect.suspend(() => {

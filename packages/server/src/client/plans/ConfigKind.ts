@@ -40,7 +40,15 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
-import { type Affected, LOSS_CONFIGS, type Loss, lookAtLosses, lossEffect, threatOf } from "./Losses.ts"
+import {
+  type Affected,
+  LOSS_CONFIGS,
+  type Loss,
+  lookAtLosses,
+  lookAtSparedJobs,
+  lossEffect,
+  threatOf
+} from "./Losses.ts"
 import { roleWarning } from "./TopicRoles.ts"
 
 type Change = ChangeOf<"alterConfigs">
@@ -243,7 +251,8 @@ export const alterConfigs: Kind<Change, Seen> = {
     const own = kind === "topic" ? [{ topic: name, metadata, ...values }] : []
     const topics =
       kind === "broker" ? yield* look("the topics that inherit the change", heirsOf(client, name, values, look)) : own
-    const losses = yield* lookAtLosses(client, topics ?? [], look)
+    const lowered = yield* lookAtLosses(client, topics ?? [], look)
+    const losses = own[0] && lowered.length === 0 ? yield* lookAtSparedJobs(client, own[0], look) : lowered
     const expires = kind === "topic" && losses[0]?.expired?.some(({ start, end }) => start < end)
     return {
       ...values,

@@ -1,10 +1,12 @@
 /** Counts the records that topics will lose to a new retention, to compaction, or with their tier. */
+
 import { EARLIEST_LOCAL } from "@chronik-effect/client/Admin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import type { Transition, Values } from "@chronik-effect/client/plans/ConfigValues.ts"
 import { apart, countOf, keyOf, logsOf, placesOf, type Span, spansBefore } from "@chronik-effect/client/plans/Logs.ts"
 import { counted, digits, type Look, type PlanEffect, present } from "@chronik-effect/client/plans/Plan.ts"
+import { lookAtReaders, unreadBy } from "@chronik-effect/client/plans/Readers.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { limitOf, newlyDeleted, type RetentionRules } from "@chronik-effect/core/config/RetentionChange.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
@@ -184,3 +186,17 @@ export function lossEffect({ topic, threat, total, expired, compacted }: Loss): 
   const amount = count === 0 ? "none" : `${threat.bytes === undefined ? "" : "about "}${digits(count)}`
   return effect(`That already applies to ${amount} of its ${records}.`, count)
 }
+
+/** The default retention time spares unfinished jobs, so even a longer time of the topic's own can delete them. */
+export const lookAtSparedJobs = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: Affected,
+  look: Look
+): Effect.fn.Return<ReadonlyArray<Loss>> {
+  if (topic.before("retention.ms").isOwn || !topic.after("retention.ms").isOwn) return []
+  const before: Values = (name) => (name === "retention.ms" ? { text: "-1", isOwn: false } : topic.before(name))
+  const losses = yield* lookAtLosses(client, [{ ...topic, before }], look)
+  const expired = losses[0]?.expired ?? []
+  const readers = countOf(expired) > 0 ? yield* lookAtReaders(client, topic.topic, look) : []
+  return readers.some((one) => one.isShare && unreadBy(one, expired) > 0) ? losses : []
+})

@@ -26,10 +26,13 @@ import { asIdle } from "../../observe/Fibers.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import { ageClockMillis, onAgeClock, withoutJumps } from "./Ages.ts"
+import { HeldTopics, type Hold, type Holds } from "./Holds.ts"
 
 export interface RetentionOptions {
   /** `log.retention.check.interval.ms`. */
   readonly checkIntervalMs: number
+  /** Whether rounds delete nothing until `respect` is called. */
+  readonly awaitsHolds?: boolean
 }
 
 /** One round for the tiered logs. `plan` returns a log's new start, given the segments before its local ones. */
@@ -46,6 +49,8 @@ export class Retention extends Context.Service<
     readonly postpone: (topicId: string) => void
     /** Until this is called, tiered logs keep all their records. */
     readonly delegate: (tiered: TierRetention) => void
+    /** Sets how each round learns its holds. */
+    readonly respect: (holds: Effect.Effect<Holds>) => void
   }
 >()("chronik/Retention") {}
 
@@ -60,52 +65,15 @@ export const expireAllProducers = Effect.fnUntraced(function* ({ producers, list
   }
 })
 
-const make = Effect.fnUntraced(function* (options: RetentionOptions) {
-  const stores = yield* PartitionStores
+/** Starts the periodic rounds, and returns `postpone`. */
+const repeat = Effect.fnUntraced(function* (
+  options: RetentionOptions,
+  roundWithout: (skipped: Pick<ReadonlySet<string>, "has">) => Effect.Effect<number>
+) {
   const clock = yield* Clock.Clock
-  const observeJumps = yield* watchClockJumps("always")
-  const history = yield* ClockHistory
   const undoMs = Math.min(UNDO_MS, options.checkIntervalMs)
   /** When each topic was postponed, on the monotonic clock. Every periodic round removes the expired entries. */
   const postponed = new Map<string, bigint>()
-  let warnedJumpMs = 0
-  let retainTiered: TierRetention = () => Effect.void
-  const roundWithout = Effect.fnUntraced(function* (skipped: Pick<ReadonlySet<string>, "has">) {
-    let moved = 0
-    let seen = 0
-    let hasSpared = false
-    for (const store of [...stores.all()]) {
-      if (store.producers.tables.length > TABLES_PER_EXPIRY) yield* expireAllProducers(store)
-      if (hasLimits(store)) yield* store.rolls.updateFully()
-      if (skipped.has(store.identity.topicId)) continue
-      const nowMillis = stores.context.nowMillis()
-      const jumps = observeJumps()
-      let before = store.logStartOffset
-      if (applyRetention(store, nowMillis, jumps)) moved++
-      while (store.logStartOffset > before) {
-        before = store.logStartOffset
-        yield* pace
-        if (!skipped.has(store.identity.topicId)) applyRetention(store, stores.context.nowMillis(), observeJumps())
-      }
-      if (jumps.jumpedMs !== warnedJumpMs) hasSpared ||= isSpared(store, nowMillis, jumps)
-      seen++
-      yield* pace
-    }
-    yield* retainTiered((store, start, older) => {
-      if (skipped.has(store.identity.topicId)) return start
-      const [nowMillis, jumps] = [stores.context.nowMillis(), observeJumps()]
-      const planned = plannedStart(store, nowMillis, jumps, start, older)
-      hasSpared ||= jumps.jumpedMs > 0 && plannedStart(store, nowMillis, undefined, start, older) > planned
-      return planned
-    })
-    const { jumpedMs, isAheadOfPeers } = observeJumps()
-    if (hasSpared && jumpedMs > 0 && jumpedMs !== warnedJumpMs) {
-      warnedJumpMs = jumpedMs
-      yield* Effect.logWarning(isAheadOfPeers ? aheadWarning(jumpedMs) : jumpWarning(jumpedMs, history?.save()))
-    }
-    yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
-    return moved
-  }, Effect.withSpan("log retention"))
   yield* supervise(
     { name: "retention", part: "log", waits: { time: "its next round" }, restart: withBackoff },
     Effect.gen(function* () {
@@ -117,12 +85,72 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       }
     })
   )
+  return (topicId: string): void => void postponed.set(topicId, clock.monotonicTimeNanosUnsafe())
+})
+
+const make = Effect.fnUntraced(function* (options: RetentionOptions) {
+  const stores = yield* PartitionStores
+  const observeJumps = yield* watchClockJumps("always")
+  const history = yield* ClockHistory
+  let warnedJumpMs = 0
+  let retainTiered: TierRetention = () => Effect.void
+  let readHolds: Effect.Effect<Holds> | undefined = options.awaitsHolds ? undefined : Effect.succeed(() => undefined)
+  const held = new HeldTopics()
+  const roundWithout = Effect.fnUntraced(function* (skipped: Pick<ReadonlySet<string>, "has">) {
+    if (readHolds === undefined) return 0
+    const holdOf = yield* readHolds
+    let moved = 0
+    let seen = 0
+    let hasSpared = false
+    for (const store of [...stores.all()]) {
+      if (store.producers.tables.length > TABLES_PER_EXPIRY) yield* expireAllProducers(store)
+      if (hasLimits(store)) yield* store.rolls.updateFully()
+      if (skipped.has(store.identity.topicId)) continue
+      const nowMillis = stores.context.nowMillis()
+      const jumps = observeJumps()
+      const hold = holdOf(store)
+      if (hold !== undefined && !store.deleted && hasLimits(store))
+        held.note(store, hold, plannedStart(store, nowMillis, jumps))
+      let before = store.logStartOffset
+      if (applyRetention(store, nowMillis, jumps, hold)) moved++
+      while (store.logStartOffset > before) {
+        before = store.logStartOffset
+        yield* pace
+        if (!skipped.has(store.identity.topicId))
+          applyRetention(store, stores.context.nowMillis(), observeJumps(), hold)
+      }
+      if (jumps.jumpedMs !== warnedJumpMs) hasSpared ||= isSpared(store, nowMillis, jumps)
+      seen++
+      yield* pace
+    }
+    yield* retainTiered((store, start, older) => {
+      if (skipped.has(store.identity.topicId)) return start
+      const [nowMillis, jumps] = [stores.context.nowMillis(), observeJumps()]
+      const planned = plannedStart(store, nowMillis, jumps, start, older)
+      hasSpared ||= jumps.jumpedMs > 0 && plannedStart(store, nowMillis, undefined, start, older) > planned
+      const hold = holdOf(store)
+      if (hold === undefined) return planned
+      held.note(store, hold, planned)
+      return plannedStart(store, nowMillis, jumps, start, older, hold)
+    })
+    yield* held.endRound()
+    const { jumpedMs, isAheadOfPeers } = observeJumps()
+    if (hasSpared && jumpedMs > 0 && jumpedMs !== warnedJumpMs) {
+      warnedJumpMs = jumpedMs
+      yield* Effect.logWarning(isAheadOfPeers ? aheadWarning(jumpedMs) : jumpWarning(jumpedMs, history?.save()))
+    }
+    yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
+    return moved
+  }, Effect.withSpan("log retention"))
   return Retention.of({
     round: roundWithout(new Set()),
     delegate: (tiered) => {
       retainTiered = tiered
     },
-    postpone: (topicId) => void postponed.set(topicId, clock.monotonicTimeNanosUnsafe())
+    respect: (holds) => {
+      readHolds = holds
+    },
+    postpone: yield* repeat(options, roundWithout)
   })
 })
 
@@ -150,14 +178,14 @@ export const hasLimits = (store: PartitionStore): boolean => {
 }
 
 /** Applies one step of retention to a partition. Returns whether its log start offset moved. */
-export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?: ClockJumps): boolean => {
+export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?: ClockJumps, hold?: Hold): boolean => {
   if (store.deleted) return false
   const { listener } = store
   listener.expireProducers(nowMillis)
   if (store.manifest.awaitsSnapshot) store.saveProducers()
   else store.saveAges(nowMillis)
   if (!hasLimits(store) || store.identity.settings().isTiered) return false
-  const start = plannedStart(store, nowMillis, jumps)
+  const start = plannedStart(store, nowMillis, jumps, store.logStartOffset, [], hold)
   if (start <= store.logStartOffset) return false
   if (costlyAssertions) assert(start <= listener.highWatermark(), "retention must delete only committed records")
   listener.startAt(start)
@@ -169,7 +197,8 @@ const plannedStart = (
   nowMillis: number,
   jumps?: ClockJumps,
   startOffset: number = store.logStartOffset,
-  older: ReadonlyArray<RetentionSegment> = []
+  older: ReadonlyArray<RetentionSegment> = [],
+  hold?: Hold
 ): number =>
   planRetention(
     older
@@ -178,7 +207,8 @@ const plannedStart = (
     startOffset,
     Math.min(store.listener.highWatermark(), store.logEndOffset),
     store.identity.settings(),
-    nowMillis + store.context.skipped.totalMs()
+    nowMillis + store.context.skipped.totalMs(),
+    hold?.offset
   )
 
 /** Returns the offset below which a tiered log need not be on disk. A wrong clock loses nothing here. */
