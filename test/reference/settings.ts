@@ -73,6 +73,7 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
     "The service name and further resource attributes of the exported data."
   ],
   ["OTEL_SDK_DISABLED", "If `true`, the endpoint variables are ignored. `--otlp-url` still applies."],
+  ["CI", "If it is set, no command asks for confirmation, even on a terminal."],
   [
     "NO_COLOR FORCE_COLOR TERM",
     "Colors are used on a terminal unless `TERM` is `dumb`. `FORCE_COLOR` turns them on, and `NO_COLOR` turns them off."
