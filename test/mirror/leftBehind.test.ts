@@ -240,7 +240,8 @@ it("moves the named groups of a source that lists none, and fails for one that i
   await save({ topic: ["orders"], group: ["nightly"] })
   expect(await cutover("--group", "running")).toMatchObject({ code: 1, stderr: has("running still consumes") })
   expect(await cutover("--group", "nigthly")).toMatchObject({ code: 1, stderr: has("takes an exact name") })
-  expect((await reportOf()).unknowns).toContainEqual(has("does not list its groups"))
+  for (const which of ["first", "repeat"])
+    expect((await reportOf()).unknowns, which).toContainEqual(has("does not list its groups"))
   expect(await run(groupOffsets(target, "nightly"))).toMatchObject([{ offset: 1 }])
   expect(await cutover("--group", "forgotten")).toMatchObject({ code: 1, stderr: has("must set orders-0 to 1") })
   await commandLine(

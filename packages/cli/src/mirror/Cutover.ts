@@ -9,6 +9,7 @@ import * as Schema from "effect/Schema"
 import { CliFailure } from "../CliFailure.ts"
 import { type Decision, decide, type Observations, pausingProducers, type Reading } from "./cutover/Decision.ts"
 import { unconfirmedEnds } from "./cutover/LaggingEnds.ts"
+import { savedUnknowns, unknownEntries } from "./cutover/SavedUnknowns.ts"
 import { readHistories } from "./cutover/Tails.ts"
 import { moveGroups, readGroups } from "./groups/Groups.ts"
 import { strandedGroups } from "./groups/NamedGroups.ts"
@@ -195,6 +196,13 @@ const prepare = Effect.fnUntraced(function* (
   let decision = yield* conclude
   // The clock may have been set back.
   while (decision._tag !== "Proceed") decision = yield* Effect.delay(conclude, REPEAT_MS)
+  const foundAgain = [
+    ...earlier.unknowns,
+    ...pausingProducers(decision.pauses, 0, known.fences),
+    ...(options.queues?.unknowns?.() ?? [])
+  ]
+  const lasting = decision.unknowns.filter((text) => !foundAgain.includes(text))
+  yield* mirror.state.set(unknownEntries(topics, lasting))
   const pauses = new Map(decision.pauses.map(({ name, untilMs }) => [name, untilMs]))
   yield* mirror.state.set(
     topics.flatMap(
@@ -257,7 +265,9 @@ export const cutover = Effect.fnUntraced(function* (
     yield* carryRedrives(mirror)
     yield* requireNone(problems)
     yield* requireNone(moved.length > 0 ? [] : ["None of the selected topics is mirrored."])
-    const unknowns = [...late.unknowns, ...(options.queues?.unknowns?.() ?? [])]
+    const unknowns = [
+      ...new Set([...late.unknowns, ...savedUnknowns(mirror, moved), ...(options.queues?.unknowns?.() ?? [])])
+    ]
     return { ...names, partitions: 0, groups: 0, copiedBytes: 0, unknowns }
   }
   // This also releases the topics of a cutover that was killed.
