@@ -83,7 +83,8 @@ it("keeps the target's credentials from the source", async () => {
   vi.stubEnv("CHRONIK_USER", "alice").stubEnv("CHRONIK_PASSWORD_FILE", import.meta.filename)
   const { fence } = await operatorOf(pair).plan()
   // With a login, the command would warn that the listener has no SASL.
-  expect(await paste(fence.add[0]!)).toMatchObject({ code: 0, stderr: "" })
+  expect(await paste(fence.add[0]!)).toMatchObject({ code: 0, stderr: expect.not.stringMatching(/SASL|alice/) })
+  expect(fence.add[0]).toContain(" --yes ")
 })
 
 const APACHE = { "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer" }

@@ -77,7 +77,8 @@ async function sourceAccessOf(parsed: Parsed): Promise<SourceAccess> {
   const cleared = CLUSTER.flatMap(({ variable }) => (variable && process.env[variable] ? `${variable}= ` : [])).join("")
   return {
     user: login ? passwordLogin({ login })?.user : tls?.cert || tls?.pfx ? undefined : anonymous.name,
-    command: (words) => `${cleared}${programName()} ${words} ${flags}`
+    // The lines are pasted together, so a question would take the next line as its answer.
+    command: (words) => `${cleared}${programName()} ${words} --yes ${flags}`
   }
 }
 

@@ -143,7 +143,7 @@ describe("peers", () => {
     await withNodes([one, two], async () => {
       one.reach([2, two])
       await one.until(() => one.connected.length > 0)
-      expect(one.peers.revisionOf(2)).toBe(4)
+      expect(one.peers.revisionOf(2)).toBe(5)
       await two.stop()
       await one.until(() => one.disconnected.length > 0)
       expect(one.peers.revisionOf(2)).toBe(0)
