@@ -43,7 +43,8 @@ describe("with cluster dev running", { timeout: PATIENCE_MS }, () => {
   it("the banner has the console's URL", async () => {
     const url = /Web console: (\S+)/.exec(cluster.shown)?.[1]
     expect(url).toBe(`http://${adminOf(1)}/`)
-    expect((await fetch(url!)).headers.get("content-type")).toContain("text/html")
+    // The next test blocks the event loop while it loads commands, and would reuse this connection as the node closes it.
+    expect((await fetch(url!, { headers: { connection: "close" } })).headers.get("content-type")).toContain("text/html")
   })
 
   it("trace, top and connectAdmin() need no address", async () => {

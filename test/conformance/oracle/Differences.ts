@@ -59,6 +59,10 @@ export const untestedCases: ReadonlyArray<UntestedCase> = [
       " chronik-effect answers both."
   },
   {
+    what: "A share group that starts at the earliest offset has unfinished records that are older than the default retention.",
+    reason: "Kafka deletes them. chronik-effect [keeps them](../share-groups.md#retention), unless a retention is set."
+  },
+  {
     what: "A share consumer holds one record while the group works far past it.",
     reason:
       "Kafka applies `share.partition.max.record.locks` to the distance from the start offset, so the partition " +
