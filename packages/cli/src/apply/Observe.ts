@@ -3,9 +3,8 @@ import { authorizerOptions, listAcls } from "@chronik-effect/client/AclAdmin.ts"
 import { listTopics } from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { listQuotas } from "@chronik-effect/client/QuotaAdmin.ts"
+import { clientQuotas } from "@chronik-effect/client/QuotaAdmin.ts"
 import { listUsers } from "@chronik-effect/client/UserAdmin.ts"
-import { type QuotaEntityType, sortedEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
@@ -116,12 +115,8 @@ const readUsers = Effect.fnUntraced(function* (
 })
 
 const readLimits = (client: KafkaClient): Effect.Effect<ReadonlyArray<Limit>, ClientError> =>
-  Effect.map(listQuotas(client), (quotas) =>
-    quotas.flatMap((quota) => {
-      // Kafka has no other entity types.
-      const entity = sortedEntity(quota.entity.map((part) => [part.entityType as QuotaEntityType, part.entityName]))
-      return quota.values.map(({ key, value }) => ({ entity, key, value }))
-    })
+  Effect.map(clientQuotas(client), (quotas) =>
+    quotas.flatMap(({ entity, values }) => Array.from(values, ([key, value]) => ({ entity, key, value })))
   )
 
 const isRejection = ({ kind, retriable }: ClientError): boolean =>
