@@ -41,7 +41,7 @@ it.each([
   expect([await t.countOf(t.topic), await t.countOf(retryTopicOf(t.topic, t.topic))]).toEqual([0, 0])
 })
 
-it("obeys a topic's own retention, whose plan shows the loss although the time is longer", async () => {
+it.each(["topic", "broker"] as const)("shows the jobs that a longer retention of a %s deletes", async (kind) => {
   const broker = await startBroker({ waitTimeout: 60_000 })
   onTestFinished(() => broker.close())
   const t = await setUp(broker)
@@ -51,9 +51,10 @@ it("obeys a topic's own retention, whose plan shows the loss although the time i
   await t.untilConfirmed("accept 1#1")
   await worker.stop()
   await broker.produce(t.topic, { value: "2", timestamp: Date.now() - 20 * DAYS })
-  const set = { "retention.ms": "14d" }
-  const plan = await broker.adminClient.plan({ call: "alterConfigs", kind: "topic", name: t.topic, set })
-  expect(plan.warnings.join()).toContain(`have not read: ${t.topic} (1 record)`)
+  const set = { [kind === "topic" ? "retention.ms" : "log.retention.ms"]: "14d" }
+  const plan = await broker.adminClient.plan({ call: "alterConfigs", kind, name: kind === "topic" ? t.topic : "", set })
+  expect(plan.warnings.join()).toContain(`deletes 2 records of ${t.topic}`)
+  if (kind === "topic") expect(plan.warnings.join()).toContain(`have not read: ${t.topic} (1 record)`)
   await broker.adminClient.applyPlan(plan)
   await broker.clock.advance(DAYS)
   expect(await broker.topic(t.topic).records()).toEqual([])

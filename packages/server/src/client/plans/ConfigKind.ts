@@ -217,13 +217,13 @@ function replicaWarning(topics: ReadonlyArray<Affected>): string | undefined {
 }
 
 function basisOf(seen: Seen, change: Change): Basis {
-  const { before, after, edits, topics, losses } = seen
+  const { before, after, edits, topics } = seen
   const edited = [...edits.keys()].filter((name) => !isSecret(name))
   const isAboutLoss = edited.some((name) => LOSS_CONFIGS.includes(name.replace(/^log\./, "")))
   const fact = (what: string, name: string, value: Value) =>
     [`${what} of ${labelOf(change)}`, value.text === undefined ? undefined : wordsOf(name, value)] as const
   const related = isAboutLoss ? LOSS_CONFIGS : []
-  const threats = losses.map(({ topic, threat }) => `${topic} ${threat.text}`).sort()
+  const threats = topics?.flatMap((one) => threatOf(one)?.text.concat(` in ${one.topic}`) ?? []).sort()
   return {
     ...(change.kind === "topic" && idFact(change.name, topics?.[0]?.metadata?.topicId)),
     ...Object.fromEntries([
@@ -252,7 +252,7 @@ export const alterConfigs: Kind<Change, Seen> = {
     const topics =
       kind === "broker" ? yield* look("the topics that inherit the change", heirsOf(client, name, values, look)) : own
     const lowered = yield* lookAtLosses(client, topics ?? [], look)
-    const losses = own[0] && lowered.length === 0 ? yield* lookAtSparedJobs(client, own[0], look) : lowered
+    const losses = lowered.length === 0 ? yield* lookAtSparedJobs(client, topics ?? [], look) : lowered
     const expires = kind === "topic" && losses[0]?.expired?.some(({ start, end }) => start < end)
     return {
       ...values,

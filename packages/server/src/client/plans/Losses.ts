@@ -187,16 +187,21 @@ export function lossEffect({ topic, threat, total, expired, compacted }: Loss): 
   return effect(`That already applies to ${amount} of its ${records}.`, count)
 }
 
-/** The default retention time spares unfinished jobs, so even a longer time of the topic's own can delete them. */
+/** The default retention time spares unfinished jobs, so even a longer time that an operator sets can delete them. */
 export const lookAtSparedJobs = Effect.fnUntraced(function* (
   client: KafkaClient,
-  topic: Affected,
+  topics: ReadonlyArray<Affected>,
   look: Look
 ): Effect.fn.Return<ReadonlyArray<Loss>> {
-  if (topic.before("retention.ms").isOwn || !topic.after("retention.ms").isOwn) return []
-  const before: Values = (name) => (name === "retention.ms" ? { text: "-1", isOwn: false } : topic.before(name))
-  const losses = yield* lookAtLosses(client, [{ ...topic, before }], look)
-  const expired = losses[0]?.expired ?? []
-  const readers = countOf(expired) > 0 ? yield* lookAtReaders(client, topic.topic, look) : []
-  return readers.some((one) => one.isShare && unreadBy(one, expired) > 0) ? losses : []
+  const unlimited = topics.flatMap((topic) => {
+    const [from, to] = [topic.before("retention.ms"), topic.after("retention.ms")]
+    const before: Values = (name) => (name === "retention.ms" ? { text: "-1", isOwn: false } : topic.before(name))
+    return !from.isOwn && (to.isOwn || to.text !== from.text) ? [{ ...topic, before }] : []
+  })
+  const losses = (yield* lookAtLosses(client, unlimited, look)).filter(({ expired = [] }) => countOf(expired) > 0)
+  return yield* Effect.filter(losses, ({ topic, expired = [] }) =>
+    Effect.map(lookAtReaders(client, topic, look), (all) =>
+      all.some((one) => one.isShare && unreadBy(one, expired) > 0)
+    )
+  )
 })
