@@ -116,6 +116,8 @@ interface OurOptions extends BrokerOptions {
   readonly launcher?: ReadonlyArray<string>
   /** Each node takes two ports from here on. Default: any free ports. */
   readonly firstPort?: number | undefined
+  /** The admin port of the first node. Default: any free port. */
+  readonly adminPort?: number
 }
 
 /** A build of chronik-effect. */
@@ -138,7 +140,7 @@ function tlsSettings({ port, keystore }: TlsListener, ...others: ReadonlyArray<s
 export async function startOurs(
   folder: string,
   nodes = 1,
-  { settings = RETENTION, tls, launcher, firstPort }: OurOptions = {},
+  { settings = RETENTION, tls, launcher, firstPort, adminPort = 0 }: OurOptions = {},
   { name, bundle }: Build = THIS_BUILD
 ): Promise<Candidate> {
   const ports =
@@ -148,12 +150,13 @@ export async function startOurs(
   const clientPorts = ports.map(({ client }) => client)
   const peers = ports.flatMap(({ controller }, i) => ["--peer", `${i + 1}@127.0.0.1:${controller}`])
   const flagsOf = (some: Settings): ReadonlyArray<string> => asProperties(some).flatMap((one) => ["--set", one])
-  const serve = [bundle, "serve", "--log-level", "warn", "--admin-port", "0", ...flagsOf(settings)]
+  const serve = [bundle, "serve", "--log-level", "warn", ...flagsOf(settings)]
   const start = (spawnNode: SpawnNode): Promise<void> => {
     const children = clientPorts.map((port, i) => {
       const listen = tls ? flagsOf(tlsSettings(tls, `PLAINTEXT://127.0.0.1:${port}`)) : ["--kafka-port", String(port)]
       const cluster = nodes === 1 ? [] : ["--node-id", String(i + 1), ...peers]
-      return spawnNode(...serve, ...listen, "--data-dir", join(folder, `data-${i + 1}`), ...cluster)
+      const admin = ["--admin-port", String(i === 0 ? adminPort : 0)]
+      return spawnNode(...serve, ...listen, ...admin, "--data-dir", join(folder, `data-${i + 1}`), ...cluster)
     })
     return untilReady(clientPorts, children)
   }
@@ -211,17 +214,23 @@ export async function startFetchBaseline(folder: string): Promise<Candidate> {
 
 type Topic = readonly [name: string, partitions: number, configs?: ReadonlyMap<string, string>]
 
-/** Creates topics. In a cluster, node 1 leads every partition, because a load generator talks to one node only. */
-export const createTopics = (candidate: Candidate, topics: ReadonlyArray<Topic>): Promise<void> =>
+/** Creates topics. By default, node 1 leads every partition, because a load generator talks to one node only. */
+export const createTopics = (
+  candidate: Candidate,
+  topics: ReadonlyArray<Topic>,
+  leaders: "first" | "spread" = "first"
+): Promise<void> =>
   Effect.runPromise(
     Effect.scoped(
       Effect.gen(function* () {
         const client = yield* makeKafkaClient({ bootstrap: `127.0.0.1:${candidate.port}` })
         const replicas = candidate.pids.map((_, i) => i + 1)
+        const replicasOf = (partition: number): Array<number> =>
+          leaders === "first" ? replicas : replicas.map((_, i) => ((partition + i) % replicas.length) + 1)
         for (const [name, partitions, configs = new Map<string, string>()] of topics) {
           const each = Array.from({ length: partitions }, (_, partition) => partition)
           const layout =
-            replicas.length === 1 ? { partitions, replicationFactor: 1 } : { assignments: each.map(() => replicas) }
+            replicas.length === 1 ? { partitions, replicationFactor: 1 } : { assignments: each.map(replicasOf) }
           yield* retrying(client.timeoutMs, () => createTopic(client, { name, configs, ...layout }))
           // Kafka reports a topic as created before all partitions are ready, so each partition is polled.
           const ready = (partition: number) =>

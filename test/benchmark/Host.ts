@@ -142,10 +142,15 @@ export function residentMb(pid: number): number | undefined {
 /** Returns the most resident memory that a process has had in MiB, or NaN if the kernel does not report it. */
 export const peakResidentMb = (pid: number): number => counter(`/proc/${pid}/status`, /VmHWM:\s+(\d+)/) / 1_024
 
-/** Returns the counters of the device that holds `folder`. They are NaN if the kernel does not report them. */
-export function diskWork(folder: string): { readonly writtenMb: number; readonly busyMs: number } {
+/** Returns the device that holds `folder`, as `major:minor`. */
+export function deviceOf(folder: string): string {
   const { dev } = statSync(folder)
-  const path = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`
+  return `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`
+}
+
+/** Returns the counters of the device that holds `folder`. They are NaN if the kernel does not report them. */
+export function diskWork(folder: string): Readonly<Record<"writes" | "writtenMb" | "busyMs", number>> {
+  const path = `/sys/dev/block/${deviceOf(folder)}/stat`
   const fields = existsSync(path) ? readFileSync(path, "utf8").trim().split(/\s+/) : []
-  return { writtenMb: (Number(fields[6]) * 512) / 1e6, busyMs: Number(fields[9]) }
+  return { writes: Number(fields[4]), writtenMb: (Number(fields[6]) * 512) / 1e6, busyMs: Number(fields[9]) }
 }

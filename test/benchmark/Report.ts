@@ -26,7 +26,7 @@ export interface Result {
   readonly rounds: Rounds
 }
 
-const HEADINGS: Readonly<Record<string, string>> = {
+export const HEADINGS: Readonly<Record<string, string>> = {
   [OURS]: OURS,
   [BEFORE]: "Before",
   [KAFKA]: `Kafka ${KAFKA_VERSION}`,

@@ -23,6 +23,7 @@ export const BENCHMARKS: ReadonlyMap<string, string> = new Map([
   ["scale", "scale.ts"],
   ["schemas", "schemas.ts"],
   ["share", "share.ts"],
+  ["steady", "steady/steady.ts"],
   ["sustained", "sustained.ts"],
   ["testkit", "testkit.ts"],
   ["ticks", "ticks.ts"],
