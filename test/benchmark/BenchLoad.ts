@@ -1,6 +1,6 @@
 /**
- * The row whose load comes from `chronik-effect bench` with its defaults. Each build loads its own broker, so the ratio to
- * another checkout includes changes to the command. This checkout's build loads Kafka.
+ * The rows whose load comes from `chronik-effect bench`. The brokers place its 16 partitions, so every node leads some.
+ * This checkout's build loads Kafka.
  */
 import { execFile } from "node:child_process"
 import { once } from "node:events"
@@ -12,21 +12,43 @@ import { cpuMs, PATHS } from "./Host.ts"
 import type { Line } from "./Report.ts"
 import type { Figures } from "./Rows.ts"
 
-export const BENCH_ROW = { kind: "bench", title: "bench -n 64, 1 KiB" }
+export interface BenchRow {
+  readonly kind: "bench"
+  readonly title: string
+  /**
+   * Without a shared producer, each build loads its own broker, so the ratio to another checkout includes changes to the
+   * command. With one, this build loads all brokers, because older builds lack the flag.
+   */
+  readonly shared: boolean
+}
+
+export const BENCH_ROWS: ReadonlyArray<BenchRow> = [
+  { kind: "bench", title: "bench -n 64, 1 KiB", shared: false },
+  { kind: "bench", title: "bench -n 64 --shared-producer, 1 KiB", shared: true }
+]
 
 const LINES: ReadonlyArray<Line> = [
   { name: "rate", label: "records/s", ratio: true },
-  { name: "brokerCpu", label: "CPU, µs per request", ratio: true },
-  { name: "clientCpu", label: "CPU of bench, µs per request", ratio: true }
+  { name: "p99Ms", label: "p99, ms", ratio: true },
+  { name: "perRequest", label: "records per request" },
+  { name: "brokerCpu", label: "CPU, µs per record", ratio: true },
+  { name: "clientCpu", label: "CPU of bench, µs per record", ratio: true }
 ]
 const RAMP_UP_SECONDS = 1
 
 const usedMs = (pids: ReadonlyArray<number>): number => pids.reduce((sum, pid) => sum + (cpuMs(pid) ?? Number.NaN), 0)
 
 /** Rejects if a request fails or a record is not read back. The CPU times leave out the start and the reading. */
-async function measure(bundle: string, { port, pids }: Candidate, seconds: number): Promise<Figures> {
+async function measure(bundle: string, shared: boolean, { port, pids }: Candidate, seconds: number): Promise<Figures> {
   const flags = `-b 127.0.0.1:${port} -n 64 --replication-factor ${pids.length} --warm-up ${RAMP_UP_SECONDS} --duration ${seconds}`
-  const run = promisify(execFile)(process.execPath, [bundle, "bench", "--json", "-", ...flags.split(" ")])
+  const run = promisify(execFile)(process.execPath, [
+    bundle,
+    "bench",
+    "--json",
+    "-",
+    ...flags.split(" "),
+    ...(shared ? ["--shared-producer"] : [])
+  ])
   const cpuTimes = async (): Promise<readonly [broker: number, client: number]> => {
     // The command prints its first line when it has created its topic.
     await once(run.child.stderr!, "data")
@@ -36,18 +58,24 @@ async function measure(bundle: string, { port, pids }: Candidate, seconds: numbe
     return [usedMs(pids) - broker, usedMs([run.child.pid!]) - client]
   }
   const [{ stdout }, [brokerMs, clientMs]] = await Promise.all([run, cpuTimes()])
-  const [{ recordsPerSecond, requests }] = JSON.parse(stdout).runs
-  return { rate: recordsPerSecond, brokerCpu: (1_000 * brokerMs) / requests, clientCpu: (1_000 * clientMs) / requests }
+  const [{ recordsPerSecond, records, requests, latency }] = JSON.parse(stdout).runs
+  return {
+    rate: recordsPerSecond,
+    p99Ms: latency.p99Ms,
+    perRequest: records / requests,
+    brokerCpu: (1_000 * brokerMs) / records,
+    clientCpu: (1_000 * clientMs) / records
+  }
 }
 
-export async function runBenchLoad(comparison: Comparison): Promise<void> {
+export async function runBenchLoad({ title, shared }: BenchRow, comparison: Comparison): Promise<void> {
   const { options, report } = comparison
   const brokers: Array<Candidate> = []
   for (const start of brokerStarts(comparison)) brokers.push(await start())
   const load = (broker: Candidate, seconds: number): Promise<Figures> =>
-    measure(broker.name === BEFORE ? options.before! : PATHS.bundle, broker, seconds)
+    measure(broker.name === BEFORE && !shared ? options.before! : PATHS.bundle, shared, broker, seconds)
   await warmUp(brokers, options, load)
   const round = (broker: Candidate): Promise<Figures> => load(broker, options.seconds)
-  report(BENCH_ROW.title, LINES, await runRounds(brokers, comparison, round, () => 1))
+  report(title, LINES, await runRounds(brokers, comparison, round, () => 1))
   for (const broker of brokers) await broker.stop()
 }

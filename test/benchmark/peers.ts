@@ -20,7 +20,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { dirname, join } from "node:path"
 import { exitOnSignals } from "../kafka/Children.ts"
 import { missingForKafka } from "../kafka/Jars.ts"
-import { BENCH_ROW, runBenchLoad } from "./BenchLoad.ts"
+import { BENCH_ROWS, type BenchRow, runBenchLoad } from "./BenchLoad.ts"
 import { KAFKA } from "./Candidates.ts"
 import { CLIENT_ROWS, type ClientRow, runClientLoads } from "./ClientLoads.ts"
 import { brokerStarts, type Comparison, inOrderOf } from "./Comparison.ts"
@@ -36,7 +36,7 @@ import { type Row, rowsFor } from "./Rows.ts"
 interface Plan {
   readonly nodes: number
   readonly start: boolean
-  readonly bench: boolean
+  readonly bench: ReadonlyArray<BenchRow>
   readonly create: boolean
   readonly loads: ReadonlyArray<Row>
   readonly clients: ReadonlyArray<ClientRow>
@@ -54,7 +54,7 @@ function plansOf({ nodes: sizes, only, match, all }: Options): ReadonlyArray<Pla
   return sizes.map((nodes) => ({
     nodes,
     start: selected(START_ROW),
-    bench: selected(BENCH_ROW),
+    bench: BENCH_ROWS.filter(selected),
     create: selected(CREATION_ROW),
     loads: rowsFor(nodes, all).filter(selected),
     clients: nodes === 1 ? CLIENT_ROWS.filter(selected) : [],
@@ -103,7 +103,7 @@ async function main(options: Options): Promise<void> {
       if (start) await runStarts(comparison)
       if (create) await runCreations(comparison)
       if (loads.length > 0) await runGeneratorLoads(loads, comparison)
-      if (bench) await runBenchLoad(comparison)
+      for (const row of bench) await runBenchLoad(row, comparison)
       if (clients.length > 0) await runClientLoads(clients, comparison)
       await runFailovers(failovers, comparison)
       rmSync(comparison.folder, { recursive: true })
@@ -119,7 +119,7 @@ function problemsOf(options: Options): ReadonlySet<string> {
   const { before, without } = options
   const plans = plansOf(options)
   const compares = plans.some(
-    ({ start, bench, create, loads, clients }) => start || bench || create || loads.length + clients.length > 0
+    ({ start, bench, create, loads, clients }) => start || create || bench.length + loads.length + clients.length > 0
   )
   const withClients = plans.flatMap(({ clients, failovers }) => [...clients, ...failovers])
   const kafka = compares && !without.has(KAFKA) ? missingForKafka() : undefined

@@ -138,7 +138,8 @@ const bench: Command = {
   doc: "Benchmark any Kafka-compatible cluster",
   notes: [
     "After a run, the command reads all records back and verifies their count, their order within each partition and their checksums. It exits with 1 if a request fails or a record does not match.",
-    "Each connection writes to one fixed partition, regardless of the record keys."
+    "Each sender writes to one fixed partition, regardless of the record keys. By default, it has its own connection.",
+    "With --shared-producer, each sender passes one record at a time to a producer with one connection per broker. That producer does not linger or retry. It sends batches of up to 16 KiB, with up to 5 requests in flight per broker. Latencies and errors are then counted per record."
   ],
   flags: [
     {
@@ -148,7 +149,11 @@ const bench: Command = {
       doc: "Workloads to run, separated by commas: produce, consume, round-trip or metadata",
       fallback: "produce"
     },
-    { name: "concurrency", alias: "n", value: "N", doc: "Number of concurrent connections", fallback: "64" },
+    { name: "concurrency", alias: "n", value: "N", doc: "Number of concurrent senders or readers", fallback: "64" },
+    {
+      name: "shared-producer",
+      doc: "Let the senders share one batching producer, as in an application. For produce and round-trip, without --batch-size or --acks 0"
+    },
     { name: "record-size", value: "BYTES", doc: "Size of each record's value", fallback: "1024" },
     { name: "batch-size", value: "RECORDS", doc: "Records per produce request", fallback: "1" },
     { name: "partitions", alias: "p", value: "N", doc: "Number of partitions of the temporary topic", fallback: "16" },
@@ -202,6 +207,7 @@ const bench: Command = {
   ],
   examples: [
     ["Measure produce throughput with batches of 100 records", "chronik-effect bench --batch-size 100"],
+    ["Measure 64 senders that share one producer", "chronik-effect bench --shared-producer"],
     ["Measure end-to-end latency at 1,000 records per second", "chronik-effect bench --mode round-trip --rate 1000"]
   ],
   run: async (parsed) => (await import("./commands/Bench.ts")).bench(parsed)

@@ -123,20 +123,39 @@ export class ProduceLane {
 
   private read(bytes: Uint8Array, start: number, end: number): Appended | ClientError {
     const { topic, partition } = this.target
-    let response: ProduceResponse
-    try {
-      response = decodeResponse(ProduceApi, this.version, bytes, start, end).value
-    } catch (error) {
-      rethrowAssertion(error)
-      return clientError("protocol", `Cannot decode the Produce response: ${String(error)}`)
-    }
-    const entry = response.responses[0]?.partitionResponses[0]
-    if (entry === undefined) return clientError("protocol", `The Produce response contains no partition of ${topic}.`)
-    if (entry.errorCode !== ErrorCode.NONE) {
-      return brokerError(entry.errorCode, `Producing to ${topic}-${partition}`, entry.errorMessage)
-    }
-    return { partition, baseOffset: entry.baseOffset, logAppendTimeMs: entry.logAppendTimeMs }
+    const entries = decodeProduced(this.version, bytes, start, end)
+    return entries instanceof ClientError ? entries : appendedOf(entries[0], topic, partition)
   }
+}
+
+type PartitionResponse = ProduceResponse["responses"][number]["partitionResponses"][number]
+
+/** Decodes the response to a Produce request for one topic. */
+export function decodeProduced(
+  version: number,
+  bytes: Uint8Array,
+  start: number,
+  end: number
+): ReadonlyArray<PartitionResponse> | ClientError {
+  try {
+    return decodeResponse(ProduceApi, version, bytes, start, end).value.responses[0]?.partitionResponses ?? []
+  } catch (error) {
+    rethrowAssertion(error)
+    return clientError("protocol", `Cannot decode the Produce response: ${String(error)}`)
+  }
+}
+
+export function appendedOf(
+  entry: PartitionResponse | undefined,
+  topic: string,
+  partition: number
+): Appended | ClientError {
+  if (entry === undefined)
+    return clientError("protocol", `The Produce response contains no result for ${topic}-${partition}.`)
+  if (entry.errorCode !== ErrorCode.NONE) {
+    return brokerError(entry.errorCode, `Producing to ${topic}-${partition}`, entry.errorMessage)
+  }
+  return { partition, baseOffset: entry.baseOffset, logAppendTimeMs: entry.logAppendTimeMs }
 }
 
 /** Creates a lane on this connection, with the newest version that both sides support. */

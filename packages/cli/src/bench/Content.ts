@@ -1,6 +1,6 @@
 /**
  * The contents of benchmark records. Each record can be identified and verified when it is read back. A lane is one
- * producer connection that writes to one partition.
+ * sender that writes to one partition.
  *
  * ```
  * value = run tag u32, lane u32, sequence i64 (per lane, from 0), check u32, body
@@ -91,6 +91,7 @@ export class BatchSource {
   private readonly bodyChecks: Uint32Array
   private readonly key: KeyPattern
   private readonly codec: Plan["codec"]
+  private readonly isShared: boolean
   private readonly random: Prng
   /** Batches that the broker has acknowledged, whose buffers can be reused. */
   private readonly free: Array<Uint8Array> = []
@@ -101,7 +102,8 @@ export class BatchSource {
     this.tag = tag
     this.records = records
     this.key = plan.key
-    this.codec = plan.codec
+    this.isShared = plan.sharedProducer === true
+    this.codec = this.isShared ? RecordBatch.Codec.NONE : plan.codec
     this.random = new Prng(plan.seed * 1_000_003 + lane)
     const builder = new BatchBuilder()
     const keyBytes = plan.key.kind === "none" ? null : utf8Bytes(plan.key.kind === "fixed" ? plan.key.text : keyText(0))
@@ -136,6 +138,8 @@ export class BatchSource {
     for (let i = 0; i < this.records; i++) this.patch(batch, i, first + i)
     writeInt64(batch, RecordBatch.BASE_TIMESTAMP_AT, nowMs)
     writeInt64(batch, RecordBatch.MAX_TIMESTAMP_AT, nowMs)
+    // A shared producer copies the record into another batch, which it compresses and checksums.
+    if (this.isShared) return batch
     if (this.producer !== undefined) {
       writeInt64(batch, RecordBatch.PRODUCER_ID_AT, this.producer.producerId)
       batch[RecordBatch.PRODUCER_EPOCH_AT] = this.producer.producerEpoch >>> 8

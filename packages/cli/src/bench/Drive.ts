@@ -1,5 +1,5 @@
 /**
- * The load generator. It keeps the lanes (producer connections) busy until the measurement ends.
+ * The load generator. It keeps the lanes (senders) busy until the measurement ends.
  *
  * A closed loop sends the next batch when the response arrives. An open loop sends batches on schedule, whether or not
  * the broker keeps up. The open loop measures latency from the scheduled time, so a stall counts against every batch
@@ -7,11 +7,12 @@
  *
  * The generator uses plain callbacks, because the cost of a fiber step per request would be attributed to the broker.
  */
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import * as Effect from "effect/Effect"
 import type { Ledger } from "./Ledger.ts"
 import type { Meter } from "./Meter.ts"
 import type { Lane } from "./Setup.ts"
+import type { Receipt } from "./SharedProducer.ts"
 
 export interface Drive {
   readonly lanes: ReadonlyArray<Lane>
@@ -71,11 +72,12 @@ class Run {
     const start = source.nextSequence
     const batch = source.next(Date.now())
     let waiting = arrivals === undefined ? 1 : 2
+    let receipt: Receipt | undefined
     const settle = () => {
       if (--waiting > 0) return
       this.inFlight--
       const nowMs = performance.now()
-      meter.done(dueMs, nowMs, source.records, batch.length)
+      meter.done(dueMs, nowMs, source.records, receipt?.bytes ?? batch.length, receipt?.requests)
       next(nowMs)
     }
     this.inFlight++
@@ -83,6 +85,7 @@ class Run {
     sink.send(
       batch,
       (appended) => {
+        receipt = appended
         ledger.confirmed(lane.index, source.records, appended.baseOffset)
         if (!this.drive.withoutAcks) source.recycle(batch)
         settle()
@@ -125,12 +128,14 @@ class Run {
     const pauseMs = (1_000 * lanes[0]!.source.records) / rate
     let dueMs = performance.now()
     let turn = 0
+    const unsent = clientError("closed", "Records were due, but were not sent because their connection had closed.")
     const settled = () => this.ended()
     const tick = () => {
       const now = Math.min(performance.now(), meter.endMs)
       while (dueMs < now && this.sending && this.inFlight < IN_FLIGHT_MAX) {
         const lane = lanes[turn++ % lanes.length]!
         if (lane.sink.connection.isOpen) this.sendBatch(lane, dueMs, settled)
+        else meter.failed(unsent)
         dueMs += pauseMs
       }
       if (!this.isOver()) return
@@ -143,7 +148,9 @@ class Run {
 
   private ended(): void {
     const allClosed = this.drive.lanes.every((lane) => !lane.sink.connection.isOpen)
-    if (this.inFlight === 0 && (this.isOver() || allClosed)) this.finished()
+    if (this.inFlight > 0 || !(this.isOver() || allClosed)) return
+    this.stop()
+    this.finished()
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * The ledger checks a benchmark run: it compares the records that were written with the records that are read back.
  *
- * A lane is one producer connection that writes to one partition. It numbers its records from 0, and they must come
+ * A lane is one sender that writes to one partition. It numbers its records from 0, and they must come
  * back in order and exactly once. An acknowledged record that is missing is lost. A record that was rejected or got no
  * response may or may not be there.
  */
@@ -9,7 +9,7 @@
 /** A half-open range of sequence numbers whose outcome is unknown. */
 interface Range {
   readonly start: number
-  readonly end: number
+  end: number
 }
 
 interface Lane {
@@ -75,7 +75,10 @@ export class Ledger {
   unconfirmed(lane: number, start: number, count: number): void {
     const entry = this.lanes[lane]!
     entry.sent += count
-    entry.open.push({ start, end: start + count })
+    // Adjacent ranges are merged, because each missing record is looked up in all of them.
+    const last = entry.open.at(-1)
+    if (last?.end === start) last.end += count
+    else entry.open.push({ start, end: start + count })
   }
 
   get confirmedTotal(): number {

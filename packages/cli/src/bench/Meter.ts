@@ -87,14 +87,14 @@ export class Meter {
   }
 
   /** Records a response that arrived at `nowMs` for a request that was sent, or was due, at `fromMs`. */
-  done(fromMs: number, nowMs: number, records: number, bytes: number): void {
+  done(fromMs: number, nowMs: number, records: number, bytes: number, requests = 1): void {
     const micros = Math.min(Math.max(1, Math.round((nowMs - fromMs) * 1_000)), MICROS_MAX)
-    this.recent.requests++
+    this.recent.requests += requests
     this.recent.records += records
     this.recent.bytes += bytes
     this.recent.latencies.recordValue(micros)
     if (nowMs < this.warmUpEndMs || nowMs > this.endMs) return
-    this.total.requests++
+    this.total.requests += requests
     this.total.records += records
     this.total.bytes += bytes
     // A request sent before the measurement began also waited for warm-up work, so its latency is not recorded.

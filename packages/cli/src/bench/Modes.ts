@@ -18,6 +18,7 @@ import type { Ledger } from "./Ledger.ts"
 import type { Meter } from "./Meter.ts"
 import type { Plan } from "./Plan.ts"
 import { type Lane, openLanes, type Setup } from "./Setup.ts"
+import type { Receipt } from "./SharedProducer.ts"
 
 export interface ModeContext {
   readonly setup: Setup
@@ -35,8 +36,8 @@ export const produce = (context: ModeContext): Effect.Effect<void, ClientError, 
   })
 
 /**
- * Measures end-to-end latency. A consumer tails each partition, and reports each batch that it receives to the producer
- * connection (lane) that sent the batch.
+ * Measures end-to-end latency. A consumer tails each partition, and reports each batch that it receives to the sender
+ * (lane) that sent the batch.
  */
 export const roundTrip = (context: ModeContext): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
@@ -147,7 +148,9 @@ const preload = (setup: Setup, plan: Plan, ledger: Ledger): Effect.Effect<void, 
         Effect.gen(function* () {
           while (lane.source.nextSequence < share) {
             const batch = lane.source.next(Date.now())
-            const appended = yield* lane.sink.produce(batch)
+            const appended = yield* Effect.callback<Receipt, ClientError>((resume) =>
+              lane.sink.send(batch, (receipt) => resume(Effect.succeed(receipt)), resume)
+            )
             ledger.confirmed(lane.index, lane.source.records, appended.baseOffset)
             lane.source.recycle(batch)
           }

@@ -48,6 +48,8 @@ export interface Plan {
   readonly fetchBytes: number
   readonly preloadRecords: number
   readonly seed: number
+  /** Whether the senders share one batching producer. It is never false, so that the JSON output omits it. */
+  readonly sharedProducer: true | undefined
 }
 
 /** Kafka's default request size limit. The request's other fields also count toward it. */
@@ -94,7 +96,8 @@ export function readPlan(parsed: Parsed): Plan {
     payload: readChoice(text("payload") ?? "text", "--payload", PAYLOADS),
     fetchBytes: int("fetch-size", 1_048_576, 1_024, 1 << 30, "a number of bytes"),
     preloadRecords: int("preload", 100_000, 0, 1_000_000_000, "a number of records"),
-    seed: int("seed", 1, 0, Number.MAX_SAFE_INTEGER, "a seed")
+    seed: int("seed", 1, 0, Number.MAX_SAFE_INTEGER, "a seed"),
+    sharedProducer: text("shared-producer") === "true" || undefined
   }
   if (plan.recordBytes * plan.batchRecords > BATCH_BYTES_MAX) {
     throw usage(
@@ -102,7 +105,22 @@ export function readPlan(parsed: Parsed): Plan {
         `limit of ${BATCH_BYTES_MAX} bytes. Lower one of them.`
     )
   }
+  if (plan.sharedProducer) checkShared(plan)
   return plan
+}
+
+function checkShared({ modes, acks, batchRecords }: Plan): void {
+  const other = modes.find((mode) => mode !== "produce" && mode !== "round-trip")
+  if (other !== undefined)
+    throw usage(
+      `--shared-producer does not apply to --mode ${other}, which measures no producer. Run that mode separately.`
+    )
+  if (acks === 0)
+    throw usage("--shared-producer requires --acks all or 1, because each sender waits for its acknowledgment.")
+  if (batchRecords > 1)
+    throw usage(
+      "--shared-producer forms its own batches. Remove --batch-size, and raise --concurrency for larger batches."
+    )
 }
 
 function readKey(text: string): KeyPattern {

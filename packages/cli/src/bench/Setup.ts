@@ -7,13 +7,15 @@
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { initProducerId, type ProduceLane, produceLane } from "@chronik-effect/client/Produce.ts"
+import { initProducerId, produceLane } from "@chronik-effect/client/Produce.ts"
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { warn } from "../render/Output.ts"
 import { BatchSource } from "./Content.ts"
 import type { Ledger } from "./Ledger.ts"
 import type { Plan } from "./Plan.ts"
+import { SharedProducer, type Sink } from "./SharedProducer.ts"
 
 export interface Setup {
   readonly client: KafkaClient
@@ -27,11 +29,11 @@ export interface Setup {
   readonly startOffsets: ReadonlyArray<number>
 }
 
-/** One connection that produces to one partition. */
+/** One sender that produces to one partition. */
 export interface Lane {
   readonly index: number
   readonly partition: number
-  readonly sink: ProduceLane
+  readonly sink: Sink
   readonly source: BatchSource
 }
 
@@ -67,7 +69,8 @@ export const prepareSetup = (
   })
 
 /**
- * Opens `count` lanes, round-robin across the partitions. Each lane has its own connection to the partition's leader.
+ * Opens `count` lanes, round-robin across the partitions. Each lane has its own connection to the partition's leader,
+ * unless the plan has a shared producer.
  */
 export const openLanes = (
   setup: Setup,
@@ -87,5 +90,32 @@ export const openLanes = (
       return { index, partition, sink, source }
     })
   const partitions = Array.from({ length: count }, (_, i) => i % startOffsets.length)
+  if (plan.sharedProducer) return openSharedLanes(setup, plan, ledger, partitions)
   return Effect.forEach(partitions, open, { concurrency: CONNECT_CONCURRENCY })
 }
+
+/** Opens a lane for each entry of `partitions`. The lanes share one producer id, and one connection per leader. */
+const openSharedLanes = Effect.fnUntraced(function* (
+  { client, topic, topicId }: Setup,
+  plan: Plan,
+  ledger: Ledger,
+  partitions: ReadonlyArray<number>
+): Effect.fn.Return<ReadonlyArray<Lane>, ClientError, Scope.Scope> {
+  const identity = plan.idempotent ? yield* initProducerId(client) : undefined
+  const options = { topic, topicId, acks: plan.acks, codec: plan.codec, timeoutMs: client.timeoutMs, identity }
+  const producers = new Map<number, SharedProducer>()
+  const lanes: Array<Lane> = []
+  for (const partition of partitions) {
+    const leader = yield* client.leaderAddress(topic, partition)
+    if (!producers.has(leader.nodeId)) {
+      const connection = yield* client.dedicated(leader)
+      const version = connection.versionOf(ProduceApi)
+      if (typeof version !== "number") return yield* version
+      producers.set(leader.nodeId, new SharedProducer(connection, version, options))
+    }
+    const index = ledger.openLane(partition)
+    const sink = producers.get(leader.nodeId)!.sinkOf(partition)
+    lanes.push({ index, partition, sink, source: new BatchSource(plan, ledger.tag, index, 1) })
+  }
+  return lanes
+})

@@ -104,7 +104,7 @@ const measure = (
     }
     yield* Effect.addFinalizer(() => Effect.sync(() => clearInterval(timer)))
     report(
-      `${mode}: ${plural(plan.concurrency, "connection")}, topic ${setup.topic}, ` +
+      `${mode}: ${plural(plan.concurrency, plan.sharedProducer ? "sender" : "connection")}, topic ${setup.topic}, ` +
         `${plural(setup.startOffsets.length, "partition")}`
     )
     // A separate scope closes the run's connections before the records are read back.

@@ -19,6 +19,14 @@ const read = (ledger: Ledger, sequences: ReadonlyArray<number>): Ledger => {
 const ALL = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
 
 describe("Ledger", () => {
+  it("finds a lost record between two runs of rejected records", () => {
+    const ledger = tenConfirmed()
+    for (const sequence of [10, 11]) ledger.unconfirmed(0, sequence, 1)
+    ledger.confirmed(0, 1, 110)
+    for (const sequence of [13, 14]) ledger.unconfirmed(0, sequence, 1)
+    expect(read(ledger, ALL).findings()).toMatchObject({ ok: false, unconfirmed: 4, lost: 1 })
+  })
+
   it("passes if each record comes back once, in order", () => {
     expect(read(tenConfirmed(), ALL).findings()).toMatchObject({ ok: true, confirmed: 10, read: 10, lost: 0 })
   })
