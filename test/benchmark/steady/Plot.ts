@@ -62,7 +62,7 @@ export function renderPlot(title: string, byRate: ReadonlyMap<number, Rounds>): 
     return `<path d="M${x} ${HEIGHT - 22}h22" stroke="${COLORS[i]}" stroke-width="3"/>${text(x + 28, HEIGHT - 18, "start", HEADINGS[name]!)}`
   })
   return [
-    `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" viewBox="0 0 ${WIDTH} ${HEIGHT}" font-family="sans-serif" font-size="13">`,
+    `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" viewBox="0 0 ${WIDTH} ${HEIGHT}" font-family="sans-serif" font-size="13">`,
     `<title>${title}</title><rect width="${WIDTH}" height="${HEIGHT}" fill="#fff"/>`,
     `<g font-size="15" font-weight="bold">${text(LEFT, 28, "start", title)}</g>`,
     ...panels,
