@@ -1,6 +1,6 @@
 /** What protects offloaded records from a wrong clock, an extreme config, a freed buffer and a repaired journal. */
 import { readPartitions, releaseReads } from "@chronik-effect/server/handlers/FetchRead.ts"
-import type { FetchTarget } from "@chronik-effect/server/handlers/FetchSessions.ts"
+import type { FetchTarget } from "@chronik-effect/server/handlers/FetchTargets.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { type CachedRead, TieredLogs } from "@chronik-effect/server/replication/TieredLogs.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"

@@ -193,6 +193,10 @@ export const LONG_FILES: ReadonlyMap<string, string> = new Map([])
  * the deadline heap.
  */
 export const SLEEPERS: ReadonlyMap<string, string> = new Map([
+  [`${CLIENT}/io/Runtime.ts`, "provides the data path's timer"],
+  [`${SERVER}/handlers/PendingFetch.ts`, "paces a consumer that names many partitions"],
+  [`${SERVER}/storage/wal/BackgroundPace.ts`, "leaves the disk to the producers"],
+  [`${SERVER}/storage/wal/WalCommitter.ts`, "ends the wait for more requests"],
   [`${QUEUE}/index.ts`, "the timeout of a stop"],
   [`${QUEUE}/letters/RedriveShell.ts`, "waits for the turn of another process"],
   [`${QUEUE}/mover/Arrivals.ts`, "pauses after a failed fetch, and between long polls"],

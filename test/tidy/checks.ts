@@ -260,7 +260,13 @@ export function staleExceptions(sources: ReadonlyArray<Source>): Problems {
   return problems
 }
 
-const SLEEP: ReadonlySet<string> = new Set(["Effect.sleep", "setTimeout", "setInterval", "socket.setTimeout"])
+const SLEEP: ReadonlySet<string> = new Set([
+  "Effect.sleep",
+  "afterMillis",
+  "setTimeout",
+  "setInterval",
+  "socket.setTimeout"
+])
 
 /** A sleep in the server is presumed to be polling, so each file that has one must be listed with its reason. */
 export function sleepProblems(sources: ReadonlyArray<Source>): Problems {

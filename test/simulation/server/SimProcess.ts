@@ -64,6 +64,17 @@ export const simulatedRuntime: Runtime = {
   micros: () => here().nowMicros(),
   afterCallback: (callback) => here().afterCallback(callback),
   afterNextPoll: (callback) => void here().nextRound(callback),
+  afterMillis: (ms, callback) => {
+    const process = here()
+    let timer: Timer | undefined = process.timer(ms, () => {
+      timer = undefined
+      callback()
+    })
+    return () => {
+      if (timer !== undefined) process.cancel(timer)
+      timer = undefined
+    }
+  },
   slices: () => here().slices,
   randomBytes: (length) => here().random.bytes(length),
   hasThreads: false
@@ -88,6 +99,8 @@ export class SimProcess {
   diskCalls = 0
   /** The system calls on all sockets so far, and the bytes that they have read. */
   readonly sockets = { writes: 0, reads: 0, readBytes: 0 }
+  /** The events that have entered the process so far, and how many of them were timers and further loop iterations. */
+  readonly events = { all: 0, timers: 0, rounds: 0 }
   /** The amount by which the wall clock has been changed. */
   wallOffsetMs = 0
   readonly slices = countedSlices(STEPS_PER_SLICE, (callback) => this.nextRound(callback))
@@ -140,6 +153,7 @@ export class SimProcess {
   /** Delivers an external event: now, when a paused process resumes, or never if it is dead. */
   receive(action: () => void): void {
     if (!this.#alive) return
+    this.events.all++
     if (this.paused) this.#overdue.push(action)
     else this.call(action)
   }
@@ -154,6 +168,7 @@ export class SimProcess {
     if (this.#round.length === 1) {
       this.#kernel.after(ROUND_MS, "round", () =>
         this.receive(() => {
+          this.events.rounds++
           const callbacks = this.#round
           this.#round = []
           for (const one of callbacks) this.#separately(one)
@@ -176,6 +191,7 @@ export class SimProcess {
     this.owed++
     return this.#clock.after(delayMs, "timer", () => {
       this.owed--
+      this.events.timers++
       this.receive(action)
     })
   }

@@ -24,7 +24,12 @@ export class EventLoop {
     }
   })
   readonly #slices = countedSlices(STEPS_PER_SLICE, (task) => this.after(0, task))
-  readonly #runtime = { ...runtime, slices: () => this.#slices }
+  readonly #runtime = {
+    ...runtime,
+    slices: () => this.#slices,
+    micros: () => this.#nowMicros,
+    afterMillis: (ms: number, run: () => void) => this.#timer(ms, run)
+  }
   #nowMicros = 0
   /** The tasks of the next turns. The last element is never empty. */
   readonly #turns: Array<Array<() => void> | undefined> = []
@@ -53,13 +58,16 @@ export class EventLoop {
   }
 
   readonly sleep = (duration: Duration.Duration): Effect.Effect<void> =>
-    Effect.callback<void>((resume) => {
-      const timer = { atMicros: this.#nowMicros + Duration.toMillis(duration) * 1000, run: () => resume(Effect.void) }
-      this.#timers.splice(this.#timers.findLastIndex(({ atMicros }) => atMicros <= timer.atMicros) + 1, 0, timer)
-      return Effect.sync(() => {
-        this.#timers = this.#timers.filter((other) => other !== timer)
-      })
-    })
+    Effect.callback<void>((resume) => Effect.sync(this.#timer(Duration.toMillis(duration), () => resume(Effect.void))))
+
+  /** Returns a function that cancels the timer. */
+  #timer(ms: number, run: () => void): () => void {
+    const timer = { atMicros: this.#nowMicros + ms * 1000, run }
+    this.#timers.splice(this.#timers.findLastIndex(({ atMicros }) => atMicros <= timer.atMicros) + 1, 0, timer)
+    return () => {
+      this.#timers = this.#timers.filter((other) => other !== timer)
+    }
+  }
 
   /** Runs one turn. If no task is waiting, the clock first jumps to the next timer, but not beyond `untilMicros`. */
   turn(untilMicros: number): void {

@@ -19,6 +19,8 @@ export interface Runtime {
   readonly afterCallback: (callback: () => void) => void
   /** Runs `callback` after the event loop has next polled its sockets. */
   readonly afterNextPoll: (callback: () => void) => void
+  /** Runs `callback` after about `ms`, whatever Effect's clock says. Returns a function that cancels it. */
+  readonly afterMillis: (ms: number, callback: () => void) => () => void
   /** Returns the queue that `Slices` uses. */
   readonly slices: () => SliceQueue
   /** Returns cryptographically secure random bytes. */
@@ -55,6 +57,10 @@ export let runtime: Runtime = {
   micros,
   afterCallback: (callback) => process.nextTick(callback),
   afterNextPoll,
+  afterMillis: (ms, callback) => {
+    const timer = setTimeout(callback, ms)
+    return () => clearTimeout(timer)
+  },
   slices: () => slices,
   randomBytes: kernelRandomBytes,
   hasThreads: true

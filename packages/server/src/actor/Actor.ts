@@ -147,6 +147,7 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
   #isHandling = false
   /** Whether the fiber is waiting for the next message. */
   #isParked = false
+  #wakesNow = false
   #isStopped = false
   #busyMicros = 0
   #handled = 0
@@ -213,6 +214,15 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
     Queue.offerUnsafe(this.#mailbox!, { message, sentMicros })
   }
 
+  /** Like `tell` followed by `flush`, but schedules no wake-up that would find the mailbox empty. */
+  tellNow(message: Message): void {
+    this.#wakesNow = !this.#isHandling
+    this.tell(message)
+    // A wake-up was scheduled before.
+    if (this.#wakesNow) this.flush()
+    this.#wakesNow = false
+  }
+
   /** Sends the message that `make` returns, and waits until `receive` or `reject` completes its reply. */
   ask<A, E = never>(make: (reply: Deferred.Deferred<A, E>) => Message): Effect.Effect<A, E> {
     return Effect.suspend(() => {
@@ -265,8 +275,10 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
     const { behavior } = this
     // One extra place is for the element that only wakes the fiber.
     this.#mailbox = makeMailbox(behavior.capacity + 1, (wakeFiber) => {
-      if (behavior.wake === "afterPoll") afterNextPoll(wakeFiber)
-      else if (behavior.wake === "afterCallback" || this.#isHandling) afterCallback(wakeFiber)
+      const wake = this.#wakesNow && !this.#isHandling ? "now" : behavior.wake
+      this.#wakesNow = false
+      if (wake === "afterPoll") afterNextPoll(wakeFiber)
+      else if (wake === "afterCallback" || this.#isHandling) afterCallback(wakeFiber)
       else wakeFiber()
     })
     const policy = {

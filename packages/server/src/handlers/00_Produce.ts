@@ -51,6 +51,8 @@ import { Append, type AppendWaiter } from "../replication/Append.ts"
 import { BatchProposer } from "../replication/BatchProposer.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { hasLingered } from "../storage/wal/CommitPacing.ts"
+import { Wal } from "../storage/wal/Wal.ts"
 import { makeRecordAccess, type RecordAccess, type TopicAccessCheck, writeAccessCheck } from "./access/RecordAccess.ts"
 import { CurrentLeaders } from "./CurrentLeaders.ts"
 import { type ExpiryCheck, makeExpiryCheck } from "./ExpiredOnArrival.ts"
@@ -89,6 +91,7 @@ interface Services {
   readonly verification: TransactionVerification["Service"]
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly proposer: BatchProposer["Service"]
+  readonly wal: Wal["Service"]
   readonly codecs: CodecRunner
   readonly deadlines: Deadlines["Service"]
   readonly recorder: Recorder
@@ -135,6 +138,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   #retainsQueued = false
   #topics: ReadonlyArray<TopicResponse> = []
   #outstanding = 1
+  #hasLingered = false
   #responded = false
   /** Whether a request with acks=0 has left its connection's queue. */
   #isEnded = false
@@ -253,6 +257,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   /** Called when every batch has been appended or rejected. Only the wait for the commit remains. */
   #allSubmitted(): void {
     if (--this.#outstanding === 0) return this.#respond()
+    this.#services.wal.countRequest(this.#request.receivedAtMicros, this.#hasLingered)
     this.#deadline = this.#services.deadlines.add(this.#timeoutMs, () => this.#timedOut())
   }
 
@@ -422,6 +427,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       return
     }
     this.#outstanding++
+    this.#hasLingered ||= hasLingered(batch)
     this.#request.retain()
     const append = new Append(this, response, batch, 0, batch.length, this.#acks)
     if (verified !== undefined) append.verification = verified.verification
@@ -563,6 +569,7 @@ export const make = Effect.gen(function* () {
     verification: yield* TransactionVerification,
     runFork: (effect) => void runFork(Effect.forkIn(effect, scope)),
     proposer: yield* BatchProposer,
+    wal: yield* Wal,
     codecs: yield* CodecPool,
     deadlines: yield* Deadlines,
     recorder: yield* FlightRecorder,

@@ -8,6 +8,9 @@
  * partitions advanced. Any other change to a partition (log start offset, leader, deletion) wakes all of its delayed
  * fetches.
  *
+ * **Cost:** a fetch skips the partitions that have not changed since its consumer last found them empty (`FetchTargets`).
+ * A consumer that names hundreds of partitions in each request is also paced (`FetchContext`).
+ *
  * **Limits:** as in Kafka, `min.bytes` is capped at `max.bytes`, so a fetch never waits for more than it can return. If
  * the per-partition limits add up to less than `min.bytes`, the fetch waits until it times out.
  *
@@ -119,7 +122,10 @@ export const make = Effect.gen(function* () {
   }
   const handler: HotHandler = {
     api: FetchApi,
-    closed: (connection) => services.delayed.abandon(connection),
+    closed: (connection) => {
+      services.delayed.abandon(connection)
+      sessions.forgetConnection(connection.id)
+    },
     handleHot: (request) => {
       const version = request.apiVersion
       const body = codecOf(FetchRequest, version).decode(bodyOf(request))
@@ -134,7 +140,8 @@ export const make = Effect.gen(function* () {
         body.topics,
         body.forgottenTopicsData,
         version >= 13,
-        clock.currentTimeMillisUnsafe()
+        clock.currentTimeMillisUnsafe(),
+        request.connection.id
       )
       if (typeof opened === "number") {
         return request.respond(encodeResponseFrame(FetchApi, version, request.correlationId, { errorCode: opened }))

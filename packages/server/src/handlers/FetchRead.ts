@@ -14,7 +14,7 @@ import { emptyRead, type Read } from "../storage/log/LogReader.ts"
 import { readSpan } from "../storage/log/SpanReader.ts"
 import { BUFFER_BYTES } from "../storage/segment/SegmentFileBuffers.ts"
 import type { TopicAccessCheck } from "./access/RecordAccess.ts"
-import type { FetchTarget } from "./FetchSessions.ts"
+import type { FetchTarget } from "./FetchTargets.ts"
 import { endOfEpoch, leaderEpochError } from "./LeaderEpochCheck.ts"
 import { logReadError, readErrorCode } from "./ReadErrors.ts"
 

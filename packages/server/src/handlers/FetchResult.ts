@@ -10,20 +10,23 @@
  *   read its response holds only the bytes that it requested.
  * @see KIP-227 (the partitions in an incremental response)
  */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
-import type { FetchResponse } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { RecordSlices } from "@chronik-effect/core/protocol/RecordSlices.ts"
 import type { Lease } from "../network/RequestHandler.ts"
 import type { Partition } from "../replication/Partition.ts"
 import type { Read } from "../storage/log/LogReader.ts"
 import type { CurrentLeaders } from "./CurrentLeaders.ts"
+import type { FetchContext } from "./FetchContext.ts"
 import { type PartitionRead, releaseReads } from "./FetchRead.ts"
-import type { FetchContext } from "./FetchSessions.ts"
 import { FetchSpans } from "./FetchSpans.ts"
+import type { FetchTarget, PartitionResponse } from "./FetchTargets.ts"
 
-type TopicResponse = Partially<FetchResponse["responses"][number]>
-type PartitionResponse = NonNullable<TopicResponse["partitions"]>[number]
+interface TopicResponse {
+  readonly topic: string
+  readonly topicId: string
+  readonly partitions: Array<PartitionResponse>
+}
 
 /** Slices are copied into one buffer if their mean size is at most this. */
 const GATHERED_SLICE_BYTES_MAX = 8 * 1024
@@ -62,8 +65,9 @@ export const buildFetchResult = (
   let spans: FetchSpans | undefined
   let bytes = 0
   let errorCode: ErrorCode = ErrorCode.NONE
-  const topics = new Map<string, { topic: string; topicId: string; partitions: Array<PartitionResponse> }>()
+  const topics = new TopicResponses(context.named ?? [])
   for (const found of reads) {
+    topics.addIdleBefore(found.target)
     const partitionRead = committedOnly && isOutdated(found) ? withoutRecords(found) : found
     const { target, read } = partitionRead
     if (errorCode === ErrorCode.NONE) errorCode = partitionRead.errorCode
@@ -77,20 +81,67 @@ export const buildFetchResult = (
       continue
     }
     remember(partitionRead)
-    let topic = topics.get(target.topic + target.topicId)
-    if (topic === undefined) {
-      topic = { topic: target.topic, topicId: target.topicId, partitions: [] }
-      topics.set(target.topic + target.topicId, topic)
-    }
     if (read?.span !== undefined) spans ??= new FetchSpans()
     const records = read?.span === undefined ? recordsOf(partitionRead, leases) : spans!.placeholder(read.span)
     const response = responseOf(partitionRead, records, committedOnly)
     const currentLeader = isLedElsewhere(partitionRead)
       ? leaders?.of({ name: target.topic, topicId: target.topicId }, target.partition)
       : undefined
-    topic.partitions.push(currentLeader === undefined ? response : { ...response, currentLeader })
+    topics.add(target, currentLeader === undefined ? response : { ...response, currentLeader })
   }
-  return { responses: [...topics.values()], leases, spans, bytes, errorCode }
+  topics.addIdleBefore(undefined)
+  return { responses: topics.list, leases, spans, bytes, errorCode }
+}
+
+/** Groups the partitions of a response by topic. */
+class TopicResponses {
+  readonly list: Array<TopicResponse> = []
+  readonly #named: ReadonlyArray<FetchTarget>
+  #next = 0
+  #last: TopicResponse | undefined
+  /** Created for the second topic. */
+  #byKey: Map<string, TopicResponse> | undefined
+
+  constructor(named: ReadonlyArray<FetchTarget>) {
+    this.#named = named
+  }
+
+  add({ topic, topicId }: FetchTarget, response: PartitionResponse): void {
+    let last = this.#last
+    if (last?.topic !== topic || last.topicId !== topicId) {
+      if (last !== undefined) this.#byKey = (this.#byKey ?? new Map()).set(last.topic || last.topicId, last)
+      last = this.#byKey?.get(topic || topicId) ?? { topic, topicId, partitions: [] }
+      if (last.partitions.length === 0) this.list.push(last)
+      this.#last = last
+    }
+    last.partitions.push(response)
+  }
+
+  /** Adds the targets of a full response that were not read, up to the next one that was. */
+  addIdleBefore(read: FetchTarget | undefined): void {
+    while (this.#next < this.#named.length) {
+      const target = this.#named[this.#next++]!
+      if (target === read) return
+      assert(target.idleResponse !== undefined, "a target that was not read must have been idle")
+      this.add(target, target.idleResponse)
+    }
+  }
+}
+
+/**
+ * Makes the target idle if its consumer has read everything and knows all offsets. Returns whether it did. A follower's
+ * target stays active, because a follower stops serving without an event when it loses the controller.
+ */
+export const makeIdle = (found: PartitionRead, context: FetchContext, committedOnly: boolean): boolean => {
+  const { target, partition } = found
+  if (found.countedBytes > 0 || partition?.leads !== true) return false
+  if (target.fetchOffset < (committedOnly ? partition.lastStableOffset : partition.highWatermark)) return false
+  if (!context.incremental) {
+    remember(found)
+    target.idleResponse = responseOf(found, EMPTY, committedOnly)
+  } else if (hasUpdate(found)) return false
+  target.watch(partition.watchers)
+  return true
 }
 
 /**
@@ -112,7 +163,7 @@ const withoutRecords = (partitionRead: PartitionRead): PartitionRead => {
  */
 export const withoutFalseGap = (reads: ReadonlyArray<PartitionRead>): ReadonlyArray<PartitionRead> => {
   const [only] = reads
-  if (reads.length !== 1 || only?.partition?.tier === undefined || only.errorCode !== ErrorCode.NONE) return reads
+  if (only?.partition?.tier === undefined || only.errorCode !== ErrorCode.NONE) return reads
   const hasRecords = only.read !== undefined && only.read.bytes > 0 && !isOutdated(only)
   if (hasRecords || only.target.fetchOffset >= only.partition.lastStableOffset) return reads
   return [{ ...withoutRecords(only), errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }]

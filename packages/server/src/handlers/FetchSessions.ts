@@ -1,6 +1,7 @@
 /**
  * Incremental fetch sessions (KIP-227). The broker remembers the partitions that a consumer fetches, so that requests
- * list only changes and responses include only partitions with updates.
+ * list only changes and responses include only partitions with updates. For a client without a session, it remembers
+ * the partitions of the connection's last fetch, which the client cannot notice.
  *
  * This is a synchronous data structure. It has no clock (time is an argument) and no partition data.
  *
@@ -15,66 +16,21 @@
  * requests none.
  * @see KIP-227, KIP-516 (topic ids)
  */
-import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-
-/** A partition that a client fetches, with the values that the last response sent for it. */
-export interface FetchTarget {
-  readonly topic: string
-  readonly topicId: string
-  readonly partition: number
-  fetchOffset: number
-  logStartOffset: number
-  maxBytes: number
-  currentLeaderEpoch: number
-  lastFetchedEpoch: number
-  /** The value in the session's last response, or -1 before the first response. */
-  sentHighWatermark: number
-  sentLogStartOffset: number
-  /** Whether the last response had an error for this partition. If so, the next response includes the partition. */
-  sentError: boolean
-}
-
-export interface FetchTopicRequest {
-  readonly topic: string
-  readonly topicId: string
-  readonly partitions: ReadonlyArray<{
-    readonly partition: number
-    readonly fetchOffset: number
-    readonly logStartOffset: number
-    readonly partitionMaxBytes: number
-    readonly currentLeaderEpoch: number
-    readonly lastFetchedEpoch: number
-  }>
-}
-
-export interface ForgottenTopic {
-  readonly topic: string
-  readonly topicId: string
-  readonly partitions: ReadonlyArray<number>
-}
-
-/** The partitions that a request fetches, and how to filter its response. */
-export interface FetchContext {
-  readonly sessionId: number
-  readonly targets: ReadonlyArray<FetchTarget>
-  /** Whether the response includes only partitions with updates. */
-  readonly incremental: boolean
-  /**
-   * Moves a target to the end of the session's read order. Call it for each target that returned records, so that every
-   * partition eventually gets its turn at the front.
-   */
-  readonly served: (target: FetchTarget) => void
-}
+import { FetchContext, KeptFetch } from "./FetchContext.ts"
+import type { RequestedTopic } from "./FetchTargets.ts"
 
 interface Session {
   readonly id: number
-  readonly usesTopicIds: boolean
-  readonly targets: Map<string, FetchTarget>
+  readonly kept: KeptFetch
   nextEpoch: number
   usedMillis: number
 }
 
+/** Connections without a session may keep this share of `targetsMax`, in addition to the sessions. */
+const CONNECTIONS_SHARE = 1 / 8
+/** A longer name cannot be a topic's, and would only take memory. */
+const NAME_LENGTH_MAX = 249
 const EPOCH_MAX = 0x7fffffff
 /**
  * The maximum number of partitions in all sessions, which takes about 80 MB. This is enough for two requests of the
@@ -90,6 +46,8 @@ export class FetchSessions {
   readonly #targetsMax: number
   /** The number of partitions in all sessions. */
   #targets = 0
+  readonly #connections = new Map<number, KeptFetch>()
+  #connectionTargets = 0
 
   /** `newId` returns random positive int32 values. */
   constructor(slots: number, evictAfterMillis: number, newId: () => number, targetsMax = SESSION_TARGETS_MAX) {
@@ -112,41 +70,67 @@ export class FetchSessions {
   open(
     sessionId: number,
     sessionEpoch: number,
-    topics: ReadonlyArray<FetchTopicRequest>,
-    forgotten: ReadonlyArray<ForgottenTopic>,
+    topics: ReadonlyArray<RequestedTopic>,
+    forgotten: ReadonlyArray<RequestedTopic<number>>,
     usesTopicIds: boolean,
-    nowMillis: number
+    nowMillis: number,
+    connectionId = 0
   ): FetchContext | ErrorCode {
     if (sessionEpoch === 0 || sessionEpoch === -1) {
       if (sessionId !== 0) this.#close(sessionId)
-      const targets = new Map<string, FetchTarget>()
-      merge(targets, topics)
-      const session = sessionEpoch === 0 ? this.#add(targets, usesTopicIds, nowMillis) : undefined
-      return full(session?.id ?? 0, targets)
+      const opened = sessionEpoch === 0 ? this.#add(topics, usesTopicIds, nowMillis) : undefined
+      if (opened === undefined) return this.#withoutSession(connectionId, topics, usesTopicIds)
+      this.forgetConnection(connectionId)
+      return opened
     }
     const session = this.#sessions.get(sessionId)
     if (session === undefined) return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
-    if (session.usesTopicIds !== usesTopicIds) return ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR
+    if (session.kept.usesTopicIds !== usesTopicIds) return ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR
     if (session.nextEpoch !== sessionEpoch) return ErrorCode.INVALID_FETCH_SESSION_EPOCH
     session.nextEpoch = sessionEpoch === EPOCH_MAX ? 1 : sessionEpoch + 1
     this.#touch(session, nowMillis)
-    const before = session.targets.size
-    merge(session.targets, topics)
-    for (const topic of forgotten) {
-      for (const partition of topic.partitions) session.targets.delete(keyOf(topic.topic, topic.topicId, partition))
-    }
-    this.#targets += session.targets.size - before
+    const { targets, holder } = session.kept
+    const before = targets.size
+    holder?.detach()
+    targets.merge(topics)
+    targets.forget(forgotten)
+    this.#targets += targets.size - before
     while (this.#targets > this.#targetsMax) {
       if (this.#sessions.size > 1 && this.#evict(nowMillis)) continue
       this.#close(session.id)
       return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
     }
-    if (session.targets.size > 0) return incremental(session)
+    if (targets.size > 0) return new FetchContext(session.id, session.kept, undefined)
     this.#close(session.id)
     // The partitions in the request get one last result, although the request also removed them.
-    const named = new Map<string, FetchTarget>()
-    merge(named, topics)
-    return full(0, named)
+    return once(topics)
+  }
+
+  #withoutSession(connectionId: number, topics: ReadonlyArray<RequestedTopic>, usesTopicIds: boolean): FetchContext {
+    const known = this.#connections.get(connectionId)
+    // Concurrent fetches have offsets of their own.
+    if (known?.holder !== undefined) return once(topics)
+    const kept = known?.usesTopicIds === usesTopicIds ? known : new KeptFetch(usesTopicIds)
+    if (kept !== known) {
+      this.forgetConnection(connectionId)
+      this.#connections.set(connectionId, kept)
+    }
+    this.#connectionTargets -= kept.targets.size
+    const context = new FetchContext(0, kept, kept.targets.replace(topics))
+    this.#connectionTargets += kept.targets.size
+    const isTooLarge =
+      this.#connectionTargets > this.#targetsMax * CONNECTIONS_SHARE ||
+      topics.some(({ topic }) => topic.length > NAME_LENGTH_MAX)
+    if (isTooLarge) this.forgetConnection(connectionId)
+    return context
+  }
+
+  /** Drops the targets that a connection has kept without a session. */
+  forgetConnection(connectionId: number): void {
+    const kept = this.#connections.get(connectionId)
+    this.#connectionTargets -= kept?.targets.size ?? 0
+    kept?.close()
+    this.#connections.delete(connectionId)
   }
 
   /** Closes a new session whose id will not be sent to the client. Such a session could never be used. */
@@ -155,20 +139,24 @@ export class FetchSessions {
   }
 
   #close(id: number): void {
-    this.#targets -= this.#sessions.get(id)?.targets.size ?? 0
+    const kept = this.#sessions.get(id)?.kept
+    this.#targets -= kept?.targets.size ?? 0
+    kept?.close()
     this.#sessions.delete(id)
   }
 
-  #add(targets: Map<string, FetchTarget>, usesTopicIds: boolean, nowMillis: number): Session | undefined {
-    while (this.#sessions.size >= this.#slots || this.#targets + targets.size > this.#targetsMax) {
+  #add(topics: ReadonlyArray<RequestedTopic>, usesTopicIds: boolean, nowMillis: number): FetchContext | undefined {
+    const count = topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
+    while (this.#sessions.size >= this.#slots || this.#targets + count > this.#targetsMax) {
       if (!this.#evict(nowMillis)) return undefined
     }
     let id = this.#newId()
     while (id <= 0 || this.#sessions.has(id)) id = this.#newId()
-    const session: Session = { id, usesTopicIds, targets, nextEpoch: 1, usedMillis: nowMillis }
-    this.#sessions.set(id, session)
-    this.#targets += targets.size
-    return session
+    const kept = new KeptFetch(usesTopicIds)
+    const named = kept.targets.replace(topics)
+    this.#sessions.set(id, { id, kept, nextEpoch: 1, usedMillis: nowMillis })
+    this.#targets += named.length
+    return new FetchContext(id, kept, named)
   }
 
   /** Evicts the least recently used session if it has been idle long enough. The map is ordered by last use. */
@@ -186,55 +174,10 @@ export class FetchSessions {
   }
 }
 
-const keyOf = (topic: string, topicId: string, partition: number): string =>
-  `${topicId === ZERO_UUID ? topic : topicId}/${partition}`
-
-const merge = (targets: Map<string, FetchTarget>, topics: ReadonlyArray<FetchTopicRequest>): void => {
-  for (const { topic, topicId, partitions } of topics) {
-    for (const requested of partitions) {
-      const key = keyOf(topic, topicId, requested.partition)
-      const known = targets.get(key)
-      if (known === undefined) targets.set(key, targetOf(topic, topicId, requested))
-      else {
-        known.fetchOffset = requested.fetchOffset
-        known.logStartOffset = requested.logStartOffset
-        known.maxBytes = requested.partitionMaxBytes
-        known.currentLeaderEpoch = requested.currentLeaderEpoch
-        known.lastFetchedEpoch = requested.lastFetchedEpoch
-      }
-    }
-  }
+/** Returns the context of a fetch whose targets are not kept. */
+const once = (topics: ReadonlyArray<RequestedTopic>): FetchContext => {
+  const kept = new KeptFetch(false)
+  const context = new FetchContext(0, kept, kept.targets.replace(topics))
+  context.detach()
+  return context
 }
-
-const targetOf = (topic: string, topicId: string, requested: FetchTopicRequest["partitions"][number]): FetchTarget => ({
-  topic,
-  topicId,
-  partition: requested.partition,
-  fetchOffset: requested.fetchOffset,
-  logStartOffset: requested.logStartOffset,
-  maxBytes: requested.partitionMaxBytes,
-  currentLeaderEpoch: requested.currentLeaderEpoch,
-  lastFetchedEpoch: requested.lastFetchedEpoch,
-  sentHighWatermark: -1,
-  sentLogStartOffset: -1,
-  sentError: false
-})
-
-const full = (sessionId: number, targets: Map<string, FetchTarget>): FetchContext => ({
-  sessionId,
-  targets: [...targets.values()],
-  incremental: false,
-  served: () => {}
-})
-
-const incremental = (session: Session): FetchContext => ({
-  sessionId: session.id,
-  targets: [...session.targets.values()],
-  incremental: true,
-  served: (target) => {
-    const key = keyOf(target.topic, target.topicId, target.partition)
-    if (session.targets.get(key) !== target) return
-    session.targets.delete(key)
-    session.targets.set(key, target)
-  }
-})

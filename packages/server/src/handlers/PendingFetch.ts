@@ -8,7 +8,7 @@ import { NODE } from "@chronik-effect/core/security/Principal.ts"
 import { Cause, Effect, type Semaphore } from "effect"
 import { logAssertion } from "../actor/Assertions.ts"
 import type { Deadline, Deadlines } from "../actor/Deadlines.ts"
-import { type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
+import { afterMillis, type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Connection, Request } from "../network/RequestHandler.ts"
 import { METRICS_CLIENT_ID, type MeasureSet } from "../observe/Measures.ts"
 import type { Recorder } from "../observe/Recorder.ts"
@@ -20,6 +20,7 @@ import type { TieredLogs } from "../replication/TieredLogs.ts"
 import { type RecordAccess, readAccessCheck } from "./access/RecordAccess.ts"
 import type { closestReplicas } from "./ClosestReplica.ts"
 import { CurrentLeaders } from "./CurrentLeaders.ts"
+import type { FetchContext } from "./FetchContext.ts"
 import {
   type PartitionRead,
   type ReadOptions,
@@ -28,8 +29,9 @@ import {
   requestMisses,
   withoutRevoked
 } from "./FetchRead.ts"
-import { buildFetchResult, isLedElsewhere, withoutFalseGap } from "./FetchResult.ts"
-import type { FetchContext, FetchSessions, FetchTarget } from "./FetchSessions.ts"
+import { buildFetchResult, isLedElsewhere, makeIdle, withoutFalseGap } from "./FetchResult.ts"
+import type { FetchSessions } from "./FetchSessions.ts"
+import type { FetchTarget } from "./FetchTargets.ts"
 import { type CatchUp, isUnknownTopic } from "./MetadataCatchUp.ts"
 import { logReadError, readErrorCode } from "./ReadErrors.ts"
 import type { ResponseBudget } from "./ResponseBudget.ts"
@@ -43,6 +45,8 @@ const LEADERS_FROM = 16
 const BROD_VERSION_MAX = 10
 /** A fetch with nothing to return waits at least this long for the archive, so that its client does not spin. */
 const DOWNLOAD_WAIT_MS = 500
+/** An idle target wakes its fetch with any record, so a fetch that waits for more than this has no idle targets. */
+const IDLE_MIN_BYTES_MAX = 4_096
 
 export interface Services {
   readonly partitions: Partitions["Service"]
@@ -72,6 +76,7 @@ const rejectionsOf = ({ access }: Services, { connection }: Request, isReplica: 
 const LONG_POLL: Wait = { stage: "wait", by: "delayed fetches", text: "the client asked to wait for new records" }
 const COLD_READ: Wait = { stage: "read", by: "log", text: "the records are being read from disk" }
 const DOWNLOAD: Wait = { stage: "read", by: "archive", text: "the records are being downloaded from the archive" }
+const PAUSE: Wait = { stage: "wait", by: "delayed fetches", text: "a fetch of many partitions is gathering records" }
 const BUDGET: Wait = { stage: "look", by: "response budget", text: "other fetch responses are being sent first" }
 
 export class PendingFetch implements EndOfTickTask, Handling {
@@ -80,6 +85,9 @@ export class PendingFetch implements EndOfTickTask, Handling {
   readonly #request: Request
   readonly #context: FetchContext
   readonly #readOptions: ReadOptions
+  readonly #rackId: string
+  readonly #isReplica: boolean
+  readonly #mayIdle: boolean
   #minBytes: number
   readonly #maxBytes: number
   #wait: ByteWait | undefined
@@ -92,6 +100,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   #foundMicros = 0
   #responded = false
   #isCatchingUp = false
+  #isPaused = false
   #coldBytesMax = Number.POSITIVE_INFINITY
 
   constructor(services: Services, request: Request, body: FetchRequest, context: FetchContext) {
@@ -102,6 +111,9 @@ export class PendingFetch implements EndOfTickTask, Handling {
     request.handling = this
     this.#context = context
     this.#minBytes = body.minBytes
+    this.#rackId = body.rackId
+    this.#isReplica = Math.max(body.replicaId, body.replicaState.replicaId) >= 0
+    this.#mayIdle = body.minBytes <= IDLE_MIN_BYTES_MAX && context.size > 1
     this.#maxBytes = maxBytes
     this.#readOptions = {
       partitions: services.partitions,
@@ -111,7 +123,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
       byId: request.apiVersion >= 13,
       closest: request.apiVersion >= CLOSEST_FROM ? services.closestIn(body.rackId) : undefined,
       committedOnly: body.isolationLevel === READ_COMMITTED,
-      accessCheck: rejectionsOf(services, request, Math.max(body.replicaId, body.replicaState.replicaId) >= 0)
+      accessCheck: rejectionsOf(services, request, this.#isReplica)
     }
   }
 
@@ -128,13 +140,25 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   currentWait(): Wait {
     if (this.#isCatchingUp) return METADATA_CATCH_UP
+    if (this.#isPaused) return PAUSE
     if (this.isLongPoll && this.#downloads !== undefined) return DOWNLOAD
     return this.isLongPoll ? LONG_POLL : this.#responded ? COLD_READ : BUDGET
   }
 
   start(maxWaitMs: number): void {
-    if (this.#services.budget.hasCapacity) this.#run(maxWaitMs)
+    const pauseMs = Math.min(maxWaitMs, this.#context.pauseMs(this.#request.receivedAtMicros / 1000))
+    if (pauseMs > 0) this.#pause(pauseMs, maxWaitMs - pauseMs)
+    else if (this.#services.budget.hasCapacity) this.#run(maxWaitMs)
     else this.#withinBudget(() => this.#run(maxWaitMs))
+  }
+
+  #pause(pauseMs: number, maxWaitMs: number): void {
+    this.#isPaused = true
+    this.#delayedMicros = monotonicMicros()
+    afterMillis(pauseMs, () => {
+      this.#isPaused = false
+      this.#withinBudget(() => this.#run(maxWaitMs))
+    })
   }
 
   /**
@@ -188,7 +212,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     if (waitMs <= 0 || missing <= 0) return this.#complete(reads)
     this.#deadline = this.#services.deadlines.add(waitMs, () => this.#withinBudget(() => this.#complete(this.#read())))
     this.#services.delayed.add(this.#request.connection, this)
-    this.#delayedMicros = monotonicMicros()
+    this.#delayedMicros ||= monotonicMicros()
     this.#delay(reads, missing)
   }
 
@@ -197,6 +221,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     releaseReads(reads)
     const wait = this.#wait ?? new ByteWait(() => this.#wake())
     this.#wait = wait
+    this.#context.onChange(wait.wake)
     for (const { partition, target, countedBytes, miss } of reads) {
       // The first batch is returned whole however small the limit is, so a single new byte always justifies another
       // read.
@@ -246,8 +271,27 @@ export class PendingFetch implements EndOfTickTask, Handling {
     return Math.min(this.#maxBytes, this.#request.responseBytesMax, this.#coldBytesMax)
   }
 
+  #dueTargets(): ReadonlyArray<FetchTarget> {
+    const { connection, apiVersion, receivedAtMicros } = this.#request
+    // The image has the ACLs, the configs and the tiers.
+    const conditions = [
+      this.#services.image(),
+      connection.principal,
+      connection.host,
+      apiVersion,
+      this.#readOptions.committedOnly,
+      this.#rackId,
+      this.#isReplica,
+      this.#mayIdle
+    ]
+    return this.#context.due(conditions, receivedAtMicros / 1000)
+  }
+
   #read(spans = this.#request.maySendAhead): ReadonlyArray<PartitionRead> {
-    const reads = readPartitions(this.#readOptions, this.#context.targets, this.#bytesMax, spans)
+    const context = this.#context
+    const { committedOnly } = this.#readOptions
+    let reads = readPartitions(this.#readOptions, this.#dueTargets(), this.#bytesMax, spans)
+    if (this.#mayIdle && context.isHolder) reads = reads.filter((read) => !makeIdle(read, context, committedOnly))
     this.#downloads = requestMisses(this.#readOptions, reads)
     // If there are both file spans (ranges to send directly from a file) and cold reads, read again without spans. A
     // span is valid only during this callback, but a cold read finishes later.
@@ -258,7 +302,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   /** Returns how many more bytes the fetch needs. The result is 0 or less if it should respond now. */
   #missingBytes(reads: ReadonlyArray<PartitionRead>): number {
-    if (reads.length === 0) return 0
+    if (this.#context.size === 0) return 0
     let missing = Math.min(this.#minBytes, this.#bytesMax)
     if (this.#downloads !== undefined) missing = Math.max(missing, 1)
     for (const partitionRead of reads) missing -= partitionRead.countedBytes
@@ -267,6 +311,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   #cancelDelay(): void {
     this.#wait?.cancel()
+    this.#context.onChange(undefined)
     if (this.#deadline === undefined) return
     this.#services.deadlines.remove(this.#deadline)
     this.#services.delayed.remove(this.#request.connection, this)
@@ -338,6 +383,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   #measure(bytes: number, errorCode: ErrorCode, partition: Partition | undefined): void {
     const { measures } = this.#services
     const now = monotonicMicros()
+    this.#context.responded(bytes, now / 1000)
     this.#record(now, errorCode, partition)
     measures.responded(FetchApi.key, now - this.#request.receivedAtMicros)
     measures.rejected(FetchApi.key, errorCode)
@@ -349,6 +395,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     const { apiVersion, correlationId } = this.#request
     const { sessionId, incremental } = this.#context
     this.#responded = true
+    this.#context.responded(0, 0)
     this.#services.sessions.drop(this.#context)
     this.#record(monotonicMicros(), ErrorCode.NONE, undefined)
     const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
@@ -376,7 +423,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
         : undefined
     const isConsumer = request.clientId !== METRICS_CLIENT_ID || request.connection.principal.type !== NODE
     const { responses, leases, spans, bytes, errorCode } = buildFetchResult(
-      request.apiVersion <= BROD_VERSION_MAX ? withoutFalseGap(reads) : reads,
+      request.apiVersion <= BROD_VERSION_MAX && this.#context.size === 1 ? withoutFalseGap(reads) : reads,
       this.#context,
       this.#readOptions.committedOnly,
       leaders,

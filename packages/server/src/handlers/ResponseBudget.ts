@@ -31,7 +31,8 @@ export class ResponseBudget {
 
   charge(bytes: number): void {
     this.#bytes += bytes
-    if (bytes > 0) this.#schedule()
+    // Small responses add up over several iterations, which saves an iteration for each of them.
+    if (this.#bytes >= ITERATION_BYTES_MAX / 16) this.#schedule()
   }
 
   #schedule(): void {

@@ -9,7 +9,7 @@
  * immediately are batched too, because a write after each read wakes the peer each time, which costs a third of the
  * throughput for small requests.
  *
- * There are deliberately no timers and no priorities. This module also exports the data path's monotonic clock.
+ * There are deliberately no priorities. This module also exports the data path's monotonic clock and timer.
  */
 
 import { runtime } from "@chronik-effect/client/io/Runtime.ts"
@@ -63,6 +63,11 @@ export function afterNextPoll(callback: () => void): void {
 /** Runs `callback` as soon as the current callback returns, before any other event. */
 export function afterCallback(callback: () => void): void {
   runtime.afterCallback(callback)
+}
+
+/** Starts a short timer, which is much cheaper than a deadline. Returns a function that cancels it. */
+export function afterMillis(ms: number, callback: () => void): () => void {
+  return runtime.afterMillis(ms, callback)
 }
 
 /** Returns the monotonic time in whole microseconds. */

@@ -5,8 +5,8 @@
  * request or metrics scrape keeps it running for another second, and an idle node has no timer. Node itself reports
  * garbage collections with their exact times, from the first request on.
  *
- * **Precision** A stall is measured from when the timer was due until it fired. It may have started up to `PERIOD_MS`
- * earlier.
+ * **Precision** A stall is measured from when the timer was due until it fired. It may have started up to one period
+ * earlier, and a stall that is shorter than the period may be missed.
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -16,7 +16,12 @@ import { durations, type Histogram } from "./Histogram.ts"
 import { PAUSE_MICROS_MIN, type Pause, PauseRing, type PauseSource } from "./Pauses.ts"
 
 const PERIOD_MS = 5
-const QUIET_TICKS_MAX = 200
+/** Under a light load, most ticks would wake the process just for this timer. */
+const LIGHT_PERIOD_MS = 20
+/** The short period lasts this many ticks after the start, a long stall, or a tick with `HEAVY_TOUCHES`. */
+const PRECISE_TICKS = 100
+const HEAVY_TOUCHES = 40
+const QUIET_MICROS_MAX = 1_000_000
 
 export class LoopWatch implements PauseSource {
   readonly pauses = new PauseRing()
@@ -33,8 +38,9 @@ export class LoopWatch implements PauseSource {
   #cancelTick: Cancel | undefined
   /** The running nodes. Undefined until one has called `retain`. */
   #nodes: number | undefined
-  #touched = false
-  #quietTicks = 0
+  #touches = 0
+  #quietMicros = 0
+  #preciseTicks = 0
   #running = false
   #dueMicros = 0
   /**
@@ -45,7 +51,7 @@ export class LoopWatch implements PauseSource {
 
   /** Keeps the timer running. It is called for each request. */
   touch(): void {
-    this.#touched = true
+    this.#touches++
     if (!this.#running && this.#nodes !== 0) this.#start()
   }
 
@@ -90,7 +96,8 @@ export class LoopWatch implements PauseSource {
 
   #start(): void {
     this.#running = true
-    this.#quietTicks = 0
+    this.#quietMicros = 0
+    this.#preciseTicks = PRECISE_TICKS
     this.#cancelCollections ??= watchCollections((kind, fromMicros, toMicros) => {
       this.collections[kind].record(toMicros - fromMicros)
       this.pauses.add("garbage-collection", fromMicros, toMicros)
@@ -99,8 +106,10 @@ export class LoopWatch implements PauseSource {
   }
 
   #next(nowMicros: number): void {
-    this.#dueMicros = nowMicros + PERIOD_MS * 1_000
-    this.#cancelTick = after(PERIOD_MS, this.#tick)
+    const periodMs = this.#preciseTicks-- > 0 ? PERIOD_MS : LIGHT_PERIOD_MS
+    this.#quietMicros += periodMs * 1_000
+    this.#dueMicros = nowMicros + periodMs * 1_000
+    this.#cancelTick = after(periodMs, this.#tick)
   }
 
   readonly #read = (): void => {
@@ -116,9 +125,10 @@ export class LoopWatch implements PauseSource {
       this.#stalledSince = this.#dueMicros
       afterReading(this.#read)
     }
-    this.#quietTicks = this.#touched ? 0 : this.#quietTicks + 1
-    this.#touched = false
-    if (this.#quietTicks > QUIET_TICKS_MAX) this.#running = false
+    if (late >= LIGHT_PERIOD_MS * 1_000 || this.#touches >= HEAVY_TOUCHES) this.#preciseTicks = PRECISE_TICKS
+    if (this.#touches > 0) this.#quietMicros = 0
+    this.#touches = 0
+    if (this.#quietMicros > QUIET_MICROS_MAX) this.#running = false
     else this.#next(now)
   }
 }

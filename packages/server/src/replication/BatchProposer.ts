@@ -4,8 +4,8 @@
  * their pending appends in offset order, and wake waiting readers.
  *
  * On a standalone node, the local fsync is the quorum, and each group commit wakes the fiber at once. In a cluster, the
- * fiber wakes once per event-loop tick, and ends each round by waking the replicators. Either way, the number of
- * wake-ups does not depend on the number of producers and partitions.
+ * fiber wakes once per event-loop tick, or at once for a lone record, and ends each round by waking the replicators.
+ * Either way, the number of wake-ups does not depend on the number of producers and partitions.
  *
  * The batch proposer also implements the `WalEvents` interface, so the WAL does not depend on higher layers. If the WAL
  * fails, each log's owner is notified once and `failure` completes. The node then stops; nothing is retried.
@@ -161,6 +161,12 @@ const syncedOf = (notification: BatchNotification, byLogId: ReadonlyMap<number, 
   return { _tag: "Synced", owners, endOffsets, writtenMicros, durableMicros }
 }
 
+/** A message about a single log shows a light load, under which it would wait for the end of the tick alone. */
+const isLone = (message: ProposerMessage): boolean =>
+  message._tag === "Synced"
+    ? message.owners.length === 1
+    : message._tag === "ProposalAcknowledgement" && message.end === message.first + 1
+
 const make = Effect.gen(function* () {
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const recorder = yield* FlightRecorder
@@ -169,8 +175,8 @@ const make = Effect.gen(function* () {
   const proposer = new Proposer((defect) => runFork(Effect.logError("Cannot notify a log of a WAL failure", defect)))
   const actor = yield* Actor.make<ProposerMessage>(proposer)
   const tell = (message: ProposerMessage): void => {
-    actor.tell(message)
-    if (proposer.quorum === undefined || actor.depth >= MAILBOX_CAPACITY / 2) actor.flush()
+    if (proposer.quorum === undefined || isLone(message) || actor.depth >= MAILBOX_CAPACITY / 2) actor.tellNow(message)
+    else actor.tell(message)
   }
 
   const events = WalEvents.of({

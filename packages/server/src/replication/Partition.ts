@@ -33,7 +33,7 @@ import { Appender, type Fork } from "./Appender.ts"
 import type { CommitPath, DeletionReply, ReplicaSignal } from "./CommitPath.ts"
 import type { PartitionConfig, PartitionState } from "./PartitionState.ts"
 import type { PartitionTransactions, Verification, VerificationRequest } from "./PartitionTransactions.ts"
-import { WaitingReaders } from "./WaitingReaders.ts"
+import { WaitingReaders, type Watcher } from "./WaitingReaders.ts"
 
 /** A connection has at most 1,024 requests in flight, so only more than 64 connections can fill a mailbox. */
 export const MAILBOX_CAPACITY = 65_536
@@ -339,6 +339,11 @@ export class Partition {
     return this.#state.readers.at(committedOnly ? this.lastStableOffset : this.highWatermark, committedOnly)
   }
 
+  get watchers(): Set<Watcher> {
+    this.#state.readers ??= new WaitingReaders()
+    return this.#state.readers.watchers
+  }
+
   // --- Messages and signals
 
   /** Appends a batch. Offsets are assigned in call order. */
@@ -369,6 +374,8 @@ export class Partition {
       append.isInternal = true
       onAppend?.(append)
       this.append(append)
+      // The clients that the commit expects may be the ones that wait for this batch.
+      this.#state.wal.hurry()
       return waiter.await
     })
 

@@ -12,10 +12,12 @@ import { isWritableWithout } from "@chronik-effect/core/metadata/UnhealthyNodes.
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Effect, Layer, Queue } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import type { PeerRpc } from "../peer/PeerRpc.ts"
 import { Peers } from "../peer/Peers.ts"
+import { hasLingered } from "../storage/wal/CommitPacing.ts"
 import { AppendQueue } from "./AppendQueue.ts"
 import { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { FollowerReads } from "./FollowerReads.ts"
@@ -31,6 +33,8 @@ import { ReplicaWrites } from "./ReplicaWrites.ts"
 import { makeSavedRecords } from "./SavedRecords.ts"
 
 const FIRST_PROBE_DELAY_MS = 250
+/** If consumers are not sent to followers, a high watermark can wait much longer for a record to travel with. */
+const UNREAD_FOLLOWERS = { highWatermarkDelayMs: 250 }
 
 const makeThrottle = Effect.fnUntraced(function* ({ nowMs, alarm }: ReplicationHost) {
   const metadata = yield* MetadataStore
@@ -97,6 +101,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const broker = metadata.brokerConfig()
   const lagTimeMaxMs = broker.integer("replica.lag.time.max.ms")
   const firstProbeDelayMs = Math.min(FIRST_PROBE_DELAY_MS, lagTimeMaxMs / 10)
+  const watermarks = broker.text("replica.selector.class") ? {} : UNREAD_FOLLOWERS
   const recorder = yield* FlightRecorder
   const { msAt, replicas } = yield* ClusterTiming
   const history = new CatchUpThrottle()
@@ -119,8 +124,9 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     spawn,
     frames,
     recorder,
-    options: { ...defaultReplicaOptions, firstProbeDelayMs, ...replicas, lagTimeMaxMs },
+    options: { ...defaultReplicaOptions, firstProbeDelayMs, ...watermarks, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
+    proposed: (batch) => wal.countRequest(monotonicMicros(), hasLingered(batch)),
     warn: (message) => fork(Effect.logWarning(message)),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)

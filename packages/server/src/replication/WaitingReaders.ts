@@ -32,7 +32,16 @@ class FollowedEnd {
   }
 }
 
+/** A consumer that has read everything. Unlike a delayed fetch, it also watches between its fetches. */
+export interface Watcher {
+  /** Whether it has a delayed fetch. */
+  readonly isWaiting: boolean
+  /** Called for any change of the partition. The watcher must remove itself. */
+  changed(): void
+}
+
 export class WaitingReaders {
+  readonly watchers = new Set<Watcher>()
   readonly #all = new FollowedEnd()
   #committed: FollowedEnd | undefined
 
@@ -45,18 +54,25 @@ export class WaitingReaders {
 
   /** The number of waiting readers. A fetch that names the partition twice counts twice. */
   get waiting(): number {
-    return this.#all.bytes.waiting + (this.#committed?.bytes.waiting ?? 0)
+    const watching = [...this.watchers].filter(({ isWaiting }) => isWaiting).length
+    return watching + this.#all.bytes.waiting + (this.#committed?.bytes.waiting ?? 0)
   }
 
   /** Called when the watermarks may have moved. */
   moved(highWatermark: number, lastStableOffset: number, index: ReadonlyLogIndex): void {
     this.#all.moved(highWatermark, index)
     this.#committed?.moved(lastStableOffset, index)
+    this.#notifyWatchers()
   }
 
   wakeAll(): void {
     this.#all.bytes.wakeAll()
     this.#committed?.bytes.wakeAll()
+    this.#notifyWatchers()
+  }
+
+  #notifyWatchers(): void {
+    if (this.watchers.size > 0) for (const watcher of this.watchers) watcher.changed()
   }
 }
 

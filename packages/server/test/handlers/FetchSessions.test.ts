@@ -1,6 +1,7 @@
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { type FetchContext, FetchSessions } from "@chronik-effect/server/handlers/FetchSessions.ts"
+import type { FetchContext } from "@chronik-effect/server/handlers/FetchContext.ts"
+import { FetchSessions } from "@chronik-effect/server/handlers/FetchSessions.ts"
 import { assert, describe, expect, it } from "vitest"
 
 const asked = (topic: string, ...partitions: Array<number>) => ({
@@ -9,7 +10,6 @@ const asked = (topic: string, ...partitions: Array<number>) => ({
   partitions: partitions.map((partition) => ({
     partition,
     fetchOffset: 0,
-    logStartOffset: -1,
     partitionMaxBytes: 1024,
     currentLeaderEpoch: -1,
     lastFetchedEpoch: -1

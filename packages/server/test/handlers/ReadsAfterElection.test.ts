@@ -9,9 +9,10 @@ import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as ListOffsets from "../../src/handlers/02_ListOffsets.ts"
 import * as OffsetForLeaderEpoch from "../../src/handlers/23_OffsetForLeaderEpoch.ts"
+import { FetchContext, KeptFetch } from "../../src/handlers/FetchContext.ts"
 import { readPartitions } from "../../src/handlers/FetchRead.ts"
 import { buildFetchResult } from "../../src/handlers/FetchResult.ts"
-import type { FetchTarget } from "../../src/handlers/FetchSessions.ts"
+import type { FetchTarget } from "../../src/handlers/FetchTargets.ts"
 import type { Partition } from "../../src/replication/Partition.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
 import { TieredLogs } from "../../src/replication/TieredLogs.ts"
@@ -47,12 +48,11 @@ const partitions = {
 } as unknown as Partitions["Service"]
 
 const lookFrom = (from: Partial<FetchTarget>, epochs = partition.store.epochs) => {
-  const target: FetchTarget = {
+  const target = {
     topic: "t",
     topicId: "",
     partition: 0,
     fetchOffset: 100,
-    logStartOffset: 0,
     maxBytes: 1,
     currentLeaderEpoch: 6,
     lastFetchedEpoch: 5,
@@ -60,7 +60,7 @@ const lookFrom = (from: Partial<FetchTarget>, epochs = partition.store.epochs) =
     sentLogStartOffset: -1,
     sentError: false,
     ...from
-  }
+  } as FetchTarget
   const read = () => ({ slices: [], bytes: 1, nextOffset: 90, cold: undefined })
   const found = { ...partition, read, store: { ...partition.store, epochs } }
   const all = { readable: () => found } as unknown as Partitions["Service"]
@@ -133,7 +133,7 @@ it("its follower does not report the local start as the start of a tiered log", 
   const startWith = (tier?: object) => {
     const follower = { ...partition, leads: false, logStartOffset: 3, settings: { isTiered: true }, tier }
     const read = { ...lookFrom({})!, partition: follower as unknown as Partition }
-    const context = { sessionId: 0, targets: [], incremental: false, served: () => {} }
+    const context = new FetchContext(0, new KeptFetch(false), [read.target])
     return buildFetchResult([read], context, false).responses[0]!.partitions![0]!.logStartOffset
   }
   expect([startWith(), startWith({ startOffset: 1, endOffset: 1 })]).toEqual([-1, 1])

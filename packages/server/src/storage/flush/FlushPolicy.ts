@@ -3,7 +3,7 @@
  * afford. This has two benefits. Data that retention or a deletion removes first is never copied. And during a burst,
  * the copy does not compete for the disk with the writes that producers are waiting for.
  *
- * A segment is due when writes are quiet, or when the unflushed data exceeds a limit. The limits are on the number of
+ * A segment is due when the load is light, or when the unflushed data exceeds a limit. The limits are on the number of
  * segments, on the number of batches (each costs memory, and time in crash recovery), and on the size relative to free
  * disk space.
  */
@@ -15,6 +15,11 @@ import type { AddressRange } from "./Portions.ts"
 /** The WAL is quiet if at most `QUIET_BYTES` were written within this time. */
 const QUIET_CHECK_AFTER = "200 millis"
 const QUIET_BYTES = 1 << 20
+/**
+ * A load is light if it fills at most this share of a segment in that time. A gentle flush does not disturb it, and finds
+ * most batches still in the commit ring.
+ */
+const LIGHT_SHARE = 1 / 10
 /**
  * The maximum number of unflushed batches. Each batch costs 32 bytes in the index and is visited in crash recovery.
  * This many batches of up to 1 KiB fit in one segment, so most are still in memory (the commit ring) when it is sealed.
@@ -31,6 +36,7 @@ export class FlushPolicy {
   /** The WAL's end address when its last quiet period started, or when it was last checked. */
   #checkedEndAddress: number
   #isQuiet = true
+  #isLight = false
   /**
    * The last flushed segment. It is tracked here because a released segment stays in the WAL's list until its file is
    * recycled.
@@ -46,6 +52,7 @@ export class FlushPolicy {
 
   markFlushed(sequence: number): void {
     this.#lastFlushed = sequence
+    this.#isLight = false
   }
 
   /**
@@ -73,24 +80,27 @@ export class FlushPolicy {
    * quiet.
    */
   awaitWork(wakeUp: Effect.Effect<void>): Effect.Effect<void> {
-    return Effect.suspend(() =>
-      this.#unflushedSegments.length === 0
+    return Effect.suspend(() => {
+      const from = this.#endAddress
+      return this.#unflushedSegments.length === 0
         ? wakeUp
         : Effect.map(Effect.timeoutOption(wakeUp, QUIET_CHECK_AFTER), (some) => {
-            if (some._tag === "None") this.#checkQuiet()
+            if (some._tag === "None") this.#checkLoad(from)
           })
-    )
+    })
   }
 
   get #unflushedSegments(): ReadonlyArray<WalSegment> {
     return this.#wal.segments().filter((segment) => segment.sealed && segment.sequence > this.#lastFlushed)
   }
 
-  #checkQuiet(): void {
+  #checkLoad(from: number): void {
     const end = this.#endAddress
+    const { pendingBytes } = this.#wal.stats()
     // A WAL that makes no progress while writes are pending is not quiet. It has a slow disk, which should not get more
     // work.
-    this.#isQuiet = end - this.#checkedEndAddress <= QUIET_BYTES && this.#wal.stats().pendingBytes === 0
+    this.#isQuiet = end - this.#checkedEndAddress <= QUIET_BYTES && pendingBytes === 0
+    this.#isLight = end - from <= this.#wal.segmentBytes * LIGHT_SHARE && pendingBytes < (end - from) / 8
     this.#checkedEndAddress = end
   }
 
@@ -102,7 +112,7 @@ export class FlushPolicy {
 
   #isDue(waiting: number): boolean {
     // Writers that retry on a full disk may wake the flusher so often that it never sees a quiet period.
-    if (this.#staysQuiet() || this.#wal.full()) return true
+    if (this.#staysQuiet() || this.#isLight || this.#wal.full()) return true
     return waiting > this.#wal.deferredSegmentsMax || this.#batches > BATCHES_MAX || !this.#fits(waiting)
   }
 

@@ -23,6 +23,7 @@ import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import type { StoreContext } from "../log/StoreContext.ts"
 import { attempt, StorageError } from "../segment/StorageError.ts"
+import { BackgroundPace, PACED_BYTES_MIN } from "../wal/BackgroundPace.ts"
 import { Wal, WalFailed } from "../wal/Wal.ts"
 import { eraseDeleted, eraser } from "./Eraser.ts"
 import { FlushPolicy } from "./FlushPolicy.ts"
@@ -91,7 +92,7 @@ export class Flusher extends Context.Service<
   }
 >()("chronik/Flusher") {}
 
-interface Parts {
+interface FlusherParts {
   readonly wal: Wal["Service"]
   readonly context: StoreContext
   readonly stores: PartitionStores["Service"]
@@ -102,6 +103,11 @@ interface Parts {
   readonly requests: Array<FlushRequest>
   /** The callers that are waiting for all sealed segments to be flushed. */
   readonly waiters: Array<Deferred.Deferred<void>>
+}
+
+/** The parts of one round of work. */
+interface Parts extends FlusherParts {
+  readonly pace: BackgroundPace
 }
 
 interface FlushRequest {
@@ -121,7 +127,7 @@ const make = Effect.gen(function* () {
   const wal = yield* Wal
   const stores = yield* PartitionStores
   const { context } = stores
-  const parts: Parts = {
+  const parts: FlusherParts = {
     wal,
     stores,
     context,
@@ -172,8 +178,11 @@ const make = Effect.gen(function* () {
  * Flushes until nothing is due. Other work is done between segments, because under a steady load there is always
  * another segment.
  */
-const flushAll = Effect.fnUntraced(function* (parts: Parts) {
-  const { requests, waiters, policy } = parts
+const flushAll = Effect.fnUntraced(function* (flusher: FlusherParts) {
+  const { wal, requests, waiters, policy } = flusher
+  const isUrgent = () =>
+    requests.length + waiters.length > 0 || wal.isUnderPressure() || wal.full() || wal.segmentBytes <= PACED_BYTES_MIN
+  const parts: Parts = { ...flusher, pace: new BackgroundPace(wal.batchBytes, isUrgent) }
   while (true) {
     for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
       yield* flushRequested(parts, request)
@@ -193,7 +202,7 @@ const flushAll = Effect.fnUntraced(function* (parts: Parts) {
  * Called when nothing can be flushed for now. Stops writers from waiting for the flusher, and deletes pending files
  * immediately.
  */
-const freeDiskSpace = ({ wal, context, stores }: Parts, cause: string): void => {
+const freeDiskSpace = ({ wal, context, stores }: FlusherParts, cause: string): void => {
   wal.reportFlushProgress(Number.POSITIVE_INFINITY, cause)
   for (const logId of stores.kept.all.keys()) {
     const copy = stores.find(logId)
@@ -275,7 +284,7 @@ const planFiles = ({ wal }: Parts, portions: Array<Portion>): ReadonlyArray<Port
 
 /** Flushes several logs at once, so that one is written while another waits for its sync. */
 const flushPortions = (
-  { wal, stores, stats, unflushed, policy }: Parts,
+  { wal, stores, stats, unflushed, policy, pace }: Parts,
   segment: SealedSegment,
   portions: ReadonlyArray<Portion>,
   copied?: (bytes: number) => void
@@ -286,7 +295,11 @@ const flushPortions = (
     portions.flatMap(({ logId }) => stores.find(logId) ?? []),
     (store) => {
       const newest = policy.newestDue(segment)
-      const flush = flushBelow(store, () => portionOf(store.logId, store.index, newest)?.endOffset ?? 0, copied, turn)
+      const flush = flushBelow(store, () => portionOf(store.logId, store.index, newest)?.endOffset ?? 0, {
+        copied,
+        turn,
+        pace
+      })
       const counted = Effect.map(flush, (bytes) => {
         stats.flushedBytes += bytes
         if (bytes > 0) unflushed.markFlushed(store)
@@ -317,7 +330,7 @@ const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: Sea
       if (waits) result = yield* Effect.as(wal.awaitSpace, "more")
       if (stats.relocatedBytes - yieldedAt < YIELD_BYTES) continue
       yieldedAt = stats.relocatedBytes
-      yield* Effect.yieldNow
+      yield* Effect.andThen(Effect.yieldNow, parts.pace.rest(YIELD_BYTES))
     }
   }
 })

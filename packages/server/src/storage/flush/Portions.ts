@@ -13,10 +13,13 @@ import type { SegmentBuilder } from "../segment/SegmentBuilder.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { SegmentsWriter } from "../segment/SegmentsWriter.ts"
 import { attempt, type StorageError } from "../segment/StorageError.ts"
+import type { BackgroundPace } from "../wal/BackgroundPace.ts"
 
 /** The limits on bytes copied and batches visited before yielding to the event loop. */
 export const YIELD_BYTES = 512 * 1024
 const YIELD_BATCHES = 1_000
+/** A gentle step has this share of those limits. */
+const GENTLE_SHARE = 1 / 4
 /** A run of this size stays in the CPU's cache while it is read, verified and copied. */
 const RUN_BYTES_MAX = 128 * 1024
 /** The most files that are listed in one tick. Each edit takes time in proportion to the log's number of files. */
@@ -59,23 +62,29 @@ export const portionOf = (
   return count === 0 ? undefined : { logId, endOffset: index.endOffsetOf(count - 1), bytes, ownBytes }
 }
 
+export interface FlushOptions {
+  /** Called with each amount of bytes written. */
+  readonly copied?: ((bytes: number) => void) | undefined
+  /** Flushes that share it copy one at a time. */
+  readonly turn?: Semaphore.Semaphore | undefined
+  readonly pace?: BackgroundPace
+}
+
 /**
- * Flushes the batches that end at or below `endOffset()` to the log's files, and returns their size. `copied` is called
- * with each amount of bytes written. If the log changes meanwhile, the flush starts again. Flushes that share `turn` copy
- * one at a time.
+ * Flushes the batches that end at or below `endOffset()` to the log's files, and returns their size. If the log changes
+ * meanwhile, the flush starts again.
  */
 export const flushBelow = Effect.fnUntraced(function* (
   store: PartitionStore,
   endOffset: () => number,
-  copied: (bytes: number) => void = () => {},
-  turn?: Semaphore.Semaphore
+  options: FlushOptions = {}
 ): Effect.fn.Return<number, DiskError | StorageError> {
   const { buffers, pending } = store.context
   let bytes = 0
   for (let isDone = false; !isDone; ) {
     const flushed = yield* Effect.acquireUseRelease(
       Effect.sync(() => [buffers.lease(BUFFER_BYTES), buffers.lease(BUFFER_BYTES)] as const),
-      ([input, output]) => store.withFiles(flushOnce(store, endOffset, copied, input.bytes, output.bytes, turn)),
+      ([input, output]) => store.withFiles(flushOnce(store, endOffset, input.bytes, output.bytes, options)),
       (leases) => Effect.sync(() => leases.map((lease) => lease.release()))
     )
     bytes += flushed?.bytes ?? 0
@@ -91,10 +100,9 @@ export const flushBelow = Effect.fnUntraced(function* (
 const flushOnce = Effect.fnUntraced(function* (
   store: PartitionStore,
   endOffset: () => number,
-  copied: (bytes: number) => void,
   input: Uint8Array,
   output: Uint8Array,
-  turn: Semaphore.Semaphore | undefined
+  { copied, turn, pace }: FlushOptions
 ): Effect.fn.Return<{ readonly bytes: number; readonly isDone: boolean } | undefined, DiskError | StorageError> {
   assert(store.isFlushing, "only one writer may append to a log's files")
   const rolls = yield* store.rolls.updateFully()
@@ -115,13 +123,9 @@ const flushOnce = Effect.fnUntraced(function* (
   const addSome = (): void => {
     // Check in the same tick, because the fiber may have yielded since the caller's check.
     if (isStale()) return
-    const [from, before] = [next, total]
-    while (
-      next < count &&
-      total - before < YIELD_BYTES &&
-      next - from < YIELD_BATCHES &&
-      writer.hasSpace(index.length(next))
-    ) {
+    const [from, before, share] = [next, total, pace?.takesSmallStep() ? GENTLE_SHARE : 1]
+    const isInStep = () => total - before < YIELD_BYTES * share && next - from < YIELD_BATCHES * share
+    while (next < count && isInStep() && writer.hasSpace(index.length(next))) {
       const address = index.address(next)
       const view = store.context.wal.view(address, index.length(next))
       const lastRead = view
@@ -133,7 +137,7 @@ const flushOnce = Effect.fnUntraced(function* (
         total += index.length(next)
       }
     }
-    copied(total - before)
+    copied?.(total - before)
   }
   const commit = (): boolean => {
     assert(next === count, "a flush must write all its batches before it lists them")
@@ -141,8 +145,13 @@ const flushOnce = Effect.fnUntraced(function* (
   }
   const copy = Effect.gen(function* () {
     while (next < count && !isStale()) {
+      const before = total
       yield* attempt(addSome)
-      yield* next === count || !writer.hasSpace(index.length(next)) ? writer.writeGathered() : Effect.yieldNow
+      const writes = next === count || !writer.hasSpace(index.length(next))
+      yield* writes ? writer.writeGathered() : Effect.yieldNow
+      // The WAL's syncs would wait behind one large sync at the end.
+      if (writes && next < count && pace?.isGentle() && !isStale()) yield* writer.syncWritten()
+      if (pace !== undefined) yield* pace.rest(total - before)
     }
   })
   return yield* Effect.gen(function* () {

@@ -24,6 +24,9 @@ export const DIRECT_BYTES_MIN = 256 * 1024
 /** The limits on earlier batches that are copied from the ring with a direct write, all in one tick. */
 const PRECEDING_BYTES_MAX = 32 * 1024 * 1024
 const PRECEDING_BATCHES_MAX = 256
+/** More than this is copied only for a log whose last `RECENT_BATCHES` batches are large on average. */
+const OCCASIONAL_BYTES_MAX = 1024 * 1024
+const RECENT_BATCHES = 8
 /** The most files that one direct write may touch, and an upper bound for the WAL record of each. */
 const FILES_MAX = 8
 const EDIT_BYTES_MAX = 400
@@ -35,12 +38,26 @@ export const NOT_DIRECT = -2
 const NO_BUFFER = new Uint8Array(0)
 
 /**
+ * Whether a large batch is an exception among many small ones, as after a stall. Moving all of those for its sake would
+ * cause the next stall.
+ */
+const isOccasional = ({ manifest: { index } }: LogView): boolean => {
+  let bytes = 0
+  for (let count = 1; count <= index.size; count++) {
+    bytes += index.length(index.size - count)
+    if (bytes > OCCASIONAL_BYTES_MAX) return count > RECENT_BATCHES
+  }
+  return false
+}
+
+/**
  * Returns the batches that must be written before a batch of `length` bytes, or undefined if that batch has to go
  * through the WAL.
  */
 const precedingBatches = (log: LogView, length: number): ReadonlyArray<Uint8Array> | undefined => {
   const { wal, leavesSpace, pending } = log.context
   const { index } = log.manifest
+  if (isOccasional(log)) return undefined
   const batches: Array<Uint8Array> = []
   let bytes = 0
   for (let i = 0; i < index.size && i < PRECEDING_BATCHES_MAX; i++) {

@@ -69,6 +69,13 @@ export class SegmentsWriter {
     )
   }
 
+  /** Syncs what was written to the current file, so that `sync` has less to do at once. */
+  syncWritten(): Effect.Effect<void, DiskError> {
+    const part = this.#parts.at(-1)
+    if (part === undefined) return Effect.void
+    return this.#segments.context.handles.inPool(part.file.logPath, (handle, done) => handle.datasync(done))
+  }
+
   /** Syncs the files and their names. A failed sync is never retried: the bytes are written again instead. */
   sync(): Effect.Effect<void, DiskError> {
     return Effect.gen({ self: this }, function* (this: SegmentsWriter) {

@@ -4,8 +4,7 @@
  * A caller reserves a WAL record and immediately copies its payload into the commit ring, the in-memory buffer of the
  * newest records. The committer seals the reserved records into a block, writes the block with one system call, syncs
  * it in the thread pool, and then emits one notification. This is a group commit. At most two blocks are in flight, and
- * records reserved meanwhile join the next block. There is no linger timer: records accumulate only while a sync is
- * running.
+ * records reserved meanwhile join the next block. Only under load does a block wait for more records (`CommitPacing`).
  *
  * **Addresses** An address is one monotonic number: `segment sequence * segmentBytes + position`. A record's payload
  * lies entirely within one 16 MiB chunk of the ring, which mirrors the last 64 to 80 MiB of the WAL.
@@ -208,6 +207,12 @@ export class Wal extends Context.Service<
      * on producers does not apply to it.
      */
     readonly relocate: (logId: number, length: number) => number
+    /** Reports that a produce request has added its batches, and waits for their commit. */
+    readonly countRequest: (nowMicros: number, lingered: boolean) => void
+    /** Commits the reserved records without waiting for more requests. */
+    readonly hurry: () => void
+    /** Returns the size of the batches that producers and leaders have added since startup. */
+    readonly batchBytes: () => number
     /**
      * Returns whether `reserveDirect` will succeed in this tick. `bytes` is the size of the data for other files, and
      * `length` is the total size of the WAL records, with their headers. If it returns false, wait on `awaitSpace`. The

@@ -100,6 +100,7 @@ export class WalAppender {
   #sequence: number
   /** The directly written bytes that are not yet known to be durable. */
   #directBytes = 0
+  #batchBytes = 0
   #rejected = false
   #full = false
   #stopped = false
@@ -135,6 +136,11 @@ export class WalAppender {
     return this.#durableAddress
   }
 
+  /** See `Wal.batchBytes`. */
+  get batchBytes(): number {
+    return this.#batchBytes
+  }
+
   get pendingBytes(): number {
     return this.#end - this.#durableAddress
   }
@@ -164,6 +170,7 @@ export class WalAppender {
     )
     const limit = kind === WalRecordKind.Batch ? this.#producerLimit : this.#limitOf(kind)
     if (this.#end + RECORD_HEADER_BYTES + length > limit && !this.#openBlock(kind, length)) return -1
+    if (kind === WalRecordKind.Batch) this.#batchBytes += length
     const header = this.#end
     const block = this.#open!
     const place = header - this.#chunkBase
@@ -206,6 +213,7 @@ export class WalAppender {
     const address = this.reserve(WalRecordKind.Edit, logId, length, endOffset)
     assert(address >= 0, "space must be checked before a direct write is recorded")
     const block = this.#open!
+    this.#batchBytes += bytes
     block.directBytes += bytes
     this.#directBytes += bytes
     this.#maintainer.countDirectWrite(bytes)
@@ -367,6 +375,11 @@ export class WalAppender {
   /** The segment of the next block to write, or undefined if there is no such block. */
   get nextSegment(): WalSegmentFile | undefined {
     return (this.#sealed[0] ?? this.#open)?.segment
+  }
+
+  /** The size of the open block, with its direct writes. */
+  get openBytes(): number {
+    return this.#open === undefined ? 0 : this.#end - this.#open.start + this.#open.directBytes
   }
 
   get hasSealed(): boolean {

@@ -5,7 +5,7 @@
  * in order. It then launches the blocks that are ready: it puts the header and CRC into the ring, does one write on
  * this thread, and starts one sync in the thread pool. At most two blocks are in flight, and both are in the same
  * segment. A block that is still open is launched only at the end of the event-loop tick, so that everything from that
- * tick joins it. No timer is involved.
+ * tick joins it. Under load, it may wait a little longer for more requests (`CommitPacing`).
  *
  * **Failure** The first failed write or sync fails the WAL. No later group commit completes, even if its own sync
  * succeeded, because the kernel reports an error only once and then marks the pages clean (rule 34).
@@ -15,7 +15,9 @@ import { blockCrc, emptyHeader, encodeHeader, type Geometry, VERSION } from "@ch
 import type { Salt } from "@chronik-effect/core/wal/Scanner.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { type Disk, DiskError } from "../../io/Disk.ts"
+import { afterMillis } from "../../io/EventLoopTick.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
+import { CommitPacing, GATHER_MS } from "./CommitPacing.ts"
 import type { CommitRing } from "./CommitRing.ts"
 import { type BatchNotification, type WalEvents, WalFailed, type WalStats } from "./Wal.ts"
 import type { WalAppender, WalBlock } from "./WalAppender.ts"
@@ -75,6 +77,8 @@ export class WalCommitter {
   readonly #header = emptyHeader()
   readonly #notification: Notification
   readonly #totals = { blocks: 0, frames: 0, bytes: 0, lastSyncMicros: 0 }
+  readonly #pacing = new CommitPacing()
+  #cancelWait: (() => void) | undefined
   #failure: WalFailed | undefined
   #spaceAvailable: Deferred.Deferred<void, WalFailed> | undefined
   #progress: Deferred.Deferred<void, WalFailed> | undefined
@@ -103,6 +107,21 @@ export class WalCommitter {
   /** Called when there is a new block to write. */
   wake(): void {
     if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX && !this.#isGathering) this.#signal.notifyLater()
+  }
+
+  /** See `Wal.countRequest`. */
+  countRequest(nowMicros: number, lingered: boolean): void {
+    if (!this.#options.syncs || this.#appender.nextSegment === undefined) return
+    this.#pacing.requested(nowMicros / 1000, lingered)
+    if (!this.#pacing.isWaiting || this.#appender.openBytes >= GATHERING_BYTES_MAX) this.hurry()
+    else this.#cancelWait ??= afterMillis(GATHER_MS, this.hurry)
+  }
+
+  /** See `Wal.hurry`. */
+  readonly hurry = (): void => {
+    if (this.#appender.nextSegment === undefined) return
+    this.#pacing.release()
+    this.wake()
   }
 
   /**
@@ -152,6 +171,7 @@ export class WalCommitter {
     if (this.#failure !== undefined || this.#inFlight.length === COMMITS_IN_FLIGHT_MAX) return false
     const segment = this.#appender.nextSegment
     if (segment === undefined || !(isTickOver || this.#appender.hasSealed) || this.#isGathering) return false
+    if (this.#pacing.isWaiting && !this.#appender.hasSealed) return false
     return this.#inFlight.length === 0 || this.#inFlight[0]!.block!.segment === segment
   }
 
@@ -159,6 +179,9 @@ export class WalCommitter {
     assert(this.#idleCommits.length > 0, "at most two blocks may be in flight")
     assert((this.#inFlight[0]?.block ?? block).segment === block.segment, "blocks in flight must share a segment")
     const commit = this.#idleCommits.pop()!
+    this.#pacing.launched()
+    this.#cancelWait?.()
+    this.#cancelWait = undefined
     commit.block = block
     commit.state = "syncing"
     try {
@@ -262,6 +285,7 @@ export class WalCommitter {
     const { start, end, segment, count } = block
     this.#header.durableSequence = block.sequence
     this.#appender.committed(block)
+    this.#pacing.committed(commit.durableAtMicros / 1000)
     const totals = this.#totals
     totals.blocks++
     totals.frames += count

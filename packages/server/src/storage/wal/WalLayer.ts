@@ -81,6 +81,7 @@ const assemble = Effect.fnUntraced(function* (options: WalOptions) {
   const maintainer = new WalMaintainer(segments, {
     ...folder,
     segmentsMax: Math.max(options.segmentsMax ?? 16, log.live.length + 1),
+    batchBytes: (): number => appender.batchBytes,
     startBlocks: options.startBlocks ?? 1,
     onBusy: watch.wake,
     onProgress
@@ -182,6 +183,9 @@ function serviceOf(parts: Parts): Wal["Service"] {
     reserveDirect: (logId, length, endOffset, bytes, also) =>
       appender.reserveDirect(logId, length, endOffset, bytes, also),
     relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0),
+    countRequest: (nowMicros, lingered) => committer.countRequest(nowMicros, lingered),
+    batchBytes: () => appender.batchBytes,
+    hurry: committer.hurry,
     chunkAt: (address) => ring.chunkAt(address),
     positionAt: (address) => ring.positionAt(address),
     recordBytesMax: appender.recordBytesMax,

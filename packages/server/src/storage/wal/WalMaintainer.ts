@@ -21,6 +21,7 @@
 import { Deferred, Effect, Exit } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/Disk.ts"
 import { openReserve } from "../directory/Reserve.ts"
+import { BackgroundPace, PACED_BYTES_MIN } from "./BackgroundPace.ts"
 import { SLICE_BYTES, syncOrYield, type WalFolder, type WalSegmentFile } from "./WalFile.ts"
 import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
@@ -29,11 +30,15 @@ export interface MaintainerOptions extends WalFolder {
   readonly segmentsMax: number
   /** The maintainer starts once this many blocks are on disk. */
   readonly startBlocks: number
+  readonly batchBytes: () => number
   /** Called when the maintainer starts a disk operation or the WAL runs out of space. */
   readonly onBusy: () => void
   /** Called when space was allocated or freed, or an attempt failed. Waiting writers should then check again. */
   readonly onProgress: () => void
 }
+
+/** `filledAhead` is a slice of a file that is not needed yet. */
+type Step = "worked" | "filledAhead" | "idle"
 
 interface Erasure {
   readonly headEnd: () => number
@@ -234,14 +239,18 @@ export class WalMaintainer {
   /** The maintainer's fiber. It fails only on errors that waiting cannot resolve. */
   readonly run: Effect.Effect<never, DiskError> = Effect.gen({ self: this }, function* (this: WalMaintainer) {
     while (!this.#isStarted) yield* this.#signal.wait
+    let pace: BackgroundPace | undefined
     while (true) {
+      pace ??= new BackgroundPace(this.#options.batchBytes, () => this.#mustHurry)
       const couldUseReserve = this.#mayUseReserve
       this.#stepSinceMicros = this.#options.disk.nowMicros()
       this.#options.onBusy()
       const outcome = yield* Effect.result(this.#step())
       this.#stepSinceMicros = undefined
       if (outcome._tag === "Success") {
-        if (outcome.success === "idle") yield* this.#idle()
+        if (outcome.success === "idle") pace = undefined
+        if (pace === undefined) yield* this.#idle()
+        else if (outcome.success === "filledAhead") yield* pace.rest(SLICE_BYTES)
         continue
       }
       if (!isShortage(outcome.failure)) return yield* Effect.fail(outcome.failure)
@@ -256,6 +265,13 @@ export class WalMaintainer {
     }
   })
 
+  /** Whether a rest could make a writer wait. */
+  get #mustHurry(): boolean {
+    const { head } = this.#segments
+    const isNearEnd = head.startAddress + head.filled - this.#written < this.#options.segmentBytes * AHEAD_SHARE
+    return isNearEnd || this.#isDemanded || this.isOutOfSpace || !this.#options.syncs
+  }
+
   readonly #idle = Effect.fnUntraced(function* (this: WalMaintainer) {
     if (this.#segments.free.length <= FREE_MAX) return yield* this.#signal.wait
     if (this.#hasAmpleSpace && (yield* Effect.timeoutOption(this.#signal.wait, SURPLUS_KEPT_FOR))._tag === "Some")
@@ -269,7 +285,7 @@ export class WalMaintainer {
   }
 
   /** Does one small piece of work, if there is any. */
-  readonly #step = Effect.fnUntraced(function* (this: WalMaintainer): Effect.fn.Return<"worked" | "idle", DiskError> {
+  readonly #step = Effect.fnUntraced(function* (this: WalMaintainer): Effect.fn.Return<Step, DiskError> {
     if (this.#hasRecovered) this.#ranOutAt = undefined
     const task = this.#nextTask
     // The shortage is over if a complete recycled segment is ready, because the WAL then needs no new space.
@@ -282,7 +298,8 @@ export class WalMaintainer {
     else if (!isShortageOver && (!this.#needsReserve || !(yield* this.#growReserve))) return "idle"
     this.#noSpace = false
     this.#notifyProgress()
-    return "worked"
+    const isAhead = typeof task !== "string" && task !== this.#segments.head && this.#erasures.length === 0
+    return isAhead && this.#options.segmentBytes > PACED_BYTES_MIN ? "filledAhead" : "worked"
   })
 
   /**

@@ -15,22 +15,28 @@ export class Signal {
   #scheduled = false
   #dispatcher: Scheduler.SchedulerDispatcher | undefined
 
+  readonly #cancel = Effect.sync(() => {
+    this.#resume = undefined
+  })
+
+  readonly #suspend = Effect.callback<void>((resume) => {
+    if (this.#pending) {
+      this.#pending = false
+      return resume(Effect.void)
+    }
+    if (costlyAssertions) assert(this.#resume === undefined, "only one fiber may wait for a signal")
+    this.#resume = resume
+    return this.#cancel
+  })
+
   /** Waits for a signal. Only one fiber may wait at a time. */
-  readonly wait: Effect.Effect<void> = Effect.flatMap(Scheduler.Scheduler, (scheduler) =>
-    Effect.callback<void>((resume) => {
+  get wait(): Effect.Effect<void> {
+    if (this.#dispatcher !== undefined) return this.#suspend
+    return Effect.flatMap(Scheduler.Scheduler, (scheduler) => {
       this.#dispatcher ??= scheduler.makeDispatcher()
-      if (this.#pending) {
-        this.#pending = false
-        resume(Effect.void)
-        return
-      }
-      if (costlyAssertions) assert(this.#resume === undefined, "only one fiber may wait for a signal")
-      this.#resume = resume
-      return Effect.sync(() => {
-        if (this.#resume === resume) this.#resume = undefined
-      })
+      return this.#suspend
     })
-  )
+  }
 
   /** Returns whether `notifyLater` has fired, at the end of an event-loop tick, since the last call. */
   takeTickEnded(): boolean {

@@ -19,6 +19,8 @@ export class ClusterTime implements ClusterTiming {
   readonly raft = { electionTimeoutMs: 200, heartbeatMs: 40 }
   /** A fault that a test has injected must not slow down the next failover. */
   readonly extensionSessionsMax = 0
+  /** Advancing the clock waits for the followers' high watermarks. */
+  readonly replicas = { highWatermarkDelayMs: 20 }
   /** No other cluster can reach the node. */
   readonly listenMs = 0
   #realMicros = monotonicMicros()

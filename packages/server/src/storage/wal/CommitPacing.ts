@@ -1,0 +1,67 @@
+/**
+ * Decides how long the open block waits for more produce requests, or a leader's proposals. Without a wait, a fast disk
+ * syncs almost every request separately, which uses up a cloud volume's operations and much CPU time.
+ *
+ * Only producers that **linger** are paced. They collect records for some milliseconds anyway, and a later response makes
+ * their batches larger. Senders that wait for each record would only get slower.
+ *
+ * The requests that were outstanding when the last commit ended show how many the clients have in flight. The next block
+ * waits for that many, because a client with a full window cannot send more. A lone request therefore never waits, and
+ * neither does one that follows a pause.
+ */
+import { baseTimestamp, maxTimestamp, recordsCount } from "@chronik-effect/core/record/RecordBatch.ts"
+
+/** The longest wait, and the pause after which the earlier load no longer counts. */
+export const GATHER_MS = 2
+/** Fewer requests also overlap by chance. */
+const REQUESTS_MIN = 3
+/** Beyond this many, it is better to let the disk and the event loop work at the same time. */
+const REQUESTS_MAX = 16
+const LINGER_MS_MIN = 2
+/** Blocks wait while this share of about the last `RECENT_REQUESTS` requests has lingered. */
+const LINGERING_SHARE_MIN = 1 / 4
+const RECENT_REQUESTS = 64
+
+/** Returns whether the batch's records were collected over some time. */
+export const hasLingered = (batch: Uint8Array): boolean =>
+  recordsCount(batch, 0) > 1 && maxTimestamp(batch, 0) - baseTimestamp(batch, 0) >= LINGER_MS_MIN
+
+export class CommitPacing {
+  /** The requests in each block in flight, oldest first. */
+  readonly #inFlight: Array<number> = []
+  #open = 0
+  #expected = 0
+  #lingeringShare = 0
+  #committedMs = Number.NEGATIVE_INFINITY
+  #isReleased = false
+
+  /** Whether the open block should wait. The caller must call `release` after `GATHER_MS`. */
+  get isWaiting(): boolean {
+    return this.#open > 0 && this.#open < this.#expected && !this.#isReleased
+  }
+
+  /** Counts a request in the open block. */
+  requested(nowMs: number, lingered: boolean): void {
+    this.#lingeringShare += (Number(lingered) - this.#lingeringShare) / RECENT_REQUESTS
+    if (this.#open++ === 0 && this.#inFlight.length === 0 && nowMs - this.#committedMs > GATHER_MS) this.#expected = 0
+  }
+
+  /** Ends the open block's wait. */
+  release(): void {
+    this.#isReleased = true
+  }
+
+  launched(): void {
+    this.#inFlight.push(this.#open)
+    this.#open = 0
+    this.#isReleased = false
+  }
+
+  committed(nowMs: number): void {
+    const outstanding = this.#inFlight.reduce((sum, requests) => sum + requests, this.#open)
+    this.#inFlight.shift()
+    const isPaced = outstanding >= REQUESTS_MIN && this.#lingeringShare >= LINGERING_SHARE_MIN
+    this.#expected = isPaced ? Math.min(outstanding, REQUESTS_MAX) : 0
+    this.#committedMs = nowMs
+  }
+}
