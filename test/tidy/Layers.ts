@@ -194,6 +194,7 @@ export const LONG_FILES: ReadonlyMap<string, string> = new Map([])
  */
 export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   [`${CLIENT}/io/Runtime.ts`, "provides the data path's timer"],
+  [`${SERVER}/handlers/LateReads.ts`, "leaves the event loop to the producers"],
   [`${SERVER}/handlers/PendingFetch.ts`, "paces a consumer that names many partitions"],
   [`${SERVER}/storage/wal/BackgroundPace.ts`, "leaves the disk to the producers"],
   [`${SERVER}/storage/wal/WalCommitter.ts`, "ends the wait for more requests"],

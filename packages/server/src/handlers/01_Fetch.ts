@@ -9,7 +9,8 @@
  * fetches.
  *
  * **Cost:** a fetch skips the partitions that have not changed since its consumer last found them empty (`FetchTargets`).
- * A consumer that names hundreds of partitions in each request is also paced (`FetchContext`).
+ * A consumer that names hundreds of partitions in each request is also paced (`FetchContext`), and so is one that
+ * reads much old data beside producers (`LateReads`).
  *
  * **Limits:** as in Kafka, `min.bytes` is capped at `max.bytes`, so a fetch never waits for more than it can return. If
  * the per-partition limits add up to less than `min.bytes`, the fetch waits until it times out.
@@ -37,15 +38,17 @@ import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/0
 import { Context, Effect, type Scope, Semaphore } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { EventLoopTick } from "../io/EventLoopTick.ts"
+import { EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import { Measures } from "../observe/Measures.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
+import { BatchProposer } from "../replication/BatchProposer.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { TieredLogs } from "../replication/TieredLogs.ts"
 import { BUFFERS_KEPT } from "../storage/segment/SegmentFileBuffers.ts"
+import { Wal } from "../storage/wal/Wal.ts"
 import { makeRecordAccess } from "./access/RecordAccess.ts"
 import { closestReplicas } from "./ClosestReplica.ts"
 import { FetchSessions } from "./FetchSessions.ts"
@@ -66,6 +69,8 @@ const RESPONSE_BYTES_MAX = 16 * 1024 * 1024
  */
 const COLD_READS_MAX = BUFFERS_KEPT
 const SESSION_EVICTION_MS = 120_000
+/** Producers count as active for this long after a commit. */
+const ACTIVE_MICROS = 50_000
 
 /** Returns Kafka's response to an invalid isolation level. Kafka has no specific error code for it. */
 const invalidIsolationResponse = (body: FetchRequest) => ({
@@ -99,10 +104,13 @@ export const make = Effect.gen(function* () {
   const turn = new EventLoopTick()
   const { image } = yield* MetadataStore
   const waitMs = yield* FetchWaitMs
+  const { times } = yield* BatchProposer
   const services: Services = {
     partitions: yield* Partitions,
     tiered: yield* TieredLogs,
     hasArchive: archive !== undefined,
+    hasProducers: () => monotonicMicros() - times.committedMicros < ACTIVE_MICROS,
+    producedBytes: (yield* Wal).batchBytes,
     deadlines: yield* Deadlines,
     delayed: new DelayedFetches(),
     turn,

@@ -18,6 +18,9 @@ import type { FetchTarget } from "./FetchTargets.ts"
 import { endOfEpoch, leaderEpochError } from "./LeaderEpochCheck.ts"
 import { logReadError, readErrorCode } from "./ReadErrors.ts"
 
+/** Beside producers, a fetch postpones its other partitions once it has read this much from files. */
+export const STEP_BYTES: number = 768 * 1024
+
 /** The result of reading one partition. */
 export interface PartitionRead {
   readonly target: FetchTarget
@@ -37,6 +40,8 @@ export interface PartitionRead {
   /** Set if the records come from the archive, or must first be downloaded from it. */
   readonly cached?: Pick<CachedRead, "aborted">
   readonly miss?: TierMiss
+  /** Set if the partition has records that must still be read (`LateReads`). */
+  readonly isPostponed?: true
 }
 
 /** The options for reading the partitions of one request. */
@@ -45,6 +50,8 @@ export interface ReadOptions {
   readonly tiered: TieredLogs
   readonly hasArchive?: boolean
   readonly runFork: (effect: Effect.Effect<void>) => void
+  /** Returns whether producers are active. Undefined if no read may be postponed. */
+  readonly hasProducers?: (() => boolean) | undefined
   readonly byId: boolean
   /**
    * The function that selects the preferred read replica. If it is set, followers serve fetches too. Undefined for
@@ -69,17 +76,21 @@ export const readPartitions = (
   const reads: Array<PartitionRead> = []
   let left = maxBytes
   let any = false
+  let fileBytes = 0
+  let postpones = false
   const accessError = options.accessCheck?.()
   for (const target of targets) {
     const rejected = accessError === undefined ? ErrorCode.NONE : accessError(target)
     const result =
       rejected === ErrorCode.NONE
-        ? readPartition(options, target, left, !any, spans)
+        ? readPartition(options, target, left, !any, spans, postpones)
         : failed(target, undefined, rejected)
     reads.push(result)
     if (result.read !== undefined && result.read.bytes > 0) {
       any = true
       left -= result.read.bytes
+      if (result.read.span !== undefined || result.read.pinnedBytes > 0) fileBytes += result.read.bytes
+      postpones ||= fileBytes >= STEP_BYTES && options.hasProducers?.() === true
     }
   }
   return reads
@@ -110,12 +121,14 @@ export const withoutRevoked = (
   })
 }
 
-const readPartition = (
+/** `first`: whether the response has no records yet. */
+export const readPartition = (
   options: ReadOptions,
   target: FetchTarget,
   left: number,
   first: boolean,
-  spans: boolean
+  spans: boolean,
+  postpones = false
 ): PartitionRead => {
   const { closest } = options
   const partition = partitionOf(options, target)
@@ -146,6 +159,8 @@ const readPartition = (
   // for space in its log.
   const end = partition.leads ? readable : Math.min(readable, partition.store.logEndOffset)
   if (fetchOffset >= end || (left <= 0 && !first)) return found(target, partition, undefined, undefined, 0)
+  if (postpones && fetchOffset >= partition.localStartOffset)
+    return { ...found(target, partition, undefined, undefined, Number.POSITIVE_INFINITY), isPostponed: true }
   try {
     const limit = Math.min(target.maxBytes, Math.max(left, 0))
     const from =

@@ -27,13 +27,14 @@ import {
   readPartitions,
   releaseReads,
   requestMisses,
+  STEP_BYTES,
   withoutRevoked
 } from "./FetchRead.ts"
 import { buildFetchResult, isLedElsewhere, makeIdle, withoutFalseGap } from "./FetchResult.ts"
 import type { FetchSessions } from "./FetchSessions.ts"
 import type { FetchTarget } from "./FetchTargets.ts"
+import { finishReads, isLate } from "./LateReads.ts"
 import { type CatchUp, isUnknownTopic } from "./MetadataCatchUp.ts"
-import { logReadError, readErrorCode } from "./ReadErrors.ts"
 import type { ResponseBudget } from "./ResponseBudget.ts"
 
 export const READ_COMMITTED = 1
@@ -52,6 +53,8 @@ export interface Services {
   readonly partitions: Partitions["Service"]
   readonly tiered: TieredLogs
   readonly hasArchive: boolean
+  readonly hasProducers: () => boolean
+  readonly producedBytes: () => number
   readonly deadlines: Deadlines["Service"]
   readonly delayed: DelayedFetches
   readonly turn: EventLoopTick
@@ -119,6 +122,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
       partitions: services.partitions,
       tiered: services.tiered,
       hasArchive: services.hasArchive,
+      hasProducers: body.minBytes <= STEP_BYTES ? services.hasProducers : undefined,
       runFork: services.runFork,
       byId: request.apiVersion >= 13,
       closest: request.apiVersion >= CLOSEST_FROM ? services.closestIn(body.rackId) : undefined,
@@ -323,35 +327,21 @@ export class PendingFetch implements EndOfTickTask, Handling {
     this.#responded = true
     if (this.#delayedMicros !== 0) this.#foundMicros = monotonicMicros()
     this.#cancelDelay()
-    if (reads.every((partitionRead) => partitionRead.read?.cold === undefined)) return this.#respond(reads)
+    if (!reads.some(isLate)) return this.#respond(reads)
     const { coldReads, runFork } = this.#services
     // A fetch holds no buffers while it waits for its turn.
     releaseReads(reads)
     runFork(coldReads.withPermits(1)(Effect.suspend(() => this.#respondCold())))
   }
 
-  /** Responds after reading, in the thread pool, the bytes that are probably not in the page cache. */
+  /** Responds after the reads that take more than one callback. */
   #respondCold(): Effect.Effect<void> {
     if (!this.#request.connection.isOpen) return Effect.sync(() => this.#request.respondNothing())
-    const warm = (partitionRead: PartitionRead): Effect.Effect<PartitionRead> => {
-      const cold = partitionRead.read?.cold
-      if (partitionRead.partition === undefined || partitionRead.read === undefined || cold === undefined)
-        return Effect.succeed(partitionRead)
-      return partitionRead.partition.store.readCold(cold).pipe(
-        Effect.map((read): PartitionRead => ({ ...partitionRead, read })),
-        Effect.catchCause((cause) => {
-          const failed = {
-            ...partitionRead,
-            read: undefined,
-            errorCode: readErrorCode(partitionRead.partition!, cause)
-          }
-          return Effect.as(logReadError(partitionRead.partition!, "A cold fetch", cause), failed)
-        })
-      )
-    }
     // Cold reads count as unsent only when they finish, so each further one gets a smaller part of the same memory.
     this.#coldBytesMax = Math.ceil(this.#request.responseBytesMax / ++this.#services.runningColdReads)
-    return Effect.suspend(() => Effect.forEach(this.#read(false), warm)).pipe(
+    return Effect.suspend(() =>
+      finishReads(this.#readOptions, this.#read(false), this.#bytesMax, this.#services.producedBytes)
+    ).pipe(
       Effect.ensuring(Effect.sync(() => this.#services.runningColdReads--)),
       Effect.map((all) => this.#respond(withoutRevoked(this.#readOptions, all))),
       Effect.catchCause((cause) =>
