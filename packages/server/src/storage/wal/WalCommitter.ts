@@ -26,6 +26,8 @@ import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
 
 const COMMITS_IN_FLIGHT_MAX = 2
+/** A block of this size waits for no further requests. Its producers are busy enough to gain from overlapping commits. */
+const WAITING_BYTES_MAX = 48 * 1024
 /** The bounds of `#isGathering`. */
 const GATHERING_RECORDS_MIN = 8
 const GATHERING_BYTES_MAX = 256 * 1024
@@ -113,7 +115,7 @@ export class WalCommitter {
   countRequest(nowMicros: number, lingered: boolean): void {
     if (!this.#options.syncs || this.#appender.nextSegment === undefined) return
     this.#pacing.requested(nowMicros / 1000, lingered)
-    if (!this.#pacing.isWaiting || this.#appender.openBytes >= GATHERING_BYTES_MAX) this.hurry()
+    if (!this.#pacing.isWaiting || this.#appender.openBytes >= WAITING_BYTES_MAX) this.hurry()
     else this.#cancelWait ??= afterMillis(GATHER_MS, this.hurry)
   }
 
