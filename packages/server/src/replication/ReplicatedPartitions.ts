@@ -12,7 +12,6 @@ import { isWritableWithout } from "@chronik-effect/core/metadata/UnhealthyNodes.
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Effect, Layer, Queue } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import type { PeerRpc } from "../peer/PeerRpc.ts"
@@ -126,7 +125,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     recorder,
     options: { ...defaultReplicaOptions, firstProbeDelayMs, ...watermarks, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
-    proposed: (batch) => wal.countRequest(monotonicMicros(), hasLingered(batch)),
+    proposed: (batch) => wal.countRequest(hasLingered(batch)),
     warn: (message) => fork(Effect.logWarning(message)),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)

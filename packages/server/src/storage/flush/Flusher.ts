@@ -27,7 +27,7 @@ import { BackgroundPace, PACED_BYTES_MIN } from "../wal/BackgroundPace.ts"
 import { Wal, WalFailed } from "../wal/Wal.ts"
 import { eraseDeleted, eraser } from "./Eraser.ts"
 import { FlushPolicy } from "./FlushPolicy.ts"
-import { flushBelow, type Portion, portionOf, relocateSome, YIELD_BYTES } from "./Portions.ts"
+import { type FlushOptions, flushBelow, type Portion, portionOf, relocateSome, YIELD_BYTES } from "./Portions.ts"
 import { Unflushed } from "./Unflushed.ts"
 
 /** A partition with less than this in the WAL is relocated instead of flushed. */
@@ -336,12 +336,12 @@ const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: Sea
 })
 
 /** Flushes a log's committed batches, in any WAL segment. Their WAL copies stay until those segments are recycled. */
-const flushCommitted = ({ stats }: Parts, store: PartitionStore, endOffset: number) =>
+const flushCommitted = ({ stats }: Parts, store: PartitionStore, endOffset: number, options?: FlushOptions) =>
   withPartitionSpan(
     "partition flush",
     store,
     Effect.map(
-      flushBelow(store, () => Math.min(store.listener.highWatermark(), endOffset)),
+      flushBelow(store, () => Math.min(store.listener.highWatermark(), endOffset), options),
       (bytes) => {
         stats.flushedBytes += bytes
       }
@@ -372,7 +372,8 @@ const doPendingWork = Effect.fnUntraced(function* (parts: Parts) {
     // Wait for the disk first, so that these batches can be committed.
     yield* wal.awaitDurable
     backlogs.delete(logId)
-    if (store !== undefined && !unflushed.has(store)) yield* tolerantly(store, flushCommitted(parts, store, endOffset))
+    if (store !== undefined && !unflushed.has(store))
+      yield* tolerantly(store, flushCommitted(parts, store, endOffset, { pace: parts.pace }))
   }
   for (const logId of [...unsaved]) {
     unsaved.delete(logId)

@@ -24,9 +24,9 @@ export const DIRECT_BYTES_MIN = 256 * 1024
 /** The limits on earlier batches that are copied from the ring with a direct write, all in one tick. */
 const PRECEDING_BYTES_MAX = 32 * 1024 * 1024
 const PRECEDING_BATCHES_MAX = 256
-/** More than this is copied only for a log whose last `RECENT_BATCHES` batches are large on average. */
-const OCCASIONAL_BYTES_MAX = 1024 * 1024
+/** Much earlier data is moved only for a log whose recent batches are large on average. */
 const RECENT_BATCHES = 8
+const OCCASIONAL_BYTES_MAX = RECENT_BATCHES * DIRECT_BYTES_MIN
 /** The most files that one direct write may touch, and an upper bound for the WAL record of each. */
 const FILES_MAX = 8
 const EDIT_BYTES_MAX = 400
@@ -45,7 +45,7 @@ const isOccasional = ({ manifest: { index } }: LogView): boolean => {
   let bytes = 0
   for (let count = 1; count <= index.size; count++) {
     bytes += index.length(index.size - count)
-    if (bytes > OCCASIONAL_BYTES_MAX) return count > RECENT_BATCHES
+    if (bytes >= OCCASIONAL_BYTES_MAX) return count > RECENT_BATCHES
   }
   return false
 }

@@ -37,13 +37,18 @@ export class CommitPacing {
 
   /** Whether the open block should wait. The caller must call `release` after `GATHER_MS`. */
   get isWaiting(): boolean {
-    return this.#open > 0 && this.#open < this.#expected && !this.#isReleased
+    return this.#open < this.#expected && !this.#isReleased
+  }
+
+  /** Called when a block gets its first record. */
+  opened(nowMs: number): void {
+    if (this.#inFlight.length === 0 && nowMs - this.#committedMs > GATHER_MS) this.#expected = 0
   }
 
   /** Counts a request in the open block. */
-  requested(nowMs: number, lingered: boolean): void {
+  requested(lingered: boolean): void {
     this.#lingeringShare += (Number(lingered) - this.#lingeringShare) / RECENT_REQUESTS
-    if (this.#open++ === 0 && this.#inFlight.length === 0 && nowMs - this.#committedMs > GATHER_MS) this.#expected = 0
+    this.#open++
   }
 
   /** Ends the open block's wait. */

@@ -207,8 +207,8 @@ export class Wal extends Context.Service<
      * on producers does not apply to it.
      */
     readonly relocate: (logId: number, length: number) => number
-    /** Reports that a produce request has added its batches, and waits for their commit. */
-    readonly countRequest: (nowMicros: number, lingered: boolean) => void
+    /** Reports that a produce request or a proposal has added its batches. See `CommitPacing`. */
+    readonly countRequest: (lingered: boolean) => void
     /** Commits the reserved records without waiting for more requests. */
     readonly hurry: () => void
     /** Returns the size of the batches that producers and leaders have added since startup. */

@@ -107,23 +107,35 @@ export class WalCommitter {
   }
 
   /** Called when there is a new block to write. */
-  wake(): void {
-    if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX && !this.#isGathering) this.#signal.notifyLater()
+  opened(): void {
+    if (this.#pacing.isWaiting) this.#pacing.opened(this.#disk.nowMicros() / 1000)
+    this.#wake()
+  }
+
+  #wake(): void {
+    if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX && !this.#isGathering && !this.#waits())
+      this.#signal.notifyLater()
+  }
+
+  /** Returns whether the open block waits for more requests, and if so, makes sure that the wait ends. */
+  #waits(): boolean {
+    if (!this.#pacing.isWaiting || this.#appender.hasSealed) return false
+    this.#cancelWait ??= afterMillis(GATHER_MS, this.hurry)
+    return true
   }
 
   /** See `Wal.countRequest`. */
-  countRequest(nowMicros: number, lingered: boolean): void {
+  countRequest(lingered: boolean): void {
     if (!this.#options.syncs || this.#appender.nextSegment === undefined) return
-    this.#pacing.requested(nowMicros / 1000, lingered)
-    if (!this.#pacing.isWaiting || this.#appender.openBytes >= WAITING_BYTES_MAX) this.hurry()
-    else this.#cancelWait ??= afterMillis(GATHER_MS, this.hurry)
+    this.#pacing.requested(lingered)
+    if (!this.#waits() || this.#appender.openBytes >= WAITING_BYTES_MAX) this.hurry()
   }
 
   /** See `Wal.hurry`. */
   readonly hurry = (): void => {
     if (this.#appender.nextSegment === undefined) return
     this.#pacing.release()
-    this.wake()
+    this.#wake()
   }
 
   /**
@@ -173,7 +185,7 @@ export class WalCommitter {
     if (this.#failure !== undefined || this.#inFlight.length === COMMITS_IN_FLIGHT_MAX) return false
     const segment = this.#appender.nextSegment
     if (segment === undefined || !(isTickOver || this.#appender.hasSealed) || this.#isGathering) return false
-    if (this.#pacing.isWaiting && !this.#appender.hasSealed) return false
+    if (this.#waits()) return false
     return this.#inFlight.length === 0 || this.#inFlight[0]!.block!.segment === segment
   }
 

@@ -92,7 +92,7 @@ const assemble = Effect.fnUntraced(function* (options: WalOptions) {
     pendingBytesMax: Math.min(options.pendingBytesMax ?? 32 * MIB, 2 * chunkBytes),
     metadataReserveBytes: Math.min(options.metadataReserveBytes ?? MIB, chunkBytes / 2),
     lastSequence,
-    onWork: (): void => committer.wake()
+    onWork: (): void => committer.opened()
   })
   const committer = new WalCommitter(ring, segments, appender, {
     ...folder,
@@ -183,7 +183,7 @@ function serviceOf(parts: Parts): Wal["Service"] {
     reserveDirect: (logId, length, endOffset, bytes, also) =>
       appender.reserveDirect(logId, length, endOffset, bytes, also),
     relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0),
-    countRequest: (nowMicros, lingered) => committer.countRequest(nowMicros, lingered),
+    countRequest: (lingered) => committer.countRequest(lingered),
     batchBytes: () => appender.batchBytes,
     hurry: committer.hurry,
     chunkAt: (address) => ring.chunkAt(address),
