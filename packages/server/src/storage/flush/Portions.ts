@@ -67,12 +67,12 @@ export interface FlushOptions {
   readonly copied?: ((bytes: number) => void) | undefined
   /** Flushes that share it copy one at a time. */
   readonly turn?: Semaphore.Semaphore | undefined
-  readonly pace?: BackgroundPace
+  readonly pace?: BackgroundPace | undefined
 }
 
 /**
  * Flushes the batches that end at or below `endOffset()` to the log's files, and returns their size. If the log changes
- * meanwhile, the flush starts again.
+ * meanwhile, the flush starts again at full speed, because regular deletions could keep a gentle one from ever ending.
  */
 export const flushBelow = Effect.fnUntraced(function* (
   store: PartitionStore,
@@ -87,6 +87,7 @@ export const flushBelow = Effect.fnUntraced(function* (
       ([input, output]) => store.withFiles(flushOnce(store, endOffset, input.bytes, output.bytes, options)),
       (leases) => Effect.sync(() => leases.map((lease) => lease.release()))
     )
+    if (flushed === undefined) options = { ...options, pace: undefined }
     bytes += flushed?.bytes ?? 0
     isDone = flushed?.isDone === true
   }
