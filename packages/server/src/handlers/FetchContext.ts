@@ -13,7 +13,7 @@ const AMORTIZED_BYTES = 256
 
 /** What is kept between the fetches of a session, or of a connection that uses no session. */
 export class KeptFetch {
-  readonly targets = new FetchTargets()
+  targets = new FetchTargets()
   readonly usesTopicIds: boolean
   holder: FetchContext | undefined = undefined
   pausedUntilMs = 0
@@ -25,6 +25,7 @@ export class KeptFetch {
   close(): void {
     this.holder?.detach()
     this.targets.activateAll()
+    this.targets = new FetchTargets()
   }
 }
 

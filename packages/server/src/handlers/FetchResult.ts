@@ -90,6 +90,8 @@ export const buildFetchResult = (
     topics.add(target, currentLeader === undefined ? response : { ...response, currentLeader })
   }
   topics.addIdleBefore(undefined)
+  // A session has only one full response.
+  if (context.sessionId !== 0 && context.named) for (const target of context.named) target.idleResponse = undefined
   return { responses: topics.list, leases, spans, bytes, errorCode }
 }
 

@@ -17,6 +17,7 @@
  * @see KIP-227, KIP-516 (topic ids)
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MEMORY } from "../io/MemoryBudgets.ts"
 import { FetchContext, KeptFetch } from "./FetchContext.ts"
 import type { RequestedTopic } from "./FetchTargets.ts"
 
@@ -32,11 +33,6 @@ const CONNECTIONS_SHARE = 1 / 8
 /** A longer name cannot be a topic's, and would only take memory. */
 const NAME_LENGTH_MAX = 249
 const EPOCH_MAX = 0x7fffffff
-/**
- * The maximum number of partitions in all sessions, which takes about 80 MB. This is enough for two requests of the
- * maximum size (131,072 partitions), or for 2,600 consumers with 100 partitions each.
- */
-export const SESSION_TARGETS_MAX = 262_144
 
 export class FetchSessions {
   readonly #sessions = new Map<number, Session>()
@@ -50,7 +46,7 @@ export class FetchSessions {
   #connectionTargets = 0
 
   /** `newId` returns random positive int32 values. */
-  constructor(slots: number, evictAfterMillis: number, newId: () => number, targetsMax = SESSION_TARGETS_MAX) {
+  constructor(slots: number, evictAfterMillis: number, newId: () => number, targetsMax = MEMORY.fetchTargets) {
     this.#slots = slots
     this.#evictAfterMillis = evictAfterMillis
     this.#newId = newId
@@ -121,7 +117,11 @@ export class FetchSessions {
     const isTooLarge =
       this.#connectionTargets > this.#targetsMax * CONNECTIONS_SHARE ||
       topics.some(({ topic }) => topic.length > NAME_LENGTH_MAX)
-    if (isTooLarge) this.forgetConnection(connectionId)
+    if (isTooLarge) {
+      // The connection keeps its pause, because its fetches are the most expensive ones.
+      this.#connectionTargets -= kept.targets.size
+      kept.close()
+    }
     return context
   }
 

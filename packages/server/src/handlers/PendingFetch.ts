@@ -277,9 +277,9 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   #dueTargets(): ReadonlyArray<FetchTarget> {
     const { connection, apiVersion, receivedAtMicros } = this.#request
-    // The image has the ACLs, the configs and the tiers.
+    // The image has the ACLs, the configs and the tiers. An abandoned session must not keep an old image in memory.
     const conditions = [
-      this.#services.image(),
+      this.#services.image().offset,
       connection.principal,
       connection.host,
       apiVersion,

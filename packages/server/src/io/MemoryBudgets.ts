@@ -35,6 +35,8 @@ export const divideMemory = (totalBytes: number) => {
     responseBytes: scaled(256 * MIB),
     /** The responses of one event-loop tick above which pipelined requests take turns. */
     tickResponseBytes: isPlenty ? Number.POSITIVE_INFINITY : share(1024),
+    /** The partitions in all fetch sessions. Each takes up to 450 bytes, also in a session that was abandoned. */
+    fetchTargets: share(4 * KIB, 262_144),
     /** Records of share groups that wait for a commit, and the same again for those read ahead from disk. */
     shareBytes: isPlenty ? share(16) : share(32),
     /** Groups, offsets, transactional ids and schemas. Nothing enforces this budget, but an alert watches it. */

@@ -34,6 +34,18 @@ describe("FetchSessions", () => {
     expect(sessions.open(101, 1, [], [], false, 1000)).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
   })
 
+  it("still paces a connection whose partitions are too many to keep, and leaves their room to others", () => {
+    const sessions = make(10, 800)
+    const fetch = (connectionId: number, partitions: number) =>
+      context(sessions.open(0, -1, [asked("a", ...Array(partitions).keys())], [], false, 0, connectionId))
+    fetch(1, 640).responded(1, 0)
+    const second = fetch(1, 640)
+    expect(second.pauseMs(0)).toBeGreaterThan(0)
+    expect([second.isHolder, second.due([], 0).length]).toEqual([false, 640])
+    sessions.forgetConnection(1)
+    expect([fetch(2, 100).isHolder, fetch(3, 1).isHolder]).toEqual([true, false])
+  })
+
   it("opens a session on epoch 0 and continues incrementally", () => {
     const sessions = make()
     const first = context(sessions.open(0, 0, [asked("a", 0, 1)], [], false, 0))

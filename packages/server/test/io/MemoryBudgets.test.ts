@@ -24,6 +24,10 @@ it.each([64, 256])("leaves room for the largest batch with %d MiB", (mib) => {
   expect(budgets.replicationBytes).toBeGreaterThan(16 * MIB)
 })
 
+it("limits the partitions in fetch sessions by memory", () => {
+  expect([256, 1024, 4096].map((mib) => divideMemory(mib * MIB).fetchTargets)).toEqual([65_536, 262_144, 262_144])
+})
+
 it("warns only below the minimum", () => {
   expect(memoryWarning(128 * MIB)).toContain("has 128 MiB of memory, but needs at least 256 MiB")
   expect([memoryWarning(256 * MIB), memoryWarning(256e6)]).toEqual([undefined, undefined])
