@@ -8,6 +8,7 @@
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
 import { clearList } from "../base/Lists.ts"
 import type { ReplicaOptions } from "../replication/Assignment.ts"
+import { READ_DELAY_MS_MAX } from "../replication/FollowerProgress.ts"
 import type { HostedReplica, ReplicaShell } from "./HostedReplica.ts"
 
 export class ReplicaTimers<D, S extends ReplicaShell<D>> {
@@ -19,7 +20,14 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
 
   constructor(options: ReplicaOptions) {
     const { lagTimeMaxMs, metadataWaitMs, transferMs, retryMs, highWatermarkDelayMs } = options
-    this.#soonestMs = Math.min(lagTimeMaxMs, metadataWaitMs, transferMs, retryMs, highWatermarkDelayMs)
+    this.#soonestMs = Math.min(
+      lagTimeMaxMs,
+      metadataWaitMs,
+      transferMs,
+      retryMs,
+      highWatermarkDelayMs,
+      READ_DELAY_MS_MAX
+    )
   }
 
   touched(hosted: HostedReplica<D, S>): void {

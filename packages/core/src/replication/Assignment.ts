@@ -89,7 +89,7 @@ export interface ReplicaOptions {
   readonly retryMs: number
   /**
    * How long the leader waits after its last request before it sends a new high watermark to an idle follower. An
-   * append during that time carries the high watermark instead.
+   * append during that time carries the high watermark instead. After an election, `READ_DELAY_MS_MAX` limits it.
    */
   readonly highWatermarkDelayMs: number
   /**

@@ -26,6 +26,10 @@ type Watermarks = { readonly highWatermark: number; readonly logStartOffset: num
 const DOUBLINGS_MAX = 3
 /** How long records count as recent after the follower was last sent all of them. It covers the queue of a thin link. */
 const RECENT_MS = 5_000
+/** A consumer that sends no leader epoch reads from the former leader until it refreshes its metadata. */
+const STALE_METADATA_MS = 600_000
+/** The longest delay of the high watermark during that time. */
+export const READ_DELAY_MS_MAX = 20
 /** After this many slow rounds in a row, a follower is as close as it can get (Raft dissertation 4.2.1). */
 const SLOW_ROUNDS_MAX = 10
 /** A follower lags by up to two rounds, which must stay well below the lag at which it leaves the in-sync set. */
@@ -169,7 +173,9 @@ export class FollowerProgress {
     const offset = this.match?.offset ?? 0
     if (this.logStartHeld < Math.min(logStartOffset, offset)) return Number.NEGATIVE_INFINITY
     if (this.highWatermarkHeld >= Math.min(highWatermark, offset)) return Number.POSITIVE_INFINITY
-    return this.#sentAtMs + options.highWatermarkDelayMs
+    const mayBeRead = this.next.epoch > 0 && this.#sentAtMs - this.createdMs < STALE_METADATA_MS
+    const delayMs = options.highWatermarkDelayMs
+    return this.#sentAtMs + (mayBeRead ? Math.min(delayMs, READ_DELAY_MS_MAX) : delayMs)
   }
 
   sent(nowMs: number, end: OffsetAndEpoch, bytes: number, log: Watermarks, options: ReplicaOptions): void {
