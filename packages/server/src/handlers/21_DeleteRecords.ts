@@ -6,6 +6,7 @@
  *
  * Edge cases:
  * - Offset -1 means the high watermark.
+ * - A new leader that does not know the high watermark yet returns NOT_LEADER_OR_FOLLOWER, so that the client retries.
  * - An offset at or below the log start offset changes nothing and is not an error.
  * - A topic whose `cleanup.policy` is only `compact` gets POLICY_VIOLATION, unless it is mirrored or being restored.
  * - Internal topics get INVALID_TOPIC_EXCEPTION.
@@ -84,6 +85,9 @@ const rejected = ({ partitionIndex }: RequestedPartition, errorCode: ErrorCode):
 const rejectionOf = (partition: Partition, offset: number): ErrorCode => {
   if (partition.internal) return ErrorCode.INVALID_TOPIC_EXCEPTION
   if (!partition.settings.deletes && partition.settings.importSource === "") return ErrorCode.POLICY_VIOLATION
+  const mayBeStale = !partition.isEpochCommitted && partition.highWatermark < partition.logEndOffset
+  if (mayBeStale && (offset === HIGH_WATERMARK || offset > partition.highWatermark))
+    return ErrorCode.NOT_LEADER_OR_FOLLOWER
   if (offset < HIGH_WATERMARK || offset > partition.highWatermark) return ErrorCode.OFFSET_OUT_OF_RANGE
   return ErrorCode.NONE
 }
