@@ -99,6 +99,9 @@ const counter = (path: string, pattern: RegExp): number =>
 /** Returns the CPU time of a process's main thread in milliseconds, or NaN if the kernel does not report it. */
 export const mainThreadMs = (pid: number): number => counter(`/proc/${pid}/task/${pid}/schedstat`, /^(\d+)/) / 1e6
 
+/** Returns how long the hypervisor has withheld the cores in milliseconds, summed over all cores, or NaN if unknown. */
+export const stealMs = (): number => counter("/proc/stat", /^cpu +(?:\d+ ){7}(\d+)/) * 10
+
 const SAMPLE_MS = 200
 /** chronik-effect starts to flush its WAL up to 400 ms after a load ends, so a shorter window could miss the flush. */
 const QUIET_SAMPLES = 3

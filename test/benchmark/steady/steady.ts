@@ -24,7 +24,7 @@ import { exitOnSignals } from "../../kafka/Children.ts"
 import { freePort } from "../../support/Ports.ts"
 import { type Candidate, createTopics, KAFKA_FSYNC, OURS, startKafka, startOurs } from "../Candidates.ts"
 import { inOrderOf } from "../Comparison.ts"
-import { buildBundle, cpuMs, describeHost, diskWork } from "../Host.ts"
+import { buildBundle, cpuMs, describeHost, diskWork, stealMs } from "../Host.ts"
 import { type Line, type Rounds, renderMarkdown } from "../Report.ts"
 import type { Figures } from "../Rows.ts"
 import { type Command, compileLoad, startLoad } from "./Load.ts"
@@ -60,23 +60,26 @@ const linesOf = ({ replay, candidates }: Options): ReadonlyArray<Line> =>
     { name: "cpu", label: "CPU, % of a core" },
     { name: "writes", label: "disk writes/s per node" },
     { name: "memory", label: "memory, MiB" },
-    ...(replay ? [{ name: "replay", label: "replay, records/s" }] : [])
-  ].map((line) => ({ ...line, ratio: candidates.includes(OURS) }))
+    ...(replay ? [{ name: "replay", label: "replay, records/s" }] : []),
+    { name: "steal", label: "host's CPU steal time, % of a core", ratio: false }
+  ].map((line) => ({ ratio: candidates.includes(OURS), ...line }))
 
-/** Returns a function that reports the brokers' costs since this call. */
+/** Returns a function that reports the brokers' costs and the host's steal time since this call. */
 function meter({ pids, residentMb }: Candidate, folder: string): () => Figures {
-  const read = (): Readonly<Record<"atMs" | "usedMs" | "writes", number>> => ({
+  const read = (): Readonly<Record<"atMs" | "usedMs" | "stolenMs" | "writes", number>> => ({
     atMs: performance.now(),
     usedMs: pids.reduce((sum, pid) => sum + (cpuMs(pid) ?? Number.NaN), 0),
+    stolenMs: stealMs(),
     writes: diskWork(folder).writes
   })
   const start = read()
   return () => {
-    const { atMs, usedMs, writes } = read()
+    const { atMs, usedMs, stolenMs, writes } = read()
     if (Number.isNaN(usedMs)) throw new Error("A node exited during the run.")
     return {
       cpu: (100 * (usedMs - start.usedMs)) / (atMs - start.atMs),
       writes: (1_000 * (writes - start.writes)) / (atMs - start.atMs) / pids.length,
+      steal: (100 * (stolenMs - start.stolenMs)) / (atMs - start.atMs),
       memory: residentMb()
     }
   }
