@@ -37,12 +37,23 @@ const BUFFERED_BYTES_MAX = 1 << 20
 /** The number of acks=0 sends in a row before yielding to the event loop. */
 const BURST = 64
 const IN_FLIGHT_MAX = 100_000
+/** How long to wait for responses and consumed records after the measurement ends. Anything later is an error. */
+const LINGER_MS = 30_000
+
+const OVERLOADED =
+  "Records were due, but were not sent because too many earlier ones were still in flight. Lower --rate."
+const TOO_LATE = `within ${LINGER_MS / 1_000} s after the run. Check the broker, or lower the load.`
 
 class Run {
   private readonly drive: Drive
   private readonly finished: () => void
   private inFlight = 0
+  /** The batches in flight that have no response. The others wait for the consumer. */
+  private unanswered = 0
+  /** The batches that are due, but wait because of `IN_FLIGHT_MAX`. */
+  private heldBack = 0
   private sending = true
+  private isStopped = false
 
   constructor(drive: Drive, finished: () => void) {
     this.drive = drive
@@ -54,8 +65,18 @@ class Run {
     else for (const lane of this.drive.lanes) this.drive.withoutAcks ? this.sendUnacknowledged(lane) : this.loop(lane)
   }
 
+  /** Ends the run, and counts each unfinished batch as an error. */
   stop(): void {
+    if (this.isStopped) return
+    this.isStopped = true
     this.sending = false
+    const unfinished: ReadonlyArray<readonly [number, string]> = [
+      [this.heldBack, OVERLOADED],
+      [this.unanswered, `Records were sent, but got no response ${TOO_LATE}`],
+      [this.inFlight - this.unanswered, `Records were sent, but did not reach the consumer ${TOO_LATE}`]
+    ]
+    for (const [count, message] of unfinished)
+      if (count > 0) this.drive.meter.failed(clientError("timeout", message), count)
   }
 
   private isOver(nowMs: number = performance.now()): boolean {
@@ -81,10 +102,12 @@ class Run {
       next(nowMs)
     }
     this.inFlight++
+    this.unanswered++
     arrivals?.expect(lane, start + source.records - 1, settle)
     sink.send(
       batch,
       (appended) => {
+        this.unanswered--
         receipt = appended
         ledger.confirmed(lane.index, source.records, appended.baseOffset)
         if (!this.drive.withoutAcks) source.recycle(batch)
@@ -92,8 +115,9 @@ class Run {
       },
       (error: ClientError) => {
         this.inFlight--
+        this.unanswered--
         ledger.unconfirmed(lane.index, start, source.records)
-        meter.failed(error)
+        if (!this.isStopped) meter.failed(error)
         if (sink.connection.isOpen) next(performance.now())
         else this.ended()
       }
@@ -138,7 +162,8 @@ class Run {
         else meter.failed(unsent)
         dueMs += pauseMs
       }
-      if (!this.isOver()) return
+      this.heldBack = this.inFlight < IN_FLIGHT_MAX ? 0 : Math.ceil((now - dueMs) / pauseMs)
+      if (!this.isOver(now)) return
       clearInterval(timer)
       this.sending = false
       this.ended()
@@ -153,9 +178,6 @@ class Run {
     this.finished()
   }
 }
-
-/** How long to wait for responses and consumed records after the measurement ends. Anything later counts as missing. */
-const LINGER_MS = 30_000
 
 /** Runs until the measurement ends and every in-flight request has completed, failed or timed out. */
 export const drive = (options: Drive): Effect.Effect<void> =>

@@ -93,19 +93,20 @@ export class Meter {
     this.recent.records += records
     this.recent.bytes += bytes
     this.recent.latencies.recordValue(micros)
+    // A request sent before the measurement began also waited for warm-up work, so its latency is not recorded.
+    // That of a response after the end is recorded, or a stall that lasts until the end would be hidden.
+    if (fromMs >= this.warmUpEndMs) this.total.latencies.recordValue(micros)
     if (nowMs < this.warmUpEndMs || nowMs > this.endMs) return
     this.total.requests += requests
     this.total.records += records
     this.total.bytes += bytes
-    // A request sent before the measurement began also waited for warm-up work, so its latency is not recorded.
-    if (fromMs >= this.warmUpEndMs) this.total.latencies.recordValue(micros)
   }
 
-  failed(error: ClientError): void {
-    this.total.errors++
-    this.recent.errors++
+  failed(error: ClientError, count = 1): void {
+    this.total.errors += count
+    this.recent.errors += count
     const known = this.problems.get(error.message)
-    if (known !== undefined || this.problems.size < 20) this.problems.set(error.message, (known ?? 0) + 1)
+    if (known !== undefined || this.problems.size < 20) this.problems.set(error.message, (known ?? 0) + count)
   }
 
   /** Returns the counts since the last call. */
