@@ -42,7 +42,7 @@ const LINGER_MS = 30_000
 
 const OVERLOADED =
   "Records were due, but were not sent because too many earlier ones were still in flight. Lower --rate."
-const TOO_LATE = `within ${LINGER_MS / 1_000} s after the run. Check the broker, or lower the load.`
+const TOO_LATE = "before the run ended. Check the broker, or lower the load."
 
 class Run {
   private readonly drive: Drive

@@ -67,17 +67,13 @@ export const roundTrip = (context: ModeContext): Effect.Effect<void, ClientError
     const tails = yield* Effect.forEach(used, (p) =>
       Effect.forkScoped(tail(setup, plan, p, take), { startImmediately: true })
     )
-    const send = drive({
-      lanes,
-      meter: context.startMeter(),
-      ledger,
-      rate: plan.rate,
-      withoutAcks: plan.acks === 0,
-      arrivals
-    })
+    const meter = context.startMeter()
+    const send = drive({ lanes, meter, ledger, rate: plan.rate, withoutAcks: plan.acks === 0, arrivals })
     // Stop sending if a tailing consumer fails, because no more batches can arrive. A tailing consumer never ends
-    // otherwise.
-    yield* Effect.raceAllFirst([send, ...tails.map(Fiber.join)])
+    // otherwise. The run is still reported and verified.
+    yield* Effect.raceAllFirst([send, ...tails.map(Fiber.join)]).pipe(
+      Effect.catch((error) => Effect.sync(() => meter.failed(error)))
+    )
   })
 
 const TAIL_WAIT_MS = 500

@@ -99,6 +99,12 @@ it("fails the sent and the waiting records of a closed connection", async () => 
   expect(result.stderr).toContain("is closed")
 })
 
+it("reports and verifies a round trip whose consumer loses its connection", async () => {
+  broker.faults.on("Fetch").times(1).disconnect()
+  const result = await bench("--shared-producer -p 1 --mode round-trip")
+  expect(result).toMatchObject({ code: 1, check: { ok: true }, stderr: expect.stringContaining("is closed") })
+})
+
 it("counts the records of a fixed rate that a closed connection cannot send", async () => {
   broker.faults.on("Produce", { partition: 0 }).disconnect()
   const { stderr, plan } = await bench("-p 2 -n 2 --rate 200")
