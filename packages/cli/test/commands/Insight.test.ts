@@ -3,8 +3,9 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import type { CallNode } from "@chronik-effect/server/admin/traces/OtherNodes.ts"
 import { tracesOfNode } from "@chronik-effect/server/admin/traces/RemoteTraces.ts"
+import { FetchContext } from "@chronik-effect/server/handlers/FetchContext.ts"
 import { Effect } from "effect"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, fetchRequest, produce } from "../../../../test/badinput/Requests.ts"
 import { connectAdmin } from "../../src/admin/promises.ts"
@@ -53,6 +54,30 @@ describe("trace", () => {
     await expect
       .poll(async () => (await commandLine("trace", "--in-flight", "--topic", "orders", ...at)).stdout)
       .toMatch(/Fetch orders-0 .* order .*correlation id 1\n.*Fetch orders-0 .* wait \(intended\) .*\n$/)
+  })
+
+  it("names the topic of an empty fetch of several partitions, with and without a session", async () => {
+    await using own = await startEmbedded({ adminPort: 0 })
+    const admin = connectAdmin({ address: own.admin })
+    await admin.createTopic({ topic: "idle", partitions: 2 })
+    using peer = await Peer.connect(own.port)
+    const topics = [{ topic: "idle", partitions: [{ partition: 0 }, { partition: 1 }] }]
+    await peer.call(FetchApi, 12, { topics })
+    const { sessionId } = await peer.call(FetchApi, 12, { topics, sessionEpoch: 0 })
+    await peer.call(FetchApi, 12, { sessionId, sessionEpoch: 1 })
+    const traces = await admin.traces({ order: "last", api: "Fetch" })
+    expect(traces.map(({ topic }) => topic)).toEqual(["idle", "idle", "idle"])
+  })
+
+  it("does not report the broker's pause of a fetch as the client's long poll", async () => {
+    using peer = await Peer.connect(broker.port)
+    const topic = { name: "orders", topicId: ZERO_UUID }
+    // A real pause may be over before a slow host has sent the next fetch.
+    using _pause = vi.spyOn(FetchContext.prototype, "pauseMs").mockReturnValue(5)
+    await peer.call(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 5 }))
+    const { stdout } = await commandLine("trace", "--last", "--api", "Fetch", ...at)
+    expect(stdout).toMatch(/gather +delayed fetches/)
+    expect(stdout).not.toContain("long poll")
   })
 
   it("filters by client on the node, before the limit", async () => {

@@ -61,6 +61,11 @@ export class FetchContext {
     return this.named ?? this.#detached ?? this.#kept.targets.all()
   }
 
+  /** The target that names the fetch in a trace. */
+  get first(): FetchTarget | undefined {
+    return (this.named ?? this.#detached)?.[0] ?? this.#kept.targets.first
+  }
+
   /** See `FetchTargets.due`. */
   due(conditions: ReadConditions, nowMs: number): ReadonlyArray<FetchTarget> {
     return this.isHolder ? this.#kept.targets.due(conditions, nowMs) : this.targets

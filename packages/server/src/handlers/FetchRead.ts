@@ -219,7 +219,7 @@ const copyOf = ({ slices, bytes, hasRecords, nextOffset }: CachedRead, { store }
   return { ...read, slices: [buffer.bytes.subarray(0, bytes)], leases: [buffer], pinnedBytes: buffer.bytes.length }
 }
 
-const partitionOf = ({ partitions, byId }: ReadOptions, target: FetchTarget): Partition | ErrorCode => {
+export const partitionOf = ({ partitions, byId }: ReadOptions, target: FetchTarget): Partition | ErrorCode => {
   const { topic, topicId, partition } = target
   return byId ? partitions.readableById(topicId, partition) : partitions.readable(topic, partition)
 }

@@ -116,6 +116,10 @@ export class FetchTargets {
     return this.#size
   }
 
+  get first(): FetchTarget | undefined {
+    return this.#byTopic.values().next().value?.values().next().value
+  }
+
   /** Adds new targets at the end of the order, and updates the others. */
   merge(topics: ReadonlyArray<RequestedTopic>): void {
     this.#merge(topics, 0)

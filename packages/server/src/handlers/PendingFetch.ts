@@ -23,6 +23,7 @@ import { CurrentLeaders } from "./CurrentLeaders.ts"
 import type { FetchContext } from "./FetchContext.ts"
 import {
   type PartitionRead,
+  partitionOf,
   type ReadOptions,
   readPartitions,
   releaseReads,
@@ -79,7 +80,7 @@ const rejectionsOf = ({ access }: Services, { connection }: Request, isReplica: 
 const LONG_POLL: Wait = { stage: "wait", by: "delayed fetches", text: "the client asked to wait for new records" }
 const COLD_READ: Wait = { stage: "read", by: "log", text: "the records are being read from disk" }
 const DOWNLOAD: Wait = { stage: "read", by: "archive", text: "the records are being downloaded from the archive" }
-const PAUSE: Wait = { stage: "wait", by: "delayed fetches", text: "a fetch of many partitions is gathering records" }
+const PAUSE: Wait = { stage: "gather", by: "delayed fetches", text: "Gathering records for a fetch of many partitions" }
 const BUDGET: Wait = { stage: "look", by: "response budget", text: "other fetch responses are being sent first" }
 
 export class PendingFetch implements EndOfTickTask, Handling {
@@ -136,7 +137,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   }
 
   awaitedPartition(): PartitionName | undefined {
-    const [target] = this.#context.targets
+    const target = this.#context.first
     if (target === undefined) return undefined
     const topic = this.#readOptions.byId ? this.#services.image().topicById(target.topicId)?.name : target.topic
     return topic === undefined ? undefined : { topic, partition: target.partition }
@@ -158,9 +159,10 @@ export class PendingFetch implements EndOfTickTask, Handling {
 
   #pause(pauseMs: number, maxWaitMs: number): void {
     this.#isPaused = true
-    this.#delayedMicros = monotonicMicros()
+    const fromMicros = monotonicMicros()
     afterMillis(pauseMs, () => {
       this.#isPaused = false
+      this.pastWaits = [{ ...PAUSE, fromMicros, toMicros: monotonicMicros() }]
       this.#withinBudget(() => this.#run(maxWaitMs))
     })
   }
@@ -198,7 +200,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     this.#isCatchingUp = true
     catchUp(() => {
       this.#isCatchingUp = false
-      this.pastWaits = [{ ...METADATA_CATCH_UP, toMicros: monotonicMicros() }]
+      this.pastWaits = [...(this.pastWaits ?? []), { ...METADATA_CATCH_UP, toMicros: monotonicMicros() }]
       this.#withinBudget(() => this.#respondOrDelay(this.#read(), maxWaitMs))
     })
   }
@@ -216,7 +218,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     if (waitMs <= 0 || missing <= 0) return this.#complete(reads)
     this.#deadline = this.#services.deadlines.add(waitMs, () => this.#withinBudget(() => this.#complete(this.#read())))
     this.#services.delayed.add(this.#request.connection, this)
-    this.#delayedMicros ||= monotonicMicros()
+    this.#delayedMicros = monotonicMicros()
     this.#delay(reads, missing)
   }
 
@@ -352,6 +354,13 @@ export class PendingFetch implements EndOfTickTask, Handling {
     )
   }
 
+  /** Idle targets have no reads, so the trace of an empty fetch needs this lookup. */
+  #firstPartition(): Partition | undefined {
+    const { first } = this.#context
+    const found = first?.isIdle ? partitionOf(this.#readOptions, first) : undefined
+    return typeof found === "object" ? found : undefined
+  }
+
   #record(now: number, errorCode: ErrorCode, partition: Partition | undefined): void {
     const [delayed, found] = [this.#delayedMicros, this.#foundMicros]
     const logId = partition === undefined ? -1 : partition.logId
@@ -420,7 +429,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
       isConsumer
     )
     this.#services.budget.charge(bytes)
-    this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition)
+    this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition ?? this.#firstPartition())
     const { sessionId } = this.#context
     const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {
       sessionId,
