@@ -257,7 +257,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   /** Called when every batch has been appended or rejected. Only the wait for the commit remains. */
   #allSubmitted(): void {
     if (--this.#outstanding === 0) return this.#respond()
-    this.#services.wal.countRequest(this.#hasLingered)
+    this.#services.wal.countRequest(this.#hasLingered, this.#request.connection.id)
     this.#deadline = this.#services.deadlines.add(this.#timeoutMs, () => this.#timedOut())
   }
 

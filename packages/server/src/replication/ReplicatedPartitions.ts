@@ -16,7 +16,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import type { PeerRpc } from "../peer/PeerRpc.ts"
 import { Peers } from "../peer/Peers.ts"
-import { hasLingered } from "../storage/wal/CommitPacing.ts"
+import { hasLingered, proposedSender } from "../storage/wal/CommitPacing.ts"
 import { AppendQueue } from "./AppendQueue.ts"
 import { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { FollowerReads } from "./FollowerReads.ts"
@@ -125,7 +125,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     recorder,
     options: { ...defaultReplicaOptions, firstProbeDelayMs, ...watermarks, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
-    proposed: (batch) => wal.countRequest(hasLingered(batch)),
+    proposed: (batch, partition) => wal.countRequest(hasLingered(batch), proposedSender(batch, partition)),
     warn: (message) => fork(Effect.logWarning(message)),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)

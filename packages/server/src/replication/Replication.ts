@@ -73,7 +73,7 @@ export interface ReplicationParts {
   readonly options: ReplicaOptions
   readonly image: MetadataImage
   /** Called with a batch of each proposal that waits for a group commit. */
-  readonly proposed?: (batch: Uint8Array) => void
+  readonly proposed?: (batch: Uint8Array, partition: number) => void
   readonly warn: (message: string) => void
   readonly report: (message: string) => void
   readonly ports: Omit<HostedReplicasPorts<Uint8Array, PartitionReplica>, "send" | "reaches" | "replicate">
@@ -141,8 +141,8 @@ export class Replication {
     if (message._tag !== "Proposal") return this.#tell(message)
     // If the entries wait for a group commit, that commit starts the next round.
     this.hostedReplicas.receive(message)
-    const batch = message.entries.at(-1)?.batches[0]
-    if (batch !== undefined) this.#parts.proposed?.(batch.data)
+    const last = message.entries.at(-1)
+    if (last?.batches[0] !== undefined) this.#parts.proposed?.(last.batches[0].data, last.partition)
     if (this.hostedReplicas.hasOutput) this.wake()
   }
 

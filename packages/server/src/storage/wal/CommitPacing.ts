@@ -3,13 +3,20 @@
  * syncs almost every request separately, which uses up a cloud volume's operations and much CPU time.
  *
  * Only producers that **linger** are paced. They collect records for some milliseconds anyway, and a later response makes
- * their batches larger. Senders that wait for each record would only get slower.
+ * their batches larger. Senders that wait for each record would only get slower, so their requests end the wait.
  *
  * The requests that were outstanding when the last commit ended show how many the clients have in flight. The next block
  * waits for that many, because a client with a full window cannot send more. A lone request therefore never waits, and
  * neither does one that follows a pause.
  */
-import { baseTimestamp, maxTimestamp, recordsCount } from "@chronik-effect/core/record/RecordBatch.ts"
+import {
+  baseTimestamp,
+  isLogAppendTime,
+  maxTimestamp,
+  producerId,
+  recordsCount
+} from "@chronik-effect/core/record/RecordBatch.ts"
+import { WaitingSenders } from "./WaitingSenders.ts"
 
 /** The longest wait, and the pause after which the earlier load no longer counts. */
 export const GATHER_MS = 2
@@ -22,13 +29,23 @@ const LINGER_MS_MIN = 2
 const LINGERING_SHARE_MIN = 1 / 4
 const RECENT_REQUESTS = 64
 
-/** Returns whether the batch's records were collected over some time. */
+/** Returns whether the batch's records were collected over some time. An append time does not show that. */
 export const hasLingered = (batch: Uint8Array): boolean =>
-  recordsCount(batch, 0) > 1 && maxTimestamp(batch, 0) - baseTimestamp(batch, 0) >= LINGER_MS_MIN
+  recordsCount(batch, 0) > 1 &&
+  maxTimestamp(batch, 0) - baseTimestamp(batch, 0) >= LINGER_MS_MIN &&
+  !isLogAppendTime(batch, 0)
+
+/** Returns what stands for a batch's sender on a follower. It is negative, unlike a connection's id. */
+export const proposedSender = (batch: Uint8Array, partition: number): number => {
+  const id = producerId(batch, 0)
+  return id >= 0 ? -2 * id - 1 : -2 * partition - 2
+}
 
 export class CommitPacing {
   /** The requests in each block in flight, oldest first. */
   readonly #inFlight: Array<number> = []
+  readonly #senders = new WaitingSenders()
+  #commits = 0
   #open = 0
   #expected = 0
   #lingeringShare = 0
@@ -51,6 +68,15 @@ export class CommitPacing {
     this.#open++
   }
 
+  get hasLingeringProducers(): boolean {
+    return this.#lingeringShare >= LINGERING_SHARE_MIN
+  }
+
+  /** Names the sender of the last request. This is needed only while there are lingering producers. */
+  sentBy(sender: number, nowMs: number): void {
+    if (this.#senders.requested(sender, this.#commits + this.#inFlight.length, this.#commits, nowMs)) this.release()
+  }
+
   /** Ends the open block's wait. */
   release(): void {
     this.#isReleased = true
@@ -65,7 +91,8 @@ export class CommitPacing {
   committed(nowMs: number): void {
     const outstanding = this.#inFlight.reduce((sum, requests) => sum + requests, this.#open)
     this.#inFlight.shift()
-    const isPaced = outstanding >= REQUESTS_MIN && this.#lingeringShare >= LINGERING_SHARE_MIN
+    this.#commits++
+    const isPaced = outstanding >= REQUESTS_MIN && this.hasLingeringProducers
     this.#expected = isPaced ? Math.min(outstanding, REQUESTS_MAX) : 0
     this.#committedMs = nowMs
   }

@@ -208,7 +208,7 @@ export class Wal extends Context.Service<
      */
     readonly relocate: (logId: number, length: number) => number
     /** Reports that a produce request or a proposal has added its batches. See `CommitPacing`. */
-    readonly countRequest: (lingered: boolean) => void
+    readonly countRequest: (lingered: boolean, sender: number) => void
     /** Commits the reserved records without waiting for more requests. */
     readonly hurry: () => void
     /** Returns the size of the batches that producers and leaders have added since startup. */

@@ -125,9 +125,10 @@ export class WalCommitter {
   }
 
   /** See `Wal.countRequest`. */
-  countRequest(lingered: boolean): void {
+  countRequest(lingered: boolean, sender: number): void {
     if (!this.#options.syncs || this.#appender.nextSegment === undefined) return
     this.#pacing.requested(lingered)
+    if (this.#pacing.hasLingeringProducers) this.#pacing.sentBy(sender, this.#disk.nowMicros() / 1000)
     if (!this.#waits() || this.#appender.openBytes >= WAITING_BYTES_MAX) this.hurry()
   }
 

@@ -183,7 +183,7 @@ function serviceOf(parts: Parts): Wal["Service"] {
     reserveDirect: (logId, length, endOffset, bytes, also) =>
       appender.reserveDirect(logId, length, endOffset, bytes, also),
     relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0),
-    countRequest: (lingered) => committer.countRequest(lingered),
+    countRequest: (lingered, sender) => committer.countRequest(lingered, sender),
     batchBytes: () => appender.batchBytes,
     hurry: committer.hurry,
     chunkAt: (address) => ring.chunkAt(address),

@@ -1,0 +1,102 @@
+/** Clients that wait for each response, and whose throughput any pacing would lower. All times are virtual. */
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { hasLingered } from "@chronik-effect/server/storage/wal/CommitPacing.ts"
+import { Effect } from "effect"
+import { describe, expect, it } from "vitest"
+import { EPOCH_MS } from "../server/SimProcess.ts"
+import type { Scene } from "../server/scenes/Scene.ts"
+import { Producer, startConsumer, TOPIC, withTopic } from "./Everyday.ts"
+
+const range = (length: number) => Array.from({ length }, (_, i) => i)
+const twoRecords = (spanMs: number) => [{ timestamp: EPOCH_MS }, { timestamp: EPOCH_MS + spanMs }]
+
+const send = (connection: Connection, index: number, spanMs: number) => {
+  const topicData = [{ name: TOPIC, partitionData: [{ index, records: buildBatch(twoRecords(spanMs)) }] }]
+  return connection.requestIn(ProduceApi, 9, { acks: -1, timeoutMs: 30_000, topicData })
+}
+
+/** Returns how many requests one sender per partition completes in the second of two runs of `pass`. */
+const countSent = (scene: Scene, indexes: ReadonlyArray<number>, spanMs: number, pass: () => void): number => {
+  const random = new Prng(2)
+  let [sent, isRunning] = [0, true]
+  for (const index of indexes) {
+    const client = scene.cluster.makeClient()
+    const think = Effect.callback<void>((go) => void client.process.timer(random.fraction(), () => go(Effect.void)))
+    const loop = Effect.gen(function* () {
+      const connection = yield* scene.connection((index % scene.cluster.nodes.length) + 1)
+      for (; isRunning; sent++) yield* Effect.andThen(send(connection, index, spanMs), think)
+    })
+    scene.start(loop, client)
+  }
+  pass()
+  sent = 0
+  pass()
+  isRunning = false
+  return sent
+}
+
+describe.each([1, 3])("synchronous senders on %i nodes", (nodes) => {
+  it("are as fast with event times that look like lingering", () =>
+    withTopic(nodes, 6, (scene) => {
+      const count = (spanMs: number) => countSent(scene, range(6), spanMs, () => scene.pass(50))
+      const unpaced = count(0)
+      expect(count(50) / unpaced).toBeGreaterThan(0.95)
+    }))
+
+  it("are as fast beside producers that linger", () =>
+    withTopic(nodes, 16, (scene) => {
+      const producers = range(nodes).map((i) => new Producer(scene, i + 1))
+      const random = new Prng(1)
+      const count = (lingerMs: number) =>
+        countSent(scene, [15], 0, () => {
+          for (const i of range(150)) {
+            producers[i % nodes]!.send(i % 15, lingerMs)
+            scene.pass(0.35 + random.fraction() / 10)
+          }
+        })
+      const unpaced = count(0)
+      expect(count(5) / unpaced).toBeGreaterThan(0.95)
+    }))
+})
+
+it("an append time does not count as lingering", () => {
+  expect(hasLingered(buildBatch(twoRecords(0), { logAppendTime: EPOCH_MS + 5 }))).toBe(false)
+})
+
+describe("a consumer of 640 partitions without a session", () => {
+  it.each([
+    [100, 1e6],
+    [1e6, 100]
+  ])("reads a backlog without pauses, with %i bytes per response and %i per partition", (maxBytes, partitionMaxBytes) =>
+    withTopic(1, 640, (scene) => {
+      const partitions = range(640).map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes }))
+      const request = { maxWaitMs: 500, minBytes: 1, maxBytes, topics: [{ topic: TOPIC, partitions }] }
+      const read = Effect.gen(function* () {
+        const connection = yield* scene.connection(1)
+        for (const _ of range(10)) yield* send(connection, 0, 0)
+        const startMs = scene.kernel.nowMs()
+        for (const _ of range(10)) {
+          yield* connection.requestIn(FetchApi, 11, request)
+          partitions[0]!.fetchOffset += 2
+        }
+        return scene.kernel.nowMs() - startMs
+      })
+      expect(scene.finish("the backlog", read)).toBeLessThan(5)
+    })
+  )
+
+  it("pauses only once if each record is sent after the previous one was read", () =>
+    withTopic(1, 640, (scene) => {
+      const [producer, consumer] = [new Producer(scene, 1), startConsumer(scene, range(640), false)]
+      const startMs = scene.kernel.nowMs()
+      for (const i of range(20)) {
+        producer.send(i)
+        scene.until("the record is read", () => consumer.records > i)
+      }
+      expect(scene.kernel.nowMs() - startMs).toBeLessThan(25)
+    }))
+})
