@@ -48,11 +48,11 @@ describe.each([1, 3])("synchronous senders on %i nodes", (nodes) => {
     }))
 
   it("are as fast beside producers that linger", () =>
-    withTopic(nodes, 16, (scene) => {
+    withTopic(nodes, 15, (scene) => {
       const producers = range(nodes).map((i) => new Producer(scene, i + 1))
       const random = new Prng(1)
       const count = (lingerMs: number) =>
-        countSent(scene, [15], 0, () => {
+        countSent(scene, [0], 0, () => {
           for (const i of range(150)) {
             producers[i % nodes]!.send(i % 15, lingerMs)
             scene.pass(0.35 + random.fraction() / 10)

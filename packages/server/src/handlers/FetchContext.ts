@@ -17,6 +17,8 @@ export class KeptFetch {
   readonly usesTopicIds: boolean
   holder: FetchContext | undefined = undefined
   pausedUntilMs = 0
+  /** Set once a pause has gathered only one record, until a response has more. The producer may wait for the consumer. */
+  getsSingleRecords = false
 
   constructor(usesTopicIds: boolean) {
     this.usesTopicIds = usesTopicIds
@@ -38,6 +40,7 @@ export class FetchContext {
   readonly #kept: KeptFetch
   /** The targets of a fetch that does not hold them. */
   #detached: ReadonlyArray<FetchTarget> | undefined = undefined
+  #gainsFromPause = true
 
   constructor(sessionId: number, kept: KeptFetch, named: ReadonlyArray<FetchTarget> | undefined) {
     this.sessionId = sessionId
@@ -49,6 +52,10 @@ export class FetchContext {
 
   get incremental(): boolean {
     return this.named === undefined
+  }
+
+  get mayPause(): boolean {
+    return !this.incremental && this.size >= PARTITIONS_PER_PAUSE_MS
   }
 
   /** Whether this fetch may make targets idle. */
@@ -96,9 +103,16 @@ export class FetchContext {
     return Math.floor(this.#kept.pausedUntilMs - nowMs)
   }
 
+  /** Reports how many offsets the response covers, and whether its limits have left records behind. */
+  gathered(offsets: number, hasBacklog: boolean, wasPaused: boolean): void {
+    const kept = this.#kept
+    kept.getsSingleRecords = offsets <= 1 && (wasPaused || kept.getsSingleRecords)
+    this.#gainsFromPause = !hasBacklog && !kept.getsSingleRecords
+  }
+
   /** Ends the fetch. `bytes` is the size of its records. */
   responded(bytes: number, nowMs: number): void {
-    const unpaid = bytes === 0 || this.incremental ? 0 : this.size - bytes / AMORTIZED_BYTES
+    const unpaid = bytes === 0 || this.incremental || !this.#gainsFromPause ? 0 : this.size - bytes / AMORTIZED_BYTES
     this.#kept.pausedUntilMs = nowMs + unpaid / PARTITIONS_PER_PAUSE_MS
     this.#release()
   }

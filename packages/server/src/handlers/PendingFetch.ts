@@ -105,6 +105,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   #responded = false
   #isCatchingUp = false
   #isPaused = false
+  #wasPaused = false
   #coldBytesMax = Number.POSITIVE_INFINITY
 
   constructor(services: Services, request: Request, body: FetchRequest, context: FetchContext) {
@@ -158,7 +159,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
   }
 
   #pause(pauseMs: number, maxWaitMs: number): void {
-    this.#isPaused = true
+    this.#isPaused = this.#wasPaused = true
     const fromMicros = monotonicMicros()
     afterMillis(pauseMs, () => {
       this.#isPaused = false
@@ -408,6 +409,18 @@ export class PendingFetch implements EndOfTickTask, Handling {
     return this.#services.quotas.fetched(this.#request, bytes)
   }
 
+  #reportGathered(reads: ReadonlyArray<PartitionRead>): void {
+    let offsets = 0
+    let hasBacklog = false
+    for (const { target, partition, read, errorCode } of reads) {
+      if (partition === undefined || errorCode !== ErrorCode.NONE) continue
+      const next = read !== undefined && read.bytes > 0 ? read.nextOffset : target.fetchOffset
+      offsets += next - target.fetchOffset
+      hasBacklog ||= next < (this.#readOptions.committedOnly ? partition.lastStableOffset : partition.highWatermark)
+    }
+    this.#context.gathered(offsets, hasBacklog, this.#wasPaused)
+  }
+
   #respond(reads: ReadonlyArray<PartitionRead>): void {
     const { quotas } = this.#services
     const pauseMs = quotas.active.fetch ? this.#pauseMs(reads) : 0
@@ -429,6 +442,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
       isConsumer
     )
     this.#services.budget.charge(bytes)
+    if (this.#context.mayPause) this.#reportGathered(reads)
     this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition ?? this.#firstPartition())
     const { sessionId } = this.#context
     const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {

@@ -38,7 +38,8 @@ export const hasLingered = (batch: Uint8Array): boolean =>
 /** Returns what stands for a batch's sender on a follower. It is negative, unlike a connection's id. */
 export const proposedSender = (batch: Uint8Array, partition: number): number => {
   const id = producerId(batch, 0)
-  return id >= 0 ? -2 * id - 1 : -2 * partition - 2
+  // Without an id, only lingering tells the senders of a partition apart.
+  return id >= 0 ? -2 * id - 1 : -4 * partition - (hasLingered(batch) ? 2 : 4)
 }
 
 export class CommitPacing {
