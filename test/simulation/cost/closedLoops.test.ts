@@ -50,12 +50,12 @@ describe.each([1, 3])("synchronous senders on %i nodes", (nodes) => {
   it("are as fast beside producers that linger", () =>
     withTopic(nodes, 15, (scene) => {
       const producers = range(nodes).map((i) => new Producer(scene, i + 1))
-      const random = new Prng(1)
       const count = (lingerMs: number) =>
         countSent(scene, [0], 0, () => {
+          const random = new Prng(1)
           for (const i of range(150)) {
             producers[i % nodes]!.send(i % 15, lingerMs)
-            scene.pass(0.35 + random.fraction() / 10)
+            scene.pass(-Math.log(1 - random.fraction()) / 2.4)
           }
         })
       const unpaced = count(0)
