@@ -202,7 +202,9 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   deleteRecords(offset: number, reply: DeletionReply): boolean {
     const { replica } = this.#hosted
     this.startAt(offset)
-    if (replica.heldStartOffset >= offset) Deferred.doneUnsafe(reply, Exit.succeed(this.partition.logStartOffset))
+    // No event reports a log start of 0, which every replica has.
+    if (offset === 0 || replica.heldStartOffset >= offset)
+      Deferred.doneUnsafe(reply, Exit.succeed(this.partition.logStartOffset))
     else this.#deletions.push({ offset, reply })
     return true
   }

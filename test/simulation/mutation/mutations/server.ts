@@ -163,8 +163,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a deletion is acknowledged when only the leader has applied it",
     "deletion",
     "replication/PartitionReplica.ts",
-    "if (replica.heldStartOffset >= offset)",
-    "if (replica.heldStartOffset >= -1)",
+    "|| replica.heldStartOffset >= offset)",
+    "|| replica.heldStartOffset >= -1)",
     { sets: ["deleteRecordsEveryMs=150", "reassignEveryMs=0"] }
   ),
   mutation(

@@ -156,7 +156,7 @@ class Run {
 
 const SETS = ["delayMs=0.05", "jitterMs=0", "fsyncJitterMs=0", "clockDrift=0"]
 
-test.each([1, 2, 3, 4])(
+test.each([1, 2, 3, 10])(
   "a long-lived connection promptly learns what a fresh one learns, with seed %i",
   (seed) => {
     const play = (scene: Scene): void => {

@@ -1,4 +1,5 @@
 /** Followers learn the high watermark late. Clients must not suffer from that after a leader change. */
+import { createTopic, deleteRecords } from "@chronik-effect/client/Admin.ts"
 import { electPreferred, reassign } from "@chronik-effect/client/ClusterAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
@@ -45,3 +46,9 @@ test.each([-1, 1])("a new leader does not judge a deletion up to offset %i by it
     expect(scene.finish("the retry", deletion)).toMatchObject({ errorCode: ErrorCode.NONE, lowWatermark: 1 })
   })
 )
+
+test("a deletion in an empty partition completes before its followers have responded", () =>
+  withTopic(3, 1, (scene) => {
+    scene.ask("a new topic", (kafka) => createTopic(kafka, { name: "new", assignments: [[1, 2, 3]] }))
+    expect(scene.ask("the deletion", (kafka) => deleteRecords(kafka, "new", 0, -1))).toBe(0)
+  }))
