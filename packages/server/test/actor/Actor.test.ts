@@ -70,6 +70,22 @@ describe("delivery", () => {
       }))
   }
 
+  test("tellNow handles the waiting messages in order, and hurries no later one", () =>
+    Effect.gen(function* () {
+      const { log, behavior } = recording({ wake: "afterPoll" })
+      const actor = yield* Actor.make(behavior)
+      actor.tellNow("a")
+      actor.tell("b")
+      expect(log.join("")).toBe("a")
+      actor.tellNow("c")
+      expect(log.join("")).toBe("abc")
+      yield* nextTick
+      actor.tell("d")
+      expect(log.join("")).toBe("abc")
+      yield* nextTick
+      expect(log.join("")).toBe("abcd")
+    }))
+
   test("a postponed message holds up later messages, but no signal", () =>
     Effect.gen(function* () {
       const { log, gate, behavior } = recording()
@@ -90,6 +106,7 @@ describe("delivery", () => {
         receive: (message) => {
           if (message === "outer") {
             actor.tell("message")
+            actor.tellNow("urgent")
             actor.signal("signal")
             actor.flush()
           }
@@ -100,7 +117,7 @@ describe("delivery", () => {
       actor.tell("outer")
       actor.tell("later")
       yield* nextTick
-      expect(log).toEqual(["outer", "signal", "message", "later"])
+      expect(log).toEqual(["outer", "signal", "message", "urgent", "later"])
     }))
 
   test("retries a postponed message after the signal that ends its wait, and not in the middle of it", () =>

@@ -177,6 +177,8 @@ describe("the disk", () => {
         yield* turns(300)
         expect(size()).toEqual([25])
         yield* writeAll(node, 10, 20, MIB)
+        // The maintainer may rest on a real timer.
+        yield* until("the spare is filled", () => size()[1] === 64, Infinity)
         yield* turns(300)
         expect(size()).toEqual([49, 64])
         yield* node.close

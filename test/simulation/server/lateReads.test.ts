@@ -1,0 +1,99 @@
+/** A large fetch from files beside a producer, which reads in steps. */
+import { aclOfNames, createAcls } from "@chronik-effect/client/AclAdmin.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Effect } from "effect"
+import { afterEach, expect, it, vi } from "vitest"
+import { Producer, TOPIC, withTopic } from "../cost/Everyday.ts"
+import { EPOCH_MS, simulatedRuntime } from "./SimProcess.ts"
+import type { Scene } from "./scenes/Scene.ts"
+
+const ORDER = [3, 0, 5, 1, 4, 2]
+const REST_MS = 100
+const ACLS = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
+const { afterMillis } = simulatedRuntime
+const batchOf = (index: number) => buildBatch([{ timestamp: EPOCH_MS, value: new Uint8Array(600_000).fill(index) }])
+const contextOf = (scene: Scene) => scene.partition(1, TOPIC)!.store.context
+
+afterEach(() => void vi.restoreAllMocks())
+
+/** Gives each partition a batch, and checks at the end that the closed connections have left nothing behind. */
+const withFiles = (play: (scene: Scene) => void): void => {
+  const checked = (scene: Scene): void => {
+    for (const index of ORDER) {
+      const request = {
+        acks: -1,
+        timeoutMs: 5_000,
+        topicData: [{ name: TOPIC, partitionData: [{ index, records: batchOf(index) }] }]
+      }
+      scene.finish(
+        "a batch",
+        Effect.flatMap(scene.connection(1), (to) => to.requestIn(ProduceApi, 9, request))
+      )
+    }
+    play(scene)
+    scene.pass(5 * REST_MS)
+    expect(contextOf(scene).buffers.leasedBytes).toBe(0)
+    expect(scene.partition(1, TOPIC, 6)!.watchers.size).toBe(0)
+  }
+  withTopic(1, 8, checked, ACLS)
+}
+
+/** Returns during the first rest, with a function that waits for the response. Partition 6 is empty. */
+const restingFetch = (scene: Scene, maxBytes: number, timeoutMs = 4_000) => {
+  new Producer(scene, 1).send(7)
+  scene.pass(5)
+  // Simulated reads take no time, so their rests would be empty.
+  const rests = vi.spyOn(simulatedRuntime, "afterMillis").mockImplementation((_, run) => afterMillis(REST_MS, run))
+  const partitions = [...ORDER, 6].map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 1e6 }))
+  const request = { sessionEpoch: -1, maxWaitMs: 500, minBytes: 1, maxBytes, topics: [{ topic: TOPIC, partitions }] }
+  const fetch = Effect.flatMap(scene.connection(1), (to) => to.requestIn(FetchApi, 11, request))
+  const begun = scene.start(Effect.timeout(fetch, timeoutMs))
+  scene.until("the fetch rests", () => rests.mock.calls.length > 0)
+  expect(contextOf(scene).buffers.leasedBytes).toBeGreaterThan(0)
+  return () => scene.finish("the fetch", scene.ended("the fetch", begun)).responses[0]!.partitions.slice(0, -1)
+}
+
+it.each([
+  [4_000_000, 6, false],
+  [2_500_000, 4, false],
+  [4_000_000, 6, true],
+  [2_500_000, 4, true]
+])("a limit of %i bytes admits the first %i partitions, in order (cold after a rest: %s)", (maxBytes, count, isCold) =>
+  withFiles((scene) => {
+    const response = restingFetch(scene, maxBytes)
+    vi.spyOn(contextOf(scene).pageCache, "isSlow", "get").mockReturnValue(isCold)
+    const found = response()
+    expect(
+      found.map(({ partitionIndex, errorCode, records }) => [
+        partitionIndex,
+        errorCode,
+        records!.length,
+        records!.at(-2)
+      ])
+    ).toEqual(
+      ORDER.map((index, i) => [index, ErrorCode.NONE, ...(i < count ? [batchOf(index).length, index] : [0, undefined])])
+    )
+  })
+)
+
+it("returns no records if access is revoked during a rest", () =>
+  withFiles((scene) => {
+    const response = restingFetch(scene, 4_000_000)
+    const acl = aclOfNames({
+      resourceType: "topic",
+      resourceName: TOPIC,
+      principal: "User:*",
+      operation: "read",
+      permission: "deny"
+    })
+    scene.ask("the ACL", (kafka) => createAcls(kafka, [acl]))
+    expect(response().map(({ errorCode, records }) => [errorCode, records?.length ?? 0])).toEqual(
+      ORDER.map(() => [ErrorCode.TOPIC_AUTHORIZATION_FAILED, 0])
+    )
+  }))
+
+it("releases its buffers if the consumer leaves during a rest", () =>
+  withFiles((scene) => expect(restingFetch(scene, 4_000_000, REST_MS / 2)).toThrow("TimeoutError")))
