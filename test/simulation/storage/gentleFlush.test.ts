@@ -57,7 +57,7 @@ const restingFlush = Effect.fnUntraced(function* (time: VirtualTime, restsMax: n
   yield* produceUntil(hasRested(1), 0.1)
   yield* produceUntil(hasRested(rests))
   expect(world.flusher.stats.flushedBytes, "the flush is still running").toBe(0)
-  return { ...logs.get(1)!, world, logs, put, crash, finish }
+  return { ...logs.get(1)!, world, logs, crash, finish }
 })
 
 type Flush = Effect.Success<ReturnType<typeof restingFlush>>
@@ -83,11 +83,12 @@ describe.each([1, 2, 3, 4])("a gentle flush with seed %i", (seed) => {
     expect(syncs).toBeGreaterThan(failing)
   })
 
-  test("lists no batch that was truncated during a rest", 18, function* ({ store, model, put, finish }, { random }) {
-    const offset = random.between(1, model.end >> (seed - 1))
+  test("lists no batch that was truncated during a rest", 18, function* ({ world, store, model, finish }, { random }) {
+    const [offset, end] = [random.between(1, model.end >> (2 * seed - 2)), model.end]
     store.truncateTo(offset)
     model.truncateTo(offset)
-    for (let i = 0; i < 5; i++) yield* put(1, 20_000)
+    // Other batches take the same offsets before the rest ends.
+    while (model.end < end) model.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 100 })))
     yield* finish
   })
 
