@@ -69,6 +69,23 @@ const timed = async (topic: Topic, options: FetchOptions): Promise<readonly [num
   return [batchesIn(response).length, performance.now() - started]
 }
 
+test("a waiting fetch keeps its offsets when later requests of its session change them", async () => {
+  const topics = [await freshTopic(), await freshTopic(), await freshTopic()]
+  for (const topic of topics) await put(topic, 10)
+  const waiter = await connect()
+  const { sessionId } = await waiter.call(FetchApi, 12, fetchRequest(topics, { sessionEpoch: 0, offset: 1 }))
+  const send = (sessionEpoch: number, rewound: ReadonlyArray<Topic>, maxWaitMs: number) =>
+    waiter.call(FetchApi, 12, fetchRequest(rewound, { sessionId, sessionEpoch, offset: 0, minBytes: 1, maxWaitMs }))
+  const pipelined = [send(1, [], LONG_MS), send(2, [topics[0]!], 0), send(3, [topics[1]!], 0)]
+  await looked(peer)
+  await put(topics[2]!, 10)
+  const responses = await Promise.all(pipelined)
+  const [first, second, third] = responses.map((response) => response.responses.map(({ topic }) => topic))
+  expect(first).toEqual([topics[2]!.name])
+  expect(second).toContain(topics[0]!.name)
+  expect(third).toContain(topics[1]!.name)
+})
+
 describe("min.bytes", () => {
   test("counts the bytes of all partitions together", async () => {
     const topics = [await freshTopic(), await freshTopic(), await freshTopic()]

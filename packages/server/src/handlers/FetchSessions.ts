@@ -87,7 +87,10 @@ export class FetchSessions {
     this.#touch(session, nowMillis)
     const { targets, holder } = session.kept
     const before = targets.size
-    holder?.detach()
+    if (holder !== undefined) {
+      holder.detach()
+      for (const target of holder.targets) target.isShared = true
+    }
     targets.merge(topics)
     targets.forget(forgotten)
     this.#targets += targets.size - before

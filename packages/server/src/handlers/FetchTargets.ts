@@ -50,6 +50,8 @@ export class FetchTarget implements Watcher {
   rank = 0
   /** Whether the target is in its owner's list of active targets. */
   isListed = false
+  /** Whether an earlier fetch may still read the target. A request then changes a copy. */
+  isShared = false
   /** What a full response says about the target if it was idle at the time of the read. */
   idleResponse: PartitionResponse | undefined = undefined
   readonly #owner: FetchTargets
@@ -149,6 +151,9 @@ export class FetchTargets {
           known.set(requested.partition, target)
           this.#size++
           this.activate(target)
+        } else if (target.isShared) {
+          target = this.#successorOf(target, topic)
+          known.set(requested.partition, target)
         }
         target.update(requested)
         if (target.rank > movedRankMax) continue
@@ -157,6 +162,18 @@ export class FetchTargets {
       }
     }
     return moved
+  }
+
+  #successorOf(shared: FetchTarget, topic: RequestedTopic): FetchTarget {
+    const target = new FetchTarget(this, topic, shared.partition)
+    target.sentHighWatermark = shared.sentHighWatermark
+    target.sentLogStartOffset = shared.sentLogStartOffset
+    target.sentError = shared.sentError
+    target.rank = shared.rank
+    shared.rank = 0
+    shared.unwatch()
+    this.activate(target)
+    return target
   }
 
   forget(topics: ReadonlyArray<RequestedTopic<number>>): void {
