@@ -92,7 +92,8 @@ describe.each([
   const play = (gapMs: number, check: (reads: number, responses: number, lateRecords: number) => void) =>
     withTopic(1, 640, (scene) => {
       const [producer, consumer] = [new Producer(scene, 1), startConsumer(scene, range(640), usesSession)]
-      const { mock } = vi.spyOn(Context.get(scene.cluster.node(1).services!, Partitions), "readable")
+      const partitions = Context.get(scene.cluster.node(1).services!, Partitions)
+      const { mock } = vi.spyOn(partitions, "readable")
       let lateRecords = 0
       for (const i of range(50)) {
         producer.send((i * 37) % 640)

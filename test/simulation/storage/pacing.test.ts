@@ -40,6 +40,23 @@ describe("BackgroundPace", () => {
     })
   )
 
+  it("is not gentle for a while after producers have saturated the node", () =>
+    run(function* () {
+      let [total, pending] = [0, 0]
+      const pace = new BackgroundPace(
+        () => total++,
+        () => false,
+        () => pending
+      )
+      const isGentleWith = (bytes: number) => {
+        pending = bytes
+        return pace.isGentle()
+      }
+      expect([MIB - 1, MIB, 0].map(isGentleWith)).toEqual([true, false, false])
+      yield* Effect.sleep(251)
+      expect(isGentleWith(0)).toBe(true)
+    }))
+
   it("takes small steps at first, and then only while it keeps up with active producers", () =>
     run(function* () {
       let total = 0

@@ -161,10 +161,10 @@ const syncedOf = (notification: BatchNotification, byLogId: ReadonlyMap<number, 
   return { _tag: "Synced", owners, endOffsets, writtenMicros, durableMicros }
 }
 
-/** A message about a single log shows a light load, under which it would wait for the end of the tick alone. */
-const isLone = (message: ProposerMessage): boolean =>
+/** A message about a single partition shows a light load, under which it would wait for the end of the tick alone. */
+const isLone = (message: ProposerMessage, metadataLog: LogOwner | undefined): boolean =>
   message._tag === "Synced"
-    ? message.owners.length === 1
+    ? message.owners.length === 1 && message.owners[0] !== metadataLog
     : message._tag === "ProposalAcknowledgement" && message.end === message.first + 1
 
 const make = Effect.gen(function* () {
@@ -175,7 +175,8 @@ const make = Effect.gen(function* () {
   const proposer = new Proposer((defect) => runFork(Effect.logError("Cannot notify a log of a WAL failure", defect)))
   const actor = yield* Actor.make<ProposerMessage>(proposer)
   const tell = (message: ProposerMessage): void => {
-    if (proposer.quorum === undefined || isLone(message) || actor.depth >= MAILBOX_CAPACITY / 2) actor.tellNow(message)
+    const isDue = actor.depth === 0 ? isLone(message, proposer.owners.get(0)) : actor.depth >= MAILBOX_CAPACITY / 2
+    if (proposer.quorum === undefined || isDue) actor.tellNow(message)
     else actor.tell(message)
   }
 

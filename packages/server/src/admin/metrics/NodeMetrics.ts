@@ -28,7 +28,7 @@ export const processMetrics = (page: MetricPage): void => {
 export const loopMetrics = (page: MetricPage, { delays, collections }: LoopWatch = loopWatch): void => {
   page.histograms(
     "chronik_event_loop_delay_seconds",
-    "Event loop delay, sampled every 5 ms while the node is handling requests.",
+    "Event loop delay, sampled every 5 ms while the node is busy, and every 20 ms under a light load.",
     MICROS,
     [[{}, delays]]
   )

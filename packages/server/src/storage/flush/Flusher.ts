@@ -10,8 +10,8 @@
  * A segment is released only when the manifest lists no batch in it, the edits that say so are proven, a checkpoint is
  * past it, and the WAL's other users (dependents, such as the metadata log) have moved their records out of it.
  *
- * One fiber flushes the segments in order, each as late as possible (`FlushPolicy`). It yields regularly while copying,
- * and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the log unchanged.
+ * One fiber flushes the segments in order, when `FlushPolicy` says so and as fast as `BackgroundPace` allows. It yields
+ * regularly while copying, and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the log unchanged.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect"
@@ -182,7 +182,10 @@ const flushAll = Effect.fnUntraced(function* (flusher: FlusherParts) {
   const { wal, requests, waiters, policy } = flusher
   const isUrgent = () =>
     requests.length + waiters.length > 0 || wal.isUnderPressure() || wal.full() || wal.segmentBytes <= PACED_BYTES_MIN
-  const parts: Parts = { ...flusher, pace: new BackgroundPace(wal.batchBytes, isUrgent) }
+  const parts: Parts = {
+    ...flusher,
+    pace: new BackgroundPace(wal.batchBytes, isUrgent, () => wal.endAddress() - wal.durableAddress())
+  }
   while (true) {
     for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
       yield* flushRequested(parts, request)

@@ -3,7 +3,7 @@
  *
  * At full speed, such work holds the disk and the event loop for tens of milliseconds at a time. While batches arrive,
  * it is therefore **gentle**: it takes small steps, and rests between them to stay only a little faster than the
- * producers. Work that falls behind the producers runs at full speed, so pacing never limits their throughput.
+ * producers. Work runs at full speed if it falls behind them, or if they saturate the node.
  */
 import { Effect } from "effect"
 import { afterMillis, monotonicMicros } from "../../io/EventLoopTick.ts"
@@ -12,6 +12,9 @@ import { afterMillis, monotonicMicros } from "../../io/EventLoopTick.ts"
 export const PACED_BYTES_MIN: number = 1024 * 1024
 /** Producers count as active for this long after a batch. */
 const ACTIVE_MS = 50
+/** Producers with this much waiting for the disk want throughput. Work is then not gentle for `SATURATED_MS`. */
+const SATURATED_BYTES = 1024 * 1024
+const SATURATED_MS = 250
 const BEHIND_BYTES_MAX = 8 * 1024 * 1024
 /** Gentle work moves this many bytes for each byte that arrives. */
 const SPEED = 1.5
@@ -22,14 +25,17 @@ const SHORT_REST_MS = 10
 export class BackgroundPace {
   readonly #arrivedBytes: () => number
   readonly #isUrgent: () => boolean
+  readonly #pendingBytes: () => number
   readonly #startBytes: number
   #seenBytes: number
   #doneBytes = 0
+  #saturatedUntilMs = Number.NEGATIVE_INFINITY
   #activeUntilMs = Number.NEGATIVE_INFINITY
   readonly #startMs = monotonicMicros() / 1000
 
   /** `arrivedBytes` returns the size of all batches so far, and `isUrgent` whether something waits for the work. */
-  constructor(arrivedBytes: () => number, isUrgent: () => boolean) {
+  constructor(arrivedBytes: () => number, isUrgent: () => boolean, pendingBytes: () => number = () => 0) {
+    this.#pendingBytes = pendingBytes
     this.#arrivedBytes = arrivedBytes
     this.#isUrgent = isUrgent
     this.#startBytes = this.#seenBytes = arrivedBytes()
@@ -39,6 +45,8 @@ export class BackgroundPace {
     const [arrived, nowMs] = [this.#arrivedBytes(), monotonicMicros() / 1000]
     if (arrived > this.#seenBytes) this.#activeUntilMs = nowMs + ACTIVE_MS
     this.#seenBytes = arrived
+    if (this.#pendingBytes() >= SATURATED_BYTES) this.#saturatedUntilMs = nowMs + SATURATED_MS
+    if (nowMs < this.#saturatedUntilMs) return false
     const behindBytes = arrived - this.#startBytes - this.#doneBytes
     return nowMs < this.#activeUntilMs && behindBytes < BEHIND_BYTES_MAX && !this.#isUrgent()
   }

@@ -82,6 +82,7 @@ const assemble = Effect.fnUntraced(function* (options: WalOptions) {
     ...folder,
     segmentsMax: Math.max(options.segmentsMax ?? 16, log.live.length + 1),
     batchBytes: (): number => appender.batchBytes,
+    pendingBytes: (): number => appender.pendingBytes,
     startBlocks: options.startBlocks ?? 1,
     onBusy: watch.wake,
     onProgress

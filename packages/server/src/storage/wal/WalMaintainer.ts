@@ -31,13 +31,14 @@ export interface MaintainerOptions extends WalFolder {
   /** The maintainer starts once this many blocks are on disk. */
   readonly startBlocks: number
   readonly batchBytes: () => number
+  readonly pendingBytes: () => number
   /** Called when the maintainer starts a disk operation or the WAL runs out of space. */
   readonly onBusy: () => void
   /** Called when space was allocated or freed, or an attempt failed. Waiting writers should then check again. */
   readonly onProgress: () => void
 }
 
-/** `filledAhead` is a slice of a file that is not needed yet. */
+/** `filledAhead` is a slice of a spare. The reserve gets no rests, because the disk may fill up at any time. */
 type Step = "worked" | "filledAhead" | "idle"
 
 interface Erasure {
@@ -241,7 +242,7 @@ export class WalMaintainer {
     while (!this.#isStarted) yield* this.#signal.wait
     let pace: BackgroundPace | undefined
     while (true) {
-      pace ??= new BackgroundPace(this.#options.batchBytes, () => this.#mustHurry)
+      pace ??= new BackgroundPace(this.#options.batchBytes, () => this.#mustHurry, this.#options.pendingBytes)
       const couldUseReserve = this.#mayUseReserve
       this.#stepSinceMicros = this.#options.disk.nowMicros()
       this.#options.onBusy()
@@ -298,7 +299,7 @@ export class WalMaintainer {
     else if (!isShortageOver && (!this.#needsReserve || !(yield* this.#growReserve))) return "idle"
     this.#noSpace = false
     this.#notifyProgress()
-    const isAhead = typeof task !== "string" && task !== this.#segments.head && this.#erasures.length === 0
+    const isAhead = typeof task === "object" && task !== this.#segments.head && this.#erasures.length === 0
     return isAhead && this.#options.segmentBytes > PACED_BYTES_MIN ? "filledAhead" : "worked"
   })
 
