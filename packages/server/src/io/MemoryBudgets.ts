@@ -14,11 +14,16 @@ const MIB = 1024 * KIB
 export const MEMORY_BYTES_MIN: number = 256 * MIB
 const PLENTY_BYTES = 2048 * MIB
 
-export const divideMemory = (totalBytes: number) => {
+const measuresOf = (totalBytes: number) => {
   const bytes = Math.max(totalBytes, MEMORY_BYTES_MIN)
   const isPlenty = bytes >= PLENTY_BYTES
   const share = (divisor: number, most = bytes): number => Math.min(most, Math.floor(bytes / divisor))
   const scaled = (full: number): number => Math.floor(full * Math.min(1, bytes / PLENTY_BYTES))
+  return { bytes, isPlenty, share, scaled }
+}
+
+export const divideMemory = (totalBytes: number) => {
+  const { bytes, isPlenty, share, scaled } = measuresOf(totalBytes)
   return {
     totalBytes,
 
