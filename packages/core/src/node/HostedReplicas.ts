@@ -322,6 +322,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
       case "Leads":
         hosted.leads = event.epoch
         this.#host.cover("partition leader")
+        if (event.epoch > 0) this.#timers.elected(this.#host.nowMs())
         shell.leads(event.epoch)
         return this.#report(hosted, event.epoch, { _tag: "Serves" })
       case "EpochCommitted":

@@ -8,7 +8,7 @@
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
 import { clearList } from "../base/Lists.ts"
 import type { ReplicaOptions } from "../replication/Assignment.ts"
-import { READ_DELAY_MS_MAX } from "../replication/FollowerProgress.ts"
+import { READ_DELAY_MS_MAX, STALE_METADATA_MS } from "../replication/FollowerProgress.ts"
 import type { HostedReplica, ReplicaShell } from "./HostedReplica.ts"
 
 export class ReplicaTimers<D, S extends ReplicaShell<D>> {
@@ -17,17 +17,16 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
   readonly #soonestMs: number
   /** The replicas that have had an input since their deadline was last checked. */
   readonly #touched: Array<HostedReplica<D, S>> = []
+  #electedMs = Number.NEGATIVE_INFINITY
 
   constructor(options: ReplicaOptions) {
     const { lagTimeMaxMs, metadataWaitMs, transferMs, retryMs, highWatermarkDelayMs } = options
-    this.#soonestMs = Math.min(
-      lagTimeMaxMs,
-      metadataWaitMs,
-      transferMs,
-      retryMs,
-      highWatermarkDelayMs,
-      READ_DELAY_MS_MAX
-    )
+    this.#soonestMs = Math.min(lagTimeMaxMs, metadataWaitMs, transferMs, retryMs, highWatermarkDelayMs)
+  }
+
+  /** Notes that a replica has become the leader by an election, after which it sets shorter timeouts for a while. */
+  elected(nowMs: number): void {
+    this.#electedMs = nowMs
   }
 
   touched(hosted: HostedReplica<D, S>): void {
@@ -51,7 +50,8 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
   }
 
   #updateDeadlines(nowMs: number): void {
-    const soonMs = nowMs + this.#soonestMs
+    const isRecent = nowMs - this.#electedMs < STALE_METADATA_MS
+    const soonMs = nowMs + (isRecent ? Math.min(this.#soonestMs, READ_DELAY_MS_MAX) : this.#soonestMs)
     for (const hosted of this.#touched) {
       hosted.isTouched = false
       const handle = hosted.deadline

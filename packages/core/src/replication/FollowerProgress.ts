@@ -27,7 +27,7 @@ const DOUBLINGS_MAX = 3
 /** How long records count as recent after the follower was last sent all of them. It covers the queue of a thin link. */
 const RECENT_MS = 5_000
 /** A consumer that sends no leader epoch reads from the former leader until it refreshes its metadata. */
-const STALE_METADATA_MS = 600_000
+export const STALE_METADATA_MS = 600_000
 /** The longest delay of the high watermark during that time. */
 export const READ_DELAY_MS_MAX = 20
 /** After this many slow rounds in a row, a follower is as close as it can get (Raft dissertation 4.2.1). */

@@ -9,7 +9,10 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { Context } from "effect"
 import { expect, test } from "vitest"
+import type { ServerNode } from "../ServerNode.ts"
 import { EPOCH_MS } from "../SimProcess.ts"
 import { playScene, type Scene } from "../scenes/Scene.ts"
 import { Writer } from "../scenes/Writer.ts"
@@ -121,6 +124,9 @@ class Run {
     } else if (kind < 3 && scene.cluster.nodes.length > 1) {
       const leader = scene.leaderOf(topic, index) === 1 ? 2 : 1
       scene.ask("a new order", (kafka) => reassign(kafka, topic, [index], [leader, ...scene.othersThan(leader)]))
+      const preferredAt = ({ services }: ServerNode) =>
+        Context.get(services!, MetadataStore).image().topic(topic)!.partitions[index]!.replicas[0]
+      scene.until("the reassignment ends", () => scene.cluster.nodes.every((node) => preferredAt(node) === leader))
       scene.ask("an election", electPreferred)
       expect(scene.leaderOf(topic, index)).toBe(leader)
     } else if (kind < 6) scene.ask("a deletion of records", (kafka) => deleteRecords(kafka, topic, index, -1))
