@@ -59,7 +59,8 @@ async function buildConfluentAddon(prefix: string): Promise<void> {
   const built = await succeeds(["npm", "rebuild", "@confluentinc/kafka-javascript"], {
     BUILD_LIBRDKAFKA: "0",
     CKJS_LINKING: "dynamic",
-    CXXFLAGS: `-O0 -I${prefix}/include/librdkafka`,
+    // With -I, the headers of an older librdkafka in /usr/include would come first.
+    CXXFLAGS: `-O0 -iquote ${prefix}/include/librdkafka`,
     LDFLAGS: `-L${prefix}/lib -Wl,-rpath,${prefix}/lib`,
     npm_config_build_from_source: "true",
     // Without this, node-gyp downloads Node's headers.
