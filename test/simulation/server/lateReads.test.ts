@@ -1,4 +1,4 @@
-/** A large fetch from files beside a producer, which reads in steps. */
+/** A large fetch beside a producer, which reads in steps. */
 import { aclOfNames, createAcls } from "@chronik-effect/client/AclAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -14,23 +14,26 @@ const ORDER = [3, 0, 5, 1, 4, 2]
 const REST_MS = 100
 const ACLS = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": "true" }
 const { afterMillis } = simulatedRuntime
-const batchOf = (index: number) => buildBatch([{ timestamp: EPOCH_MS, value: new Uint8Array(600_000).fill(index) }])
+const batchOf = (index: number, batches = 1) =>
+  buildBatch([{ timestamp: EPOCH_MS, value: new Uint8Array(600_000 / batches).fill(index) }])
 const contextOf = (scene: Scene) => scene.partition(1, TOPIC)!.store.context
 
 afterEach(() => void vi.restoreAllMocks())
 
-/** Gives each partition a batch, and checks at the end that the closed connections have left nothing behind. */
-const withFiles = (play: (scene: Scene) => void): void => {
+/** Gives each partition 600 kB, and checks at the end that the closed connections have left nothing behind. */
+const withRecords = (play: (scene: Scene) => void, batches = 1): void => {
   const checked = (scene: Scene): void => {
     for (const index of ORDER) {
       const request = {
         acks: -1,
         timeoutMs: 5_000,
-        topicData: [{ name: TOPIC, partitionData: [{ index, records: batchOf(index) }] }]
+        topicData: [{ name: TOPIC, partitionData: [{ index, records: batchOf(index, batches) }] }]
       }
       scene.finish(
         "a batch",
-        Effect.flatMap(scene.connection(1), (to) => to.requestIn(ProduceApi, 9, request))
+        Effect.flatMap(scene.connection(1), (to) =>
+          Effect.replicateEffect(to.requestIn(ProduceApi, 9, request), batches)
+        )
       )
     }
     play(scene)
@@ -62,7 +65,7 @@ it.each([
   [4_000_000, 6, true],
   [2_500_000, 4, true]
 ])("a limit of %i bytes admits the first %i partitions, in order (cold after a rest: %s)", (maxBytes, count, isCold) =>
-  withFiles((scene) => {
+  withRecords((scene) => {
     const response = restingFetch(scene, maxBytes)
     vi.spyOn(contextOf(scene).pageCache, "isSlow", "get").mockReturnValue(isCold)
     const found = response()
@@ -79,8 +82,27 @@ it.each([
   })
 )
 
+it("copies small batches from memory in steps too", () =>
+  withRecords((scene) => {
+    const walReads = vi.spyOn(contextOf(scene).wal, "read")
+    const found = restingFetch(scene, 4_000_000)()
+    expect(found.map(({ records }) => [records!.length, records![100], records!.at(-2)])).toEqual(
+      ORDER.map((index) => [100 * batchOf(index, 100).length, index, index])
+    )
+    expect(walReads).not.toHaveBeenCalled()
+  }, 100))
+
+it("releases its buffers after a defect", () =>
+  withRecords((scene) => {
+    const response = restingFetch(scene, 4_000_000)
+    vi.spyOn(simulatedRuntime, "afterMillis").mockImplementationOnce(() => {
+      throw new Error("a planted defect")
+    })
+    expect(response).toThrow(/closed/)
+  }))
+
 it("returns no records if access is revoked during a rest", () =>
-  withFiles((scene) => {
+  withRecords((scene) => {
     const response = restingFetch(scene, 4_000_000)
     const acl = aclOfNames({
       resourceType: "topic",
@@ -96,4 +118,4 @@ it("returns no records if access is revoked during a rest", () =>
   }))
 
 it("releases its buffers if the consumer leaves during a rest", () =>
-  withFiles((scene) => expect(restingFetch(scene, 4_000_000, REST_MS / 2)).toThrow("TimeoutError")))
+  withRecords((scene) => expect(restingFetch(scene, 4_000_000, REST_MS / 2)).toThrow("TimeoutError")))

@@ -12,13 +12,13 @@ import type { Partitions } from "../replication/Partitions.ts"
 import type { CachedRead, TieredLogs, TierMiss } from "../replication/TieredLogs.ts"
 import { emptyRead, type Read } from "../storage/log/LogReader.ts"
 import { readSpan } from "../storage/log/SpanReader.ts"
-import { BUFFER_BYTES } from "../storage/segment/SegmentFileBuffers.ts"
 import type { TopicAccessCheck } from "./access/RecordAccess.ts"
 import type { FetchTarget } from "./FetchTargets.ts"
+import { copyOf, isScattered } from "./GatheredReads.ts"
 import { endOfEpoch, leaderEpochError } from "./LeaderEpochCheck.ts"
 import { logReadError, readErrorCode } from "./ReadErrors.ts"
 
-/** Beside producers, a fetch postpones its other partitions once it has read this much from files. */
+/** Beside producers, a fetch postpones its other partitions once it has read this much from files or small batches. */
 export const STEP_BYTES: number = 768 * 1024
 
 /** The result of reading one partition. */
@@ -76,7 +76,7 @@ export const readPartitions = (
   const reads: Array<PartitionRead> = []
   let left = maxBytes
   let any = false
-  let fileBytes = 0
+  let costlyBytes = 0
   let postpones = false
   const accessError = options.accessCheck?.()
   for (const target of targets) {
@@ -89,8 +89,9 @@ export const readPartitions = (
     if (result.read !== undefined && result.read.bytes > 0) {
       any = true
       left -= result.read.bytes
-      if (result.read.span !== undefined || result.read.pinnedBytes > 0) fileBytes += result.read.bytes
-      postpones ||= fileBytes >= STEP_BYTES && options.hasProducers?.() === true
+      if (result.read.span !== undefined || result.read.pinnedBytes > 0 || isScattered(result.read))
+        costlyBytes += result.read.bytes
+      postpones ||= costlyBytes >= STEP_BYTES && options.hasProducers?.() === true
     }
   }
   return reads
@@ -201,22 +202,11 @@ const readTier = (
   const cached = tiered.readCached(log, target.fetchOffset, end, maxBytes, first)
   const nothing = found(target, log, undefined, undefined, 0)
   if (typeof cached === "number") return { ...nothing, miss: { log, offset: cached, maxBytes } }
-  const { nextOffset, hasRecords } = cached
+  const { nextOffset, hasRecords, slices, bytes } = cached
   if (!hasRecords && nextOffset < end)
     return nextOffset < log.localStartOffset ? { ...nothing, countedBytes: maxBytes } : nextOffset
-  return { ...nothing, read: copyOf(cached, log), cached, countedBytes: Number.POSITIVE_INFINITY }
-}
-
-const copyOf = ({ slices, bytes, hasRecords, nextOffset }: CachedRead, { store }: Partition): Read => {
-  const read = { ...emptyRead(nextOffset), bytes, hasRecords }
-  if (bytes < BUFFER_BYTES / 2) return { ...read, slices: [Buffer.concat(slices)] }
-  const buffer = store.context.buffers.lease(bytes)
-  let at = 0
-  for (const slice of slices) {
-    buffer.bytes.set(slice, at)
-    at += slice.length
-  }
-  return { ...read, slices: [buffer.bytes.subarray(0, bytes)], leases: [buffer], pinnedBytes: buffer.bytes.length }
+  const read = copyOf({ ...emptyRead(nextOffset), slices: [...slices], bytes, hasRecords }, log)
+  return { ...nothing, read, cached, countedBytes: Number.POSITIVE_INFINITY }
 }
 
 export const partitionOf = ({ partitions, byId }: ReadOptions, target: FetchTarget): Partition | ErrorCode => {

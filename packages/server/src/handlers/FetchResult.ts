@@ -2,12 +2,7 @@
  * Builds the response to a fetch from its partition reads: which partitions it includes, and which buffers carry their
  * records.
  *
- * Records are normally views of the commit ring (the in-memory buffer of the newest WAL records) or of pooled read
- * buffers. Leases keep that memory from being reused until the connection has handed the bytes to the kernel. In two
- * cases the records are copied into a single buffer instead:
- * - The records consist of many small slices. A system call that gathers 1,000 slices costs more than the copy.
- * - The records would pin much larger pooled buffers while buffers are scarce. With the copy, a client that does not
- *   read its response holds only the bytes that it requested.
+ * Leases keep the records' memory from being reused until the connection has handed the bytes to the kernel.
  * @see KIP-227 (the partitions in an incremental response)
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -15,21 +10,18 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { RecordSlices } from "@chronik-effect/core/protocol/RecordSlices.ts"
 import type { Lease } from "../network/RequestHandler.ts"
 import type { Partition } from "../replication/Partition.ts"
-import type { Read } from "../storage/log/LogReader.ts"
 import type { CurrentLeaders } from "./CurrentLeaders.ts"
 import type { FetchContext } from "./FetchContext.ts"
 import { type PartitionRead, releaseReads } from "./FetchRead.ts"
 import { FetchSpans } from "./FetchSpans.ts"
 import type { FetchTarget, PartitionResponse } from "./FetchTargets.ts"
+import { gathered } from "./GatheredReads.ts"
 
 interface TopicResponse {
   readonly topic: string
   readonly topicId: string
   readonly partitions: Array<PartitionResponse>
 }
-
-/** Slices are copied into one buffer if their mean size is at most this. */
-const GATHERED_SLICE_BYTES_MAX = 8 * 1024
 
 export interface FetchResult {
   readonly responses: ReadonlyArray<TopicResponse>
@@ -196,25 +188,10 @@ const remember = ({ target, errorCode, partition }: PartitionRead): void => {
  */
 const recordsOf = ({ partition, read }: PartitionRead, leases: Array<Lease>): Uint8Array | RecordSlices => {
   if (read === undefined || partition === undefined) return EMPTY
-  const { slices } = read
-  const scattered = slices.length !== 1 && read.bytes / Math.max(1, slices.length) <= GATHERED_SLICE_BYTES_MAX
-  if (!scattered && !pinsTooMuch(read, partition)) {
-    leases.push(...read.leases)
-    return slices.length === 1 ? slices[0]! : new RecordSlices(slices)
-  }
-  const whole = Buffer.allocUnsafe(read.bytes)
-  let at = 0
-  for (const slice of slices) {
-    whole.set(slice, at)
-    at += slice.length
-  }
-  for (const lease of read.leases) lease.release()
-  return whole
+  const { slices, leases: needed } = gathered(read, partition)
+  leases.push(...needed)
+  return slices.length > 1 ? new RecordSlices(slices) : (slices[0] ?? EMPTY)
 }
-
-/** Whether the records fill less than half of the buffers that they pin, while half of the pool is already in use. */
-const pinsTooMuch = (read: Read, partition: Partition): boolean =>
-  partition.store.context.buffers.scarce && read.bytes < read.pinnedBytes / 2
 
 const EMPTY = new Uint8Array(0)
 

@@ -343,7 +343,7 @@ export class PendingFetch implements EndOfTickTask, Handling {
     // Cold reads count as unsent only when they finish, so each further one gets a smaller part of the same memory.
     this.#coldBytesMax = Math.ceil(this.#request.responseBytesMax / ++this.#services.runningColdReads)
     return Effect.suspend(() =>
-      finishReads(this.#readOptions, this.#read(false), this.#bytesMax, this.#services.producedBytes)
+      finishReads(this.#readOptions, [...this.#read(false)], this.#bytesMax, this.#services.producedBytes)
     ).pipe(
       Effect.ensuring(Effect.sync(() => this.#services.runningColdReads--)),
       Effect.map((all) => this.#respond(withoutRevoked(this.#readOptions, all))),
