@@ -12,6 +12,8 @@ import { playScene, type Scene } from "../server/scenes/Scene.ts"
 export const TOPIC = "everyday"
 const FAST = ["delayMs=0.05", "jitterMs=0", "fsyncMs=0.4", "fsyncJitterMs=0", "clockDrift=0"]
 
+export const wallMs = ({ kernel }: Scene): number => EPOCH_MS + Math.floor(kernel.nowMs())
+
 /** Partition `p` is led by node `p % nodes + 1`. */
 export const withTopic = (nodes: number, partitions: number, play: (scene: Scene) => void, configs = {}): void => {
   const timers = nodes === 1 ? {} : { "broker.heartbeat.interval.ms": "100", "broker.session.timeout.ms": "2000" }
@@ -21,6 +23,7 @@ export const withTopic = (nodes: number, partitions: number, play: (scene: Scene
   )
   const begin = (scene: Scene): void => {
     for (const node of scene.cluster.nodes) node.sizes = { wal: { chunkBytes: 2 ** 22, blockBytesMax: 2 ** 20 } }
+    for (const node of scene.cluster.nodes) node.hasTimeServer = true
     scene.begin()
     scene.pass(500)
     scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, assignments }))
@@ -53,7 +56,9 @@ export class Producer {
   send(index: number, lingerMs = 0): void {
     if (this.inFlight === 5) return
     const { kernel, must } = this.#scene
-    const records = buildBatch([...new Set([0, lingerMs])].map((ms) => ({ timestamp: EPOCH_MS + ms, value: null })))
+    const records = buildBatch(
+      [...new Set([0, lingerMs])].map((ms) => ({ timestamp: wallMs(this.#scene) - lingerMs + ms, value: null }))
+    )
     const request = { acks: -1, timeoutMs: 30_000, topicData: [{ name: TOPIC, partitionData: [{ index, records }] }] }
     const sentMs = kernel.nowMs()
     this.inFlight++

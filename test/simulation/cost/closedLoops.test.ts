@@ -9,13 +9,13 @@ import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { EPOCH_MS } from "../server/SimProcess.ts"
 import type { Scene } from "../server/scenes/Scene.ts"
-import { Producer, startConsumer, TOPIC, withTopic } from "./Everyday.ts"
+import { Producer, startConsumer, TOPIC, wallMs, withTopic } from "./Everyday.ts"
 
 const range = (length: number) => Array.from({ length }, (_, i) => i)
-const twoRecords = (spanMs: number) => [{ timestamp: EPOCH_MS }, { timestamp: EPOCH_MS + spanMs }]
+const twoRecords = (spanMs: number, lastMs = EPOCH_MS) => [{ timestamp: lastMs - spanMs }, { timestamp: lastMs }]
 
-const send = (connection: Connection, index: number, spanMs: number) => {
-  const topicData = [{ name: TOPIC, partitionData: [{ index, records: buildBatch(twoRecords(spanMs)) }] }]
+const send = (connection: Connection, index: number, spanMs: number, lastMs?: number) => {
+  const topicData = [{ name: TOPIC, partitionData: [{ index, records: buildBatch(twoRecords(spanMs, lastMs)) }] }]
   return connection.requestIn(ProduceApi, 9, { acks: -1, timeoutMs: 30_000, topicData })
 }
 
@@ -28,7 +28,7 @@ const countSent = (scene: Scene, indexes: ReadonlyArray<number>, spanMs: number,
     const think = Effect.callback<void>((go) => void client.process.timer(random.fraction(), () => go(Effect.void)))
     const loop = Effect.gen(function* () {
       const connection = yield* scene.connection((index % scene.cluster.nodes.length) + 1)
-      for (; isRunning; sent++) yield* Effect.andThen(send(connection, index, spanMs), think)
+      for (; isRunning; sent++) yield* Effect.andThen(send(connection, index, spanMs, wallMs(scene)), think)
     })
     scene.start(loop, client)
   }
@@ -63,8 +63,25 @@ describe.each([1, 3])("synchronous senders on %i nodes", (nodes) => {
     }))
 })
 
+it.each([1, 3])("a producer that pipelines old events to %i nodes is not paced", (nodes) =>
+  withTopic(nodes, 1, (scene) => {
+    const durationMs = (spanMs: number) => {
+      const random = new Prng(2)
+      const think = Effect.suspend(() => Effect.sleep(random.fraction() < 0.5 ? 0 : 1))
+      const sendAll = (connection: Connection) =>
+        Effect.replicateEffect(Effect.andThen(send(connection, 0, spanMs, EPOCH_MS - 60_000), think), 1_000, {
+          concurrency: 5
+        })
+      const startMs = scene.kernel.nowMs()
+      scene.finish("the events", Effect.flatMap(scene.connection(1), sendAll))
+      return scene.kernel.nowMs() - startMs
+    }
+    expect(durationMs(0) / durationMs(50)).toBeGreaterThan(0.95)
+  })
+)
+
 it("an append time does not count as lingering", () => {
-  expect(hasLingered(buildBatch(twoRecords(0), { logAppendTime: EPOCH_MS + 5 }))).toBe(false)
+  expect(hasLingered(buildBatch(twoRecords(0), { logAppendTime: EPOCH_MS + 5 }), EPOCH_MS)).toBe(false)
 })
 
 describe("a consumer of 640 partitions without a session", () => {

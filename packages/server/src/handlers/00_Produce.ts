@@ -427,7 +427,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       return
     }
     this.#outstanding++
-    this.#hasLingered ||= hasLingered(batch)
+    this.#hasLingered ||= hasLingered(batch, this.#nowMillis)
     this.#request.retain()
     const append = new Append(this, response, batch, 0, batch.length, this.#acks)
     if (verified !== undefined) append.verification = verified.verification

@@ -18,6 +18,7 @@ import type { ProposalAcknowledgement } from "@chronik-effect/core/replication/P
 import { Cause, Context, Deferred, Effect, Exit, Layer } from "effect"
 import { Actor, type Behavior, type Rejection } from "../actor/Actor.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { METADATA_LOG_ID } from "../metadata/RaftRecords.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { type BatchNotification, WalEvents, WalFailed } from "../storage/wal/Wal.ts"
 
@@ -175,7 +176,8 @@ const make = Effect.gen(function* () {
   const proposer = new Proposer((defect) => runFork(Effect.logError("Cannot notify a log of a WAL failure", defect)))
   const actor = yield* Actor.make<ProposerMessage>(proposer)
   const tell = (message: ProposerMessage): void => {
-    const isDue = actor.depth === 0 ? isLone(message, proposer.owners.get(0)) : actor.depth >= MAILBOX_CAPACITY / 2
+    const isDue =
+      actor.depth === 0 ? isLone(message, proposer.owners.get(METADATA_LOG_ID)) : actor.depth >= MAILBOX_CAPACITY / 2
     if (proposer.quorum === undefined || isDue) actor.tellNow(message)
     else actor.tell(message)
   }

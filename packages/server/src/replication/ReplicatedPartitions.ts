@@ -17,6 +17,7 @@ import { FlightRecorder } from "../observe/Recorder.ts"
 import type { PeerRpc } from "../peer/PeerRpc.ts"
 import { Peers } from "../peer/Peers.ts"
 import { hasLingered, proposedSender } from "../storage/wal/CommitPacing.ts"
+import { Wal } from "../storage/wal/Wal.ts"
 import { AppendQueue } from "./AppendQueue.ts"
 import { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { FollowerReads } from "./FollowerReads.ts"
@@ -94,6 +95,16 @@ const isTieredWithoutMajority = (image: MetadataImage, topicId: string, index: n
   return partition !== undefined && !isWritableWithout(image.brokers, partition, () => false)
 }
 
+/** Lets a follower pace its commits as the leader does. */
+const makeProposalCounter = Effect.gen(function* () {
+  const wal = yield* Wal
+  const clock = yield* Effect.clockWith(Effect.succeed)
+  return (batch: Uint8Array, partition: number): void => {
+    const lingered = hasLingered(batch, clock.currentTimeMillisUnsafe())
+    wal.countRequest(lingered, proposedSender(batch, partition, lingered))
+  }
+})
+
 const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   const registry = yield* PartitionRegistry.make
   const { wal, proposer, metadata, stores, spawn, fork } = registry.parts
@@ -125,7 +136,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     recorder,
     options: { ...defaultReplicaOptions, firstProbeDelayMs, ...watermarks, ...replicas, lagTimeMaxMs },
     image: metadata.image(),
-    proposed: (batch, partition) => wal.countRequest(hasLingered(batch), proposedSender(batch, partition)),
+    proposed: yield* makeProposalCounter,
     warn: (message) => fork(Effect.logWarning(message)),
     report: (message) => fork(Effect.logError(message)),
     ports: portsOf(registry, () => parts)

@@ -25,21 +25,24 @@ const REQUESTS_MIN = 3
 /** Beyond this many, it is better to let the disk and the event loop work at the same time. */
 const REQUESTS_MAX = 16
 const LINGER_MS_MIN = 2
+/** A batch that is further from the wall clock has event times, or its producer has a backlog. */
+const AGE_MS_MAX = 1_000
 /** Blocks wait while this share of about the last `RECENT_REQUESTS` requests has lingered. */
 const LINGERING_SHARE_MIN = 1 / 4
 const RECENT_REQUESTS = 64
 
 /** Returns whether the batch's records were collected over some time. An append time does not show that. */
-export const hasLingered = (batch: Uint8Array): boolean =>
+export const hasLingered = (batch: Uint8Array, wallMs: number): boolean =>
   recordsCount(batch, 0) > 1 &&
   maxTimestamp(batch, 0) - baseTimestamp(batch, 0) >= LINGER_MS_MIN &&
+  Math.abs(wallMs - maxTimestamp(batch, 0)) <= AGE_MS_MAX &&
   !isLogAppendTime(batch, 0)
 
 /** Returns what stands for a batch's sender on a follower. It is negative, unlike a connection's id. */
-export const proposedSender = (batch: Uint8Array, partition: number): number => {
+export const proposedSender = (batch: Uint8Array, partition: number, lingered: boolean): number => {
   const id = producerId(batch, 0)
   // Without an id, only lingering tells the senders of a partition apart.
-  return id >= 0 ? -2 * id - 1 : -4 * partition - (hasLingered(batch) ? 2 : 4)
+  return id >= 0 ? -2 * id - 1 : -4 * partition - (lingered ? 2 : 4)
 }
 
 export class CommitPacing {
