@@ -84,6 +84,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   private isFlushScheduled = false
   private active = true
   private idleSweeps = 0
+  private wasPrivileged = false
   /** Set while the client is not reading its responses. */
   private unread: ResponseWait | undefined = undefined
   /** Set while a quota mutes the connection. */
@@ -435,6 +436,9 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
    * Runs the periodic idle check. A connection is idle if it has neither sent nor read anything since the last sweep.
    */
   sweep(): void {
+    // A connection that was paused until its turn needs some time to show that its client is still sending.
+    const hasHadTurn = this.wasPrivileged && this.traffic.isPrivileged(this)
+    this.wasPrivileged = this.traffic.isPrivileged(this)
     if (this.active) {
       this.active = false
       this.idleSweeps = 0
@@ -442,7 +446,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     }
     const { idleSweepsMax, stuckSweepsMax } = this.traffic.limits
     this.idleSweeps++
-    if (this.idleSweeps >= stuckSweepsMax && (this.finished || (this.traffic.isPrivileged(this) && this.mayHandle()))) {
+    if (this.idleSweeps >= stuckSweepsMax && (this.finished || (hasHadTurn && this.mayHandle()))) {
       if (!this.finished) this.traffic.stats.closedStuck++
       this.close(
         this.finished ? null : "the client stopped sending in the middle of a request, which ties up receive memory"

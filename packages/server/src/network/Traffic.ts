@@ -275,7 +275,7 @@ export class Traffic {
     // is checked again.
     let slots = Math.max(1, Math.floor((inFlightBytesMax - this.handledBytes) / SLAB_BYTES))
     for (const participant of this.waiting) {
-      if (isAssemblyNearLimit && this.assembling.has(participant)) continue
+      if (isAssemblyNearLimit && this.assembling.has(participant) && participant !== this.privileged) continue
       if (slots-- === 0) {
         this.scheduleResume()
         return

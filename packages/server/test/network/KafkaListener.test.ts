@@ -3,7 +3,8 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { shareDescriptors } from "@chronik-effect/server/io/Descriptors.ts"
 import { Effect, Exit, Layer } from "effect"
-import { afterEach, describe, expect, it } from "vitest"
+import { afterEach, describe, expect, it, vi } from "vitest"
+import type { Connection } from "../../src/network/Connection.ts"
 import { inFlightBytesMaxOf } from "../../src/network/ConnectionLimits.ts"
 import { KafkaListener } from "../../src/network/KafkaListener.ts"
 import { KafkaPort } from "../../src/network/KafkaPort.ts"
@@ -156,24 +157,61 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     expect(listener.stats.pauses).toBeGreaterThan(0)
   })
 
-  it("does not let half-sent frames starve the others", async () => {
-    const { listener, connect, logged } = await start({ inFlightBytesMax: 4 * MIB, stuckMs: 40 })
-    const large = requestFrame(1, Command.RESPOND, { payload: new Uint8Array(3 * MIB) })
-    const halves: Array<Client> = []
-    for (let i = 0; i < 4; i++) {
+  /** Opens connections whose periodic checks the test runs itself. */
+  const startWithoutSweeps = async (count: number, inFlightBytesMax: number) => {
+    const { handler, connect } = await start({ inFlightBytesMax, stuckMs: 600_000 })
+    const clients: Array<Client> = []
+    while (clients.length < count) {
       const client = await connect()
-      client.send(large.subarray(0, 2 * MIB))
-      halves.push(client)
+      client.send(requestFrame(0, Command.RESPOND))
+      await until("it is served", () => client.responses.length === 1)
+      clients.push(client)
     }
+    // Handlers see only a part of a connection.
+    return { ...rig, clients, connections: handler.seen.map(({ connection }) => connection as Connection) }
+  }
+  const large = requestFrame(1, Command.RESPOND, { payload: new Uint8Array(3 * MIB) })
+
+  it("does not let half-sent frames starve the others", async () => {
+    const { listener, connect, clients, connections } = await startWithoutSweeps(4, 4 * MIB)
+    for (const client of clients.slice(0, 3)) client.send(large.subarray(0, 2 * MIB))
     await until("the limit is reached", () => listener.stats.connectionsPaused > 0)
-    // The first connection never continues, but the last does.
-    halves[3]!.send(large.subarray(2 * MIB))
+    clients[3]!.send(large)
     const other = await connect()
     other.send(requestFrame(7, Command.RESPOND))
     await until("the small one is served", () => other.responses.length === 1)
-    await until("the one that goes on is served", () => halves[3]!.responses.length === 1)
+    await until("the complete one is served", () => {
+      for (const silent of connections.slice(0, 3)) silent.sweep()
+      return clients[3]!.responses.length === 2
+    })
     expect(listener.stats.closedStuck).toBeGreaterThan(0)
+  })
+
+  it("closes a client that stops in a frame while memory is short", async () => {
+    const { connect, logged } = await start({ inFlightBytesMax: MIB, stuckMs: 40 })
+    const client = await connect()
+    client.send(large.subarray(0, 2 * MIB))
+    await until("it is closed", () => client.isClosed)
     await until("it is logged", () => logged.some((line) => line.includes("in the middle of a request")))
+  })
+
+  it("does not close a paused client just as its turn begins", async () => {
+    const { listener, clients, connections } = await startWithoutSweeps(2, 1_000)
+    const [first, second, paused] = [clients[0]!, clients[1]!, connections[1]!]
+    const bytesIn = listener.stats.bytesIn + 2 * MIB
+    first.send(large.subarray(0, 2 * MIB))
+    await until("the first has its turn", () => listener.stats.bytesIn === bytesIn)
+    second.send(large)
+    await until("the second is paused", () => listener.stats.bytesIn > bytesIn && listener.stats.connectionsPaused > 0)
+    for (let i = 0; i < 10; i++) paused.sweep()
+    const resume = paused.resume.bind(paused)
+    vi.spyOn(paused, "resume").mockImplementationOnce(() => {
+      resume()
+      paused.sweep()
+    })
+    first.send(large.subarray(2 * MIB))
+    await until("its request has ended", () => second.isClosed || second.responses.length === 2)
+    expect(listener.stats.closedStuck).toBe(0)
   })
 
   it("closes idle connections, but not those that wait for a response", async () => {

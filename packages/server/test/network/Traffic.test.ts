@@ -33,6 +33,19 @@ describe("half-received frames that fill the memory", () => {
     expect([traffic.isPrivileged(first), traffic.isPrivileged(second), second.resumed]).toEqual([false, true, 1])
   })
 
+  it("continue with the chosen sender after complete frames have paused all senders", async () => {
+    const traffic = new Traffic(LIMITS, () => {})
+    const [chosen, other] = [new Sender(), new Sender()]
+    traffic.participants.add(chosen).add(other)
+    traffic.setAssemblyBytes(chosen, traffic.slabs.acquire(200).bytes.length)
+    expect([traffic.mustWait(chosen), chosen.resumed]).toEqual([false, 1])
+    const complete = traffic.slabs.acquire(200)
+    expect(traffic.mustWait(other)).toBe(true)
+    complete.release()
+    await expect.poll(() => other.resumed).toBe(1)
+    expect(chosen.resumed).toBe(2)
+  })
+
   it("continue with the next one if the chosen sender is muted", () => {
     const traffic = new Traffic(LIMITS, () => {})
     const [first, second] = [new Sender(), new Sender()]
