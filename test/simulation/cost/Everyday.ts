@@ -37,6 +37,8 @@ export const withTopic = (nodes: number, partitions: number, play: (scene: Scene
 export class Producer {
   readonly latenciesMs: Array<number> = []
   inFlight = 0
+  /** How old the newest record of a batch is. */
+  ageMs = 0
   readonly #scene: Scene
   readonly #client: ReturnType<Scene["cluster"]["makeClient"]>
   #connection: Connection | undefined
@@ -57,7 +59,10 @@ export class Producer {
     if (this.inFlight === 5) return
     const { kernel, must } = this.#scene
     const records = buildBatch(
-      [...new Set([0, lingerMs])].map((ms) => ({ timestamp: wallMs(this.#scene) - lingerMs + ms, value: null }))
+      [...new Set([0, lingerMs])].map((ms) => ({
+        timestamp: wallMs(this.#scene) - this.ageMs - lingerMs + ms,
+        value: null
+      }))
     )
     const request = { acks: -1, timeoutMs: 30_000, topicData: [{ name: TOPIC, partitionData: [{ index, records }] }] }
     const sentMs = kernel.nowMs()

@@ -63,8 +63,8 @@ describe.each([1, 3])("synchronous senders on %i nodes", (nodes) => {
     }))
 })
 
-it.each([1, 3])("a producer that pipelines old events to %i nodes is not paced", (nodes) =>
-  withTopic(nodes, 1, (scene) => {
+it("a producer that pipelines old events is not paced", () =>
+  withTopic(1, 1, (scene) => {
     const durationMs = (spanMs: number) => {
       const random = new Prng(2)
       const think = Effect.suspend(() => Effect.sleep(random.fraction() < 0.5 ? 0 : 1))
@@ -77,8 +77,7 @@ it.each([1, 3])("a producer that pipelines old events to %i nodes is not paced",
       return scene.kernel.nowMs() - startMs
     }
     expect(durationMs(0) / durationMs(50)).toBeGreaterThan(0.95)
-  })
-)
+  }))
 
 it("an append time does not count as lingering", () => {
   expect(hasLingered(buildBatch(twoRecords(0), { logAppendTime: EPOCH_MS + 5 }), EPOCH_MS)).toBe(false)

@@ -117,8 +117,9 @@ describe.each([
 
 describe.each([1, 3])("group commit on %i nodes", (nodes) => {
   /** Offers 2,400 requests per second at random times. */
-  const load = (scene: Scene, lingerMs: number) => {
+  const load = (scene: Scene, lingerMs: number, ageMs = 0) => {
     const producers = range(nodes).map((i) => new Producer(scene, i + 1))
+    for (const producer of producers) producer.ageMs = ageMs
     const random = new Prng(1)
     const before = syncs(scene)
     for (const i of range(900)) {
@@ -140,6 +141,9 @@ describe.each([1, 3])("group commit on %i nodes", (nodes) => {
       expect(paced.medianMs).toBeLessThan(prompt.medianMs + 1)
       expect(paced.longestMs).toBeLessThan(5)
     }))
+
+  it("does not delay producers of old events", () =>
+    withTopic(nodes, 15, (scene) => expect(load(scene, 5, 60_000).longestMs).toBeLessThan(2)))
 
   it("does not delay a lone request, even after such a load", () =>
     withTopic(nodes, 15, (scene) => {
