@@ -1,0 +1,51 @@
+/**
+ * Runs the examples of the guides, and compares their outputs with those shown. See CONTRIBUTING.md.
+ *
+ *   node test/manual/manual.ts [--verbose] [--jobs N] [PAGE]…   Default: every guide, one at a time
+ */
+import { globSync } from "node:fs"
+import { join, relative } from "node:path"
+import { parseArgs } from "node:util"
+import { addProgramsToPath } from "../ci/Programs.ts"
+import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
+import { isolateFromAws } from "../support/AwsIsolation.ts"
+import { type Counts, runPage } from "./PageRun.ts"
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { verbose: { type: "boolean", default: false }, jobs: { type: "string", default: "1" } }
+})
+if (!/^[1-9]$/.test(values.jobs)) throw new Error(`--jobs must be from 1 to 9, but is "${values.jobs}".`)
+const guides = globSync(["docs/*.md", "docs/testing/*.md"], { cwd: REPOSITORY, exclude: ["docs/performance.md"] })
+const pages = positionals.length > 0 ? positionals : guides.sort().map((page) => relative("", join(REPOSITORY, page)))
+
+addProgramsToPath()
+isolateFromAws()
+const source = process.env.MANUAL_PACKAGE ?? REPOSITORY
+if (source === REPOSITORY) await run(process.execPath, ["packages/cli/prepare.js", "--if-changed"], { cwd: source })
+
+const interruption = new AbortController()
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interruption.abort(signal))
+process.stdout.on("error", (error) => interruption.abort(error))
+
+const total: Counts = { run: 0, compared: 0, notRun: 0, failures: 0 }
+const summary = (counts: Counts): string =>
+  `${counts.run} blocks run, ${counts.compared} outputs compared, ${counts.notRun} blocks not run, ${counts.failures} failures`
+
+async function work(): Promise<void> {
+  for (let page = pages.shift(); page !== undefined && !interruption.signal.aborted; page = pages.shift()) {
+    const beganMs = performance.now()
+    try {
+      const counts = await runPage(page, { source, verbose: values.verbose, signal: interruption.signal })
+      console.log(`${page}: ${summary(counts)} (${Math.round((performance.now() - beganMs) / 1_000)} s)`)
+      for (const key of ["run", "compared", "notRun", "failures"] as const) total[key] += counts[key]
+    } catch (error) {
+      console.error(`${page}: FAILED.`, error)
+      total.failures++
+    }
+  }
+}
+
+await Promise.all(Array.from({ length: Number(values.jobs) }, work))
+console.log(`Total: ${summary(total)}`)
+if (total.failures > 0 || interruption.signal.aborted) process.exitCode = 1
