@@ -19,7 +19,7 @@ const UNIT = [
 /** Unit tests that need their own modules: the first expects unused CRC memory, and the others call `vi.mock`. */
 const UNIT_ISOLATED = [
   "packages/core/test/base/Crc32c.test.ts",
-  "packages/server/test/io/FileSyncs.test.ts",
+  "packages/server/test/io/disk/FileSyncs.test.ts",
   "packages/server/test/security/Users.test.ts"
 ]
 /** A real broker and a real client. */

@@ -24,11 +24,11 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { builtinModules } from "node:module"
 import { dirname, join, relative } from "node:path"
-import { tooOld } from "@chronik-effect/client/io/NodeVersion.ts"
+import { tooOld } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { type OutputChunk, rolldown } from "rolldown"
-import { buildAdmin, separateClient } from "./buildAdmin.ts"
-import { checkImports, checkStart, NATIVE_EXTRAS, posixId } from "./buildChecks.ts"
-import { buildEntries, buildQueue, TYPED_ENTRIES } from "./buildEntries.ts"
+import { buildAdmin, separateClient } from "./build/Admin.ts"
+import { checkImports, checkStart, NATIVE_EXTRAS, posixId } from "./build/Checks.ts"
+import { buildEntries, buildQueue, TYPED_ENTRIES } from "./build/Entries.ts"
 import {
   builtins,
   consoleFiles,
@@ -39,10 +39,10 @@ import {
   lazyBuiltins,
   STARTUP_BUILTINS,
   threadPrograms
-} from "./buildPlugins.ts"
+} from "./build/Plugins.ts"
 import { beginBuild, isCurrent } from "./buildStamp.cjs"
-import { realTime } from "./buildTimers.ts"
-import { buildTypes } from "./buildTypes.ts"
+import { realTime } from "./build/Timers.ts"
+import { buildTypes } from "./build/Types.ts"
 
 const ROOT = import.meta.dirname
 const REPOSITORY = join(ROOT, "../..")

@@ -4,10 +4,10 @@
 
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"

@@ -2,7 +2,7 @@
  * Disks that do not match the cluster's record of them, on three real nodes: a restored old copy, and an empty disk.
  */
 import { cpSync, rmSync } from "node:fs"
-import { describeQuorum } from "@chronik-effect/client/MemberAdmin.ts"
+import { describeQuorum } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { ask, makeTopic, makeWriters, untilHealthy } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"

@@ -3,9 +3,9 @@
  *
  * `test/simulation/server/latency.test.ts` checks their latency in virtual time; `npm run bench -- failover` measures it.
  */
-import { listTopics, topicConfigs } from "@chronik-effect/client/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { type Acks, makeProducer } from "@chronik-effect/client/Produce.ts"
+import { listTopics, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Acks, makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { ask, balanced, makeTopic, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"

@@ -3,7 +3,7 @@
  * alone until the loss is confirmed, by the node's new disk or by an operator. Then the partition continues with all
  * its records.
  */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { ask, makeWriters, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"

@@ -10,9 +10,9 @@
  */
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
-import { createTopic, deleteRecords, deleteTopic, lastStableOffset } from "@chronik-effect/client/Admin.ts"
-import { connect } from "@chronik-effect/client/Connection.ts"
-import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import { createTopic, deleteRecords, deleteTopic, lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { connect } from "@chronik-effect/client/connection/Connection.ts"
+import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"

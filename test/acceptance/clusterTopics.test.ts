@@ -4,8 +4,8 @@
  * the test.
  */
 
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { produceLane } from "@chronik-effect/client/Produce.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"

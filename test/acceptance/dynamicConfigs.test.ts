@@ -7,7 +7,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { expect, it } from "vitest"
-import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, NOW, produce, type Topic } from "../badinput/Requests.ts"

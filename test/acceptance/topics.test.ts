@@ -1,12 +1,12 @@
 /** Topic creation as clients see it, on a durable node over real sockets. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { produceLane } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
 
 const TOPICS = 1_000

@@ -4,7 +4,7 @@
  */
 import kafkajs, { type AclOperationTypes as Operation, type AclResourceTypes as Resource } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, Kafka, logLevel, ResourcePatternTypes } = kafkajs

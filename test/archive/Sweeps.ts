@@ -1,8 +1,8 @@
 /** Runs single sweeps of a real node's archive, with a clock by which every point and notice is old. */
-import type { JournalWriter } from "@chronik-effect/server/archive/JournalWriter.ts"
+import type { JournalWriter } from "@chronik-effect/server/archive/journal/JournalWriter.ts"
 import { Sweeper } from "@chronik-effect/server/archive/sweep/Sweeper.ts"
 import { loadPlan, savePlan, sweep } from "@chronik-effect/server/archive/sweep/Sweeping.ts"
-import type { ObjectStore } from "@chronik-effect/server/client/objects/ObjectStore.ts"
+import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect, References, Semaphore } from "effect"
 

@@ -3,7 +3,7 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context } from "effect"
 import { createTopic } from "../badinput/Requests.ts"
 import { newDisk, startNode } from "./ArchivingNode.ts"
-import { MemoryStore } from "./stores/MemoryStore.ts"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 
 export const TIERED = {
   "remote.storage.enable": "true",

@@ -8,13 +8,13 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { redriveLogOf } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
-import { Participant } from "@chronik-effect/server/archive/Participant.ts"
-import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
+import { Participant } from "@chronik-effect/server/archive/upload/Participant.ts"
+import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
 import {
   TRANSACTIONS_TOPIC,
   TransactionCoordinator
 } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
-import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
+import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
@@ -24,7 +24,7 @@ import { createTopic, deleteTopic, NOW } from "../badinput/Requests.ts"
 import { committedValues, TransactionClient } from "../badinput/TransactionClient.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 
 const run = Effect.runPromise
 const large = (value: string) => value.padEnd(900_000)

@@ -1,8 +1,8 @@
 /** Read-only nodes, and forks that need rolled-back metadata or a held upgrade. The simulator has the other forks. */
 import { gunzipSync } from "node:zlib"
 import { recoveredVariables } from "@chronik-effect/core/metadata/Ownerships.ts"
-import { readOnlyStore } from "@chronik-effect/server/archive/ReadOnly.ts"
-import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
+import { readOnlyStore } from "@chronik-effect/server/archive/service/ReadOnly.ts"
+import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
@@ -10,7 +10,7 @@ import { describe, expect, test } from "vitest"
 import { createTopic, deleteTopic } from "../badinput/Requests.ts"
 import { fetchAll } from "../durability/SalvageWorld.ts"
 import { archived, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
-import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -12,7 +12,7 @@ import { writeTieredArchive } from "../simulation/server/restore/TieredArchive.t
 import { eventually } from "../support/Until.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore } from "./stores/MemoryStore.ts"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 /** Each consumer commits in the middle of a log, with the epoch of its last record, and the next one validates that. */

@@ -1,11 +1,11 @@
 /** Damage that leaves one good copy or none: in memory, on a disk, or in the packs that a merge has replaced. */
-import { visitBatches } from "@chronik-effect/client/Fetch.ts"
+import { visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { packKey, pageKeys } from "@chronik-effect/core/archive/Names.ts"
 import { SCRUB_RATE } from "@chronik-effect/core/archive/ScrubPlan.ts"
 import { SKIP_DAMAGED } from "@chronik-effect/core/config/TopicConfig.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { writeReport } from "@chronik-effect/server/client/archive/DamageReports.ts"
+import { writeReport } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
@@ -13,7 +13,7 @@ import { describe, expect, test } from "vitest"
 import { fetchOne, NOW, produce, utf8 } from "../badinput/Requests.ts"
 import { newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { KEEPS_TWO, setUp } from "./RotSite.ts"
-import { storeFailure } from "./stores/MemoryStore.ts"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, TIERED } from "./TieredNode.ts"
 
 type Site = Awaited<ReturnType<typeof setUp>>

@@ -3,7 +3,7 @@ import { RANGES_PER_LOG_MAX } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { Effect } from "effect"
 import { expect, test } from "vitest"
 import { keysIn } from "./ArchivingNode.ts"
-import { type MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+import { type MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startTieredNode } from "./TieredNode.ts"
 
 const ROUNDS = 20

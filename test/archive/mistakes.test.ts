@@ -1,10 +1,10 @@
 /** An operator's mistakes with the timelines of an archive. */
-import { retireAdvice } from "@chronik-effect/server/client/archive/TimelineFacts.ts"
-import { copyImage } from "@chronik-effect/server/io/DiskMemory.ts"
+import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { expect, test } from "vitest"
 import { createTopic } from "../badinput/Requests.ts"
 import { newDisk, pointOf, startNode } from "./ArchivingNode.ts"
-import { MemoryStore } from "./stores/MemoryStore.ts"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startTieredNode } from "./TieredNode.ts"
 
 const restore = (store: MemoryStore): ReturnType<typeof startNode> =>

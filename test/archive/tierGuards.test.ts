@@ -1,6 +1,6 @@
 /** What protects offloaded records from a wrong clock, an extreme config, a freed buffer and a repaired journal. */
-import { readPartitions, releaseReads } from "@chronik-effect/server/handlers/FetchRead.ts"
-import type { FetchTarget } from "@chronik-effect/server/handlers/FetchTargets.ts"
+import { readPartitions, releaseReads } from "@chronik-effect/server/handlers/fetch/FetchRead.ts"
+import type { FetchTarget } from "@chronik-effect/server/handlers/fetch/FetchTargets.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { type CachedRead, TieredLogs } from "@chronik-effect/server/replication/TieredLogs.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
@@ -9,7 +9,7 @@ import { expect, test, vi } from "vitest"
 import { fetchOne } from "../badinput/Requests.ts"
 import { committedValues, TransactionClient } from "../badinput/TransactionClient.ts"
 import { startNode } from "./ArchivingNode.ts"
-import { storeFailure } from "./stores/MemoryStore.ts"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const DAY_MS = 86_400_000

@@ -1,13 +1,13 @@
 /** The work for many tiered partitions, in counts of commands and requests. */
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
-import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
+import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
 import { createTopic } from "../badinput/Requests.ts"
 import { startNode } from "./ArchivingNode.ts"
-import { MemoryStore } from "./stores/MemoryStore.ts"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 
 const PARTITIONS = Array.from({ length: 6 }, (_, partition) => partition)
 const TIERED = { "remote.storage.enable": "true", "local.retention.bytes": "0", "retention.ms": "-1" }

@@ -1,5 +1,5 @@
 /** A tier whose extents are in tiny pages behaves like one without pages. */
-import { visitBatches } from "@chronik-effect/client/Fetch.ts"
+import { visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { bytesOf, extentAt } from "@chronik-effect/core/archive/Catalog.ts"
 import { pageKeys } from "@chronik-effect/core/archive/Names.ts"
 import { levelOf } from "@chronik-effect/core/archive/Pages.ts"
@@ -12,7 +12,7 @@ import { expect, test, vi } from "vitest"
 import { fetchOne } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { archived, keysIn, pointOf, startNode } from "./ArchivingNode.ts"
-import { storeFailure } from "./stores/MemoryStore.ts"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

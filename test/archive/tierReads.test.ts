@@ -1,5 +1,5 @@
 /** Reading offloaded records. The names cite the reports of other brokers' faults. */
-import { type FetchedRecords, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import { type FetchedRecords, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { makeTierReader } from "@chronik-effect/server/archive/tier/TierReader.ts"
@@ -10,7 +10,7 @@ import { batchesIn, createTopic, type FetchOptions, fetchOne, fetchRequest } fro
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { eventually } from "../support/Until.ts"
 import { keysIn } from "./ArchivingNode.ts"
-import { storeFailure } from "./stores/MemoryStore.ts"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startTieredNode, TIERED } from "./TieredNode.ts"
 
 /** A fetch that is not woken fails its test. */

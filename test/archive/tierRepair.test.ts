@@ -1,12 +1,12 @@
 /** The archive has the only copy of a tier, so no repair may replace it or drop it. */
 
 import { gunzipSync, gzipSync } from "node:zlib"
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
+import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
+import * as DiskMemory from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { repairLastReplica } from "@chronik-effect/server/replication/LastReplicaRepair.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
@@ -18,7 +18,7 @@ import { createTopic, deleteTopic } from "../badinput/Requests.ts"
 import { fetchAll } from "../durability/SalvageWorld.ts"
 import { archived, keysIn, newDisk, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore, storeFailure } from "./stores/MemoryStore.ts"
+import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -8,7 +8,7 @@ import { Context, Effect } from "effect"
 import { expect, test, vi } from "vitest"
 import { batchesIn, fetchOne } from "../badinput/Requests.ts"
 import { archived } from "./ArchivingNode.ts"
-import { storeFailure } from "./stores/MemoryStore.ts"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -1,14 +1,14 @@
 /** The readers of a tiered log other than Fetch: searches by time, share groups, the console and the metrics. */
-import { compress } from "@chronik-effect/client/io/Compression.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
-import { makeInternalClient } from "@chronik-effect/server/admin/InternalClient.ts"
+import { makeInternalClient } from "@chronik-effect/server/admin/caller/InternalClient.ts"
 import { lagTimeMetrics } from "@chronik-effect/server/admin/metrics/LagTimeMetrics.ts"
-import { recordHandlers, streamLimit } from "@chronik-effect/server/admin/RecordHandlers.ts"
+import { recordHandlers, streamLimit } from "@chronik-effect/server/admin/handlers/RecordHandlers.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { MetricPage } from "@chronik-effect/server/observe/MetricPage.ts"
 import { TieredLogs } from "@chronik-effect/server/replication/TieredLogs.ts"
@@ -20,7 +20,7 @@ import { createTopic, latestOffset, NOW, produce, type Topic, utf8 } from "../ba
 import { committedValues, TransactionClient } from "../badinput/TransactionClient.ts"
 import { configureGroup, connect, memberAt, subscribe } from "../share/ShareMember.ts"
 import { keysIn, startNode } from "./ArchivingNode.ts"
-import { storeFailure } from "./stores/MemoryStore.ts"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startTieredNode } from "./TieredNode.ts"
 
 const LARGEST = -3

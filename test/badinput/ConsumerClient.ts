@@ -1,6 +1,6 @@
 /** A consumer protocol (KIP-848) group member that sends each heartbeat explicitly, with any identity. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import {
   ConsumerGroupHeartbeatApi,

@@ -1,6 +1,6 @@
 /** A transactional producer that sends each request explicitly, with transactions v1 or v2 (KIP-890). */
 
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"

@@ -7,7 +7,7 @@ import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_Descr
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 import { Peer } from "./Peer.ts"

@@ -3,13 +3,13 @@
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { FetchApi, type FetchRequest, type FetchResponse } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "./Peer.ts"
 import {

@@ -2,7 +2,7 @@
  * ListOffsets, OffsetForLeaderEpoch and InitProducerId: every special value in every version, and invalid input.
  */
 
-import { compress } from "@chronik-effect/client/io/Compression.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"

@@ -1,4 +1,4 @@
-import { compress } from "@chronik-effect/client/io/Compression.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

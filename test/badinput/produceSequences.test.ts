@@ -7,7 +7,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "./Peer.ts"
 import { batchOf, createTopic, latestOffset, produce, produceRequest, sequenced, type Topic, utf8 } from "./Requests.ts"

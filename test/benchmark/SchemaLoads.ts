@@ -1,7 +1,7 @@
 /** Realistic schemas in all three formats, a quick way to store many of them, and a keep-alive client of the registry. */
 import { Agent, request } from "node:http"
 import { text } from "node:stream/consumers"
-import { produceLane } from "@chronik-effect/client/Produce.ts"
+import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"

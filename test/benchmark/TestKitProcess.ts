@@ -5,8 +5,8 @@
 import { existsSync } from "node:fs"
 import { createRequire } from "node:module"
 import { join } from "node:path"
-import type * as Embedded from "../../packages/cli/src/embedded.ts"
-import type * as Testing from "../../packages/cli/src/testing.ts"
+import type * as Embedded from "@chronik-effect/embedded/index.ts"
+import type * as Testing from "@chronik-effect/testkit/index.ts"
 
 const BROKERS = 100
 

@@ -5,7 +5,7 @@
  *   npm run bench -- assignor
  */
 import { uniformAssignor } from "@chronik-effect/core/group/assignor/UniformAssignor.ts"
-import type { Partitions } from "@chronik-effect/core/group/consumer/ConsumerRecord.ts"
+import type { Partitions } from "@chronik-effect/core/group/model/ConsumerRecord.ts"
 
 const SHAPES = [
   { members: 500, topics: 1, partitions: 10_000 },

@@ -6,7 +6,7 @@
 import { execFileSync } from "node:child_process"
 import { setTimeout as pause } from "node:timers/promises"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, fetchRequest, produce, type Topic } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"

@@ -1,11 +1,11 @@
 /** Measures MinIO's CPU time for a point's requests, with flat and with sharded names. Needs Linux, and `minio` on PATH. */
 import { linkSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { formatEntryName, keyOf } from "@chronik-effect/core/archive/Names.ts"
-import { listEntries } from "@chronik-effect/server/client/archive/Journal.ts"
-import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
+import { listEntries } from "@chronik-effect/transfer/archive/Journal.ts"
+import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import { Effect } from "effect"
-import { BUCKET } from "../archive/stores/Endpoint.ts"
-import { startRealServer } from "../archive/stores/RealServers.ts"
+import { BUCKET } from "../../packages/transfer/test/objects/Endpoint.ts"
+import { startRealServer } from "../../packages/transfer/test/objects/RealServers.ts"
 
 const WEEK_ENTRIES = 120_960
 const POINTS = 20

@@ -8,9 +8,9 @@
  */
 import { readFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 

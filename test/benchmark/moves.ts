@@ -7,8 +7,8 @@
  *   npm run bench -- moves [--rounds 50] [--record-size 1000] [--batch 100]
  */
 import { parseArgs } from "node:util"
-import { brokerError } from "@chronik-effect/client/ClientError.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"

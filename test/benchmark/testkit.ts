@@ -13,7 +13,7 @@ import { join, resolve } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import kafkajs from "kafkajs"
-import type * as Testing from "../../packages/cli/src/testing.ts"
+import type * as Testing from "@chronik-effect/testkit/index.ts"
 import { freeNodePorts, launchKafka } from "../kafka/Launcher.ts"
 import { type Figures, median, parseFigures } from "./Rows.ts"
 

@@ -6,9 +6,9 @@
  */
 import { execFileSync } from "node:child_process"
 import { rmSync } from "node:fs"
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { compileGenerators, preciseCpuMs } from "./Host.ts"

@@ -2,7 +2,7 @@
  * Turns every message that Kafka defines into a descriptor, and checks that it survives a round trip in the compiled and the
  * interpreted codec. This includes messages that the broker does not implement, and the test messages of Kafka's generator.
  */
-import { compiledCodec } from "@chronik-effect/core/protocol/Compiler.ts"
+import { compiledCodec } from "@chronik-effect/core/protocol/codec/Compiler.ts"
 import {
   type Field,
   type Fields,
@@ -11,11 +11,11 @@ import {
   message as makeMessage,
   type PrimitiveKind,
   versionRange
-} from "@chronik-effect/core/protocol/Descriptor.ts"
-import { interpretedCodec } from "@chronik-effect/core/protocol/Interpreter.ts"
-import { planOf } from "@chronik-effect/core/protocol/Plan.ts"
-import { Reader } from "@chronik-effect/core/protocol/Reader.ts"
-import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
+} from "@chronik-effect/core/protocol/codec/Descriptor.ts"
+import { interpretedCodec } from "@chronik-effect/core/protocol/codec/Interpreter.ts"
+import { planOf } from "@chronik-effect/core/protocol/codec/Plan.ts"
+import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
+import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { versionsOf } from "../../packages/core/test/protocol/allMessages.ts"

@@ -9,7 +9,7 @@ import {
   includes,
   type Message,
   versionRange
-} from "@chronik-effect/core/protocol/Descriptor.ts"
+} from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { describe, expect, test } from "vitest"
 import { allMessages, versionsOf } from "../../packages/core/test/protocol/allMessages.ts"
 import { type KafkaField, type KafkaMessage, kafkaMessages, structFields } from "./kafkaDefinitions.ts"

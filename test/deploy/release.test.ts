@@ -4,7 +4,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, beforeEach, expect, it } from "vitest"
 import { parse } from "yaml"
-import { VERSION } from "../../packages/cli/src/Version.ts"
+import { VERSION } from "../../packages/cli/src/process/Version.ts"
 import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
 import { servicesOf } from "./image/Engine.ts"
 

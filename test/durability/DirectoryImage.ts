@@ -6,11 +6,11 @@
  * represented by their CRC.
  */
 import { crc32 } from "node:zlib"
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"

@@ -6,7 +6,7 @@
  * was removed too early; a record that compaction was not allowed to touch. The model knows nothing about files.
  */
 
-import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"

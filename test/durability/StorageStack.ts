@@ -4,11 +4,11 @@
  * recycle segments.
  */
 
-import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { startFlushing } from "@chronik-effect/server/Layers.ts"
 import { MetadataLog, START_BLOCKS } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"

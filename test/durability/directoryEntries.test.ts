@@ -1,4 +1,4 @@
-import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
+import type { DiskOperation } from "@chronik-effect/server/io/disk/Disk.ts"
 import * as SnapshotFile from "@chronik-effect/server/metadata/SnapshotFile.ts"
 import { Effect, Logger } from "effect"
 import { describe, expect, it } from "vitest"

@@ -1,5 +1,5 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
+import type { DiskOperation } from "@chronik-effect/server/io/disk/Disk.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Effect, Fiber, Logger } from "effect"
 import { describe, expect, it } from "vitest"

@@ -3,10 +3,10 @@
  * while their leaders are killed. At the end, all replicas must be identical.
  */
 
-import { brokerError } from "@chronik-effect/client/ClientError.ts"
-import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { initProducerId, type ProducerIdentity } from "@chronik-effect/client/Produce.ts"
+import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { initProducerId, type ProducerIdentity } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"

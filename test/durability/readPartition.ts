@@ -2,9 +2,9 @@
  * Reads all values of a partition in order with the built-in client, which checks each batch's CRC. A value's index is
  * its offset, and an offset without a record stays empty.
  */
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import { readPartition as readRecords } from "@chronik-effect/client/Fetch.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition as readRecords } from "@chronik-effect/client/consume/Fetch.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Effect } from "effect"
 
 export const readPartition = (bootstrap: string, topic: string, partition: number): Promise<ReadonlyArray<string>> =>

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process"
 import { existsSync, readdirSync, rmSync, statSync, symlinkSync } from "node:fs"
 import { join } from "node:path"
-import { holderOf } from "@chronik-effect/server/io/DirectoryClaim.ts"
+import { holderOf } from "@chronik-effect/platform/files/DirectoryClaim.ts"
 import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"

@@ -4,9 +4,9 @@
  */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { growCluster } from "@chronik-effect/client/ClusterGrowth.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { setDesiredMembership } from "@chronik-effect/client/MemberAdmin.ts"
+import { growCluster } from "@chronik-effect/client/admin/ClusterGrowth.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
 import { defaultNodeConfig, NodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"

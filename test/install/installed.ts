@@ -8,7 +8,7 @@
 import { deepStrictEqual, match, ok } from "node:assert"
 import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs"
 import { delimiter, dirname, join } from "node:path"
-import { backUpWithRole } from "../archive/stores/RoleBackup.ts"
+import { backUpWithRole } from "../../packages/transfer/test/objects/RoleBackup.ts"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
 import {
   emptyProject,

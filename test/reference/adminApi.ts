@@ -1,7 +1,7 @@
 /** Renders the admin API reference from the contract in `core/admin`. */
 import { AdminError } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { type Call, calls, comment, docOf, namedTypes } from "../../packages/cli/ContractTypes.ts"
+import { type Call, calls, comment, docOf, namedTypes } from "../../packages/cli/build/ContractTypes.ts"
 import { block, code, codes, page, table } from "./markdown.ts"
 
 /** The errors that come from the connection or the admin port, and not from a call's handler. */

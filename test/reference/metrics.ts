@@ -3,7 +3,7 @@
  * host, and others have samples, and thus labels, only in a cluster or after a failure. A smoke test compares the result with a scrape.
  */
 import { parseAst } from "rolldown/parseAst"
-import { docBefore } from "../../packages/cli/ContractTypes.ts"
+import { docBefore } from "../../packages/cli/build/ContractTypes.ts"
 import { read } from "../tidy/Documents.ts"
 import { listFiles, type Node, walk } from "../tidy/Source.ts"
 import { code, codes, page, prose, table } from "./markdown.ts"
@@ -114,6 +114,6 @@ export const metricsPage = (): string =>
   )
 
 function problemKinds(): string {
-  const source = read("packages/core/src/node/Problem.ts")
+  const source = read("packages/core/src/model/Problem.ts")
   return docBefore(source, source.indexOf("export const PROBLEM_KINDS"))
 }

@@ -1,6 +1,6 @@
 /** Renders the reference of the testing calls from their contract in `core/admin`. */
 import { TestingViews } from "@chronik-effect/core/admin/TestingRpcs.ts"
-import { type Call, comment, docOf, testingCalls, testingTypes } from "../../packages/cli/ContractTypes.ts"
+import { type Call, comment, docOf, testingCalls, testingTypes } from "../../packages/cli/build/ContractTypes.ts"
 import { simplified } from "./adminApi.ts"
 import { block, code, page, table } from "./markdown.ts"
 

@@ -2,7 +2,7 @@
 import { SchemaLog } from "@chronik-effect/server/registry/SchemaLog.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
-import { type Cluster, startCluster } from "../../packages/cli/src/testing.ts"
+import { type Cluster, startCluster } from "@chronik-effect/testkit/index.ts"
 import { avro, restAt } from "./Rest.ts"
 
 let cluster: Cluster

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict"
 import { readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
-import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { buildBundle, PATHS } from "../benchmark/Host.ts"
 import { untilHealthy } from "../durability/cluster/Cluster.ts"
 import { NODES, Nodes } from "../durability/cluster/Nodes.ts"

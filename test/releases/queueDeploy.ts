@@ -7,7 +7,7 @@ import { existsSync } from "node:fs"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
 import * as today from "@chronik-effect/queue/index.ts"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { eventually } from "../support/Until.ts"
 
 const HOUR_MS = 3_600_000

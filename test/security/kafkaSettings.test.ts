@@ -9,7 +9,7 @@ import { runTimeProblem, verdictOf } from "@chronik-effect/core/config/SettingRu
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
-import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { restrictsClients } from "../../packages/cli/src/settings/Protection.ts"
 import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
 

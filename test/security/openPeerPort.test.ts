@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { connect } from "@chronik-effect/client/Connection.ts"
+import { connect } from "@chronik-effect/client/connection/Connection.ts"
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"

@@ -4,7 +4,7 @@ import { promisify } from "node:util"
 import { Admin } from "@platformatic/kafka"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 

@@ -9,8 +9,8 @@ import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
-import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
-import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 
 it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted, and a worker renews them without losing a lock", async () => {
   const wanted = [{ file: "keys.pem", subject: "CN=127.0.0.1", names: ["127.0.0.1"] }]

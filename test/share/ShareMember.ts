@@ -1,6 +1,6 @@
 /** A member of the share group `g` that speaks the wire protocol, with one session for one partition. */
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"

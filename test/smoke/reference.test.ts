@@ -2,8 +2,8 @@
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
-import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { declaredMetrics } from "../reference/metrics.ts"
 

@@ -2,7 +2,7 @@
  * The broker for the client tests. It runs in the test's process, unless CHRONIK_TEST_BOOTSTRAP names running brokers, which is how
  * `npm run conformance` supplies a cluster.
  */
-import { type EmbeddedOptions, startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { type EmbeddedOptions, startEmbedded } from "@chronik-effect/embedded/index.ts"
 
 export interface ClientBroker {
   /** One `host:port` per node. */

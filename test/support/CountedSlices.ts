@@ -1,5 +1,5 @@
 /** Slices that end after a number of steps, so that they are the same on every host. */
-import { installRuntime, runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { SLICE_MICROS_MIN, SliceQueue } from "@chronik-effect/core/base/SliceQueue.ts"
 
 /** The clock advances only when it is read, and a step reads it once. A slice has about `steps` steps. */

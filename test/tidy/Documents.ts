@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs"
 import { join, posix, resolve } from "node:path"
 import { commandsOf, parse } from "../../packages/cli/src/args/Command.ts"
-import { CliFailure } from "../../packages/cli/src/CliFailure.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { ROOT as CLI } from "../../packages/cli/src/Commands.ts"
 import { BENCHMARKS } from "../benchmark/bench.ts"
 import { listFiles } from "./Source.ts"
@@ -41,7 +41,7 @@ export const brokenLinks = (page: string, text: string): ReadonlyArray<string> =
 
 const SOURCES = listFiles("packages", "test").map((path) => `/${path}`)
 const FULL_PATH = /^(?:packages|test|docs|deploy|monitoring|\.ci)\/[\w./-]*$/
-/** `core/raft` and `server/io/Disk.ts` leave out `packages/` and `src/`. */
+/** `core/raft` and `server/io/disk/Disk.ts` leave out `packages/` and `src/`. */
 const PACKAGE_PATH = /^(core|schemas|client|queue|server|cli|console)\/([\w./-]*)$/
 /** `Wal.ts` and `wal/Wal.ts` give only the end of a path. */
 const PATH_END = /^(?:[\w-]+\/)*(?:\d\d_)?[A-Z][\w.]*\.tsx?$/

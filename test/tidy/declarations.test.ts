@@ -1,6 +1,6 @@
 /** The package publishes the declarations that its entries reach, and no others. */
 import { expect, it } from "vitest"
-import { Declarations } from "../../packages/cli/Declarations.ts"
+import { Declarations } from "../../packages/cli/build/Declarations.ts"
 
 const MODULES: Readonly<Record<string, string>> = {
   entry: 'export type { Topic as Stream } from "./topic";\nexport * from "./all";',

@@ -11,7 +11,7 @@ it("uses the newest format only to check what the release can read, and to decid
     .filter((path) => /^import \{[^}]*\b(FORMATS?|ARCHIVE_FORMAT|newestOf)\b/m.test(read(path)))
   expect(users.sort()).toEqual([
     "packages/core/src/archive/Format.ts",
-    "packages/server/src/client/archive/Documents.ts",
+    "packages/transfer/src/archive/Documents.ts",
     "packages/server/src/cluster/Upgrade.ts",
     "packages/server/src/config/Release.ts",
     "packages/server/src/salvage/Identity.ts",

@@ -18,7 +18,7 @@ const prints = (code: string): boolean => PRINTS.some((form) => form.test(code.r
 it("prints in one module only", () => {
   const files = listFiles("packages/cli/src", "packages/client/src").filter((path) => !LIBRARIES.test(path))
   expect(files.filter((path) => prints(readFileSync(join(REPOSITORY, path), "utf8")))).toEqual([
-    "packages/cli/src/render/Output.ts"
+    "packages/platform/src/terminal/Output.ts"
   ])
 })
 

@@ -176,10 +176,10 @@ describe("the other checks, on a deliberate violation", () => {
   it("detects that the command line loads the broker", () => {
     const broker = 'import { startStandalone } from "@chronik-effect/server/Standalone.ts"'
     const storage = 'import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"'
-    expect(Checks.cliProblems(fixture("packages/cli/src/commands/Topic.ts", broker))).toHaveLength(1)
-    expect(Checks.cliProblems(fixture("packages/cli/src/commands/Serve.ts", broker))).toHaveLength(1)
+    expect(Checks.cliProblems(fixture("packages/cli/src/commands/topic/Topic.ts", broker))).toHaveLength(1)
+    expect(Checks.cliProblems(fixture("packages/cli/src/commands/serve/Serve.ts", broker))).toHaveLength(1)
     expect(Checks.cliProblems(fixture("packages/cli/src/Cli.ts", storage))).toHaveLength(1)
-    expect(Checks.cliProblems(fixture("packages/cli/src/testing.ts", broker))).toEqual([])
+    expect(Checks.cliProblems(fixture("packages/testkit/src/index.ts", broker))).toEqual([])
   })
 
   it("detects long files and long functions, generators and methods among them", () => {

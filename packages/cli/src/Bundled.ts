@@ -1,5 +1,5 @@
 /** The bundle's entry point. It runs `Main.ts`, and lets `serve` reuse the code that its last start compiled. */
-import { CodeCache } from "./CodeCache.ts"
+import { CodeCache } from "./process/CodeCache.ts"
 
 // These modules are not imported, because the build would then load them from a chunk. No chunk may be loaded before
 // the code cache is installed.

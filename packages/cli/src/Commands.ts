@@ -3,24 +3,24 @@
  * does not load the benchmark's histogram library.
  */
 
-import { acl } from "./AclCommands.ts"
-import { apply } from "./ApplyCommand.ts"
-import { archive } from "./ArchiveCommands.ts"
+import { acl } from "./commands/acl/Definition.ts"
+import { apply } from "./commands/apply/Definition.ts"
+import { archive } from "./commands/archive/Definition.ts"
 import type { Argument, Command, Flag } from "./args/Command.ts"
-import { backup, restore, salvage } from "./BackupCommands.ts"
-import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./ClientFlags.ts"
-import { cluster } from "./ClusterCommands.ts"
-import { directory } from "./DirectoryCommands.ts"
-import { group, transaction } from "./GroupCommands.ts"
-import { insight } from "./InsightCommands.ts"
-import { mirror } from "./MirrorCommands.ts"
-import { quota } from "./QuotaCommands.ts"
-import { run } from "./RunCommand.ts"
-import { schema } from "./SchemaCommands.ts"
+import { backup, restore, salvage } from "./commands/backup/Definition.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./connect/ClientFlags.ts"
+import { cluster } from "./commands/cluster/Definition.ts"
+import { directory } from "./commands/directory/Definition.ts"
+import { group, transaction } from "./commands/group/Definition.ts"
+import { insight } from "./commands/inspect/Definition.ts"
+import { mirror } from "./commands/mirror/Definition.ts"
+import { quota } from "./commands/quota/Definition.ts"
+import { run } from "./commands/run/Definition.ts"
+import { schema } from "./commands/schema/Definition.ts"
 import { SETTINGS } from "./settings/Setting.ts"
-import { TESTING_FLAGS, testing } from "./TestingCommands.ts"
-import { consume, produce, topic } from "./TopicCommands.ts"
-import { cert, user } from "./UserCommands.ts"
+import { TESTING_FLAGS, testing } from "./commands/testing/Definition.ts"
+import { consume, produce, topic } from "./commands/topic/Definition.ts"
+import { cert, user } from "./commands/user/Definition.ts"
 
 /** The flags that configure a node, shared by `serve` and `config print`. */
 const NODE_FLAGS: ReadonlyArray<Flag> = [
@@ -62,7 +62,7 @@ const serve: Command = {
     ["Start a broker for tests, with a topic", "chronik-effect serve --testing --topic orders:3"],
     ["Accept clients from other hosts", "chronik-effect serve --host 0.0.0.0 --advertised-addr kafka.example.com"]
   ],
-  run: async (parsed) => (await import("./commands/Serve.ts")).serve(parsed)
+  run: async (parsed) => (await import("./commands/serve/Serve.ts")).serve(parsed)
 }
 
 const RESOURCE_ARGUMENTS: ReadonlyArray<Argument> = [
@@ -84,7 +84,7 @@ const config: Command = {
       arguments: RESOURCE_ARGUMENTS,
       flags: [{ name: "all", doc: "Show all effective values, including defaults" }, JSON_OUTPUT, ...CLUSTER],
       examples: [["Show every effective config of broker 1", "chronik-effect config describe broker 1 --all"]],
-      run: async (parsed) => (await import("./commands/Config.ts")).describe(parsed)
+      run: async (parsed) => (await import("./commands/config/Config.ts")).describe(parsed)
     },
     {
       name: "alter",
@@ -107,7 +107,7 @@ const config: Command = {
         ["Keep a topic's records for a week", "chronik-effect config alter topic orders --set retention.ms=7d"],
         ["Change the default retention on all brokers", "chronik-effect config alter broker --set log.retention.ms=3d"]
       ],
-      run: async (parsed) => (await import("./commands/Config.ts")).alter(parsed)
+      run: async (parsed) => (await import("./commands/config/Config.ts")).alter(parsed)
     },
     {
       name: "print",
@@ -119,7 +119,7 @@ const config: Command = {
         ...NODE_FLAGS
       ],
       examples: [["Check a config file", "chronik-effect config print --config server.properties"]],
-      run: async (parsed) => (await import("./commands/ConfigPrint.ts")).configPrint(parsed)
+      run: async (parsed) => (await import("./commands/config/ConfigPrint.ts")).configPrint(parsed)
     }
   ]
 }
@@ -130,7 +130,7 @@ const ready: Command = {
   notes: ["Exits with 0 once a broker is ready, or with 1 if --timeout expires first."],
   flags: CLUSTER,
   examples: [["Wait up to a minute in a script", "chronik-effect ready --timeout 60"]],
-  run: async (parsed) => (await import("./commands/Ready.ts")).ready(parsed)
+  run: async (parsed) => (await import("./commands/ready/Ready.ts")).ready(parsed)
 }
 
 const bench: Command = {
@@ -210,7 +210,7 @@ const bench: Command = {
     ["Measure 64 senders that share one producer", "chronik-effect bench --shared-producer"],
     ["Measure end-to-end latency at 1,000 records per second", "chronik-effect bench --mode round-trip --rate 1000"]
   ],
-  run: async (parsed) => (await import("./commands/Bench.ts")).bench(parsed)
+  run: async (parsed) => (await import("./commands/bench/Bench.ts")).bench(parsed)
 }
 
 const doctor: Command = {
@@ -222,7 +222,7 @@ const doctor: Command = {
   ],
   flags: [{ name: "write", doc: "Also write and read a record in a temporary topic" }, JSON_OUTPUT, ...CLUSTER],
   examples: [["Check a cluster, including a test write", "chronik-effect doctor kafka.example.com:9092 --write"]],
-  run: async (parsed) => (await import("./commands/Doctor.ts")).doctor(parsed)
+  run: async (parsed) => (await import("./commands/doctor/Doctor.ts")).doctor(parsed)
 }
 
 const completion: Command = {
@@ -231,7 +231,7 @@ const completion: Command = {
   arguments: [{ name: "shell", doc: "bash, zsh or fish" }],
   flags: [],
   examples: [["Enable completion in the current Bash session", "source <(chronik-effect completion bash)"]],
-  run: async (parsed) => (await import("./commands/Completion.ts")).completion(parsed, ROOT)
+  run: async (parsed) => (await import("./commands/completion/Completion.ts")).completion(parsed, ROOT)
 }
 
 export const ROOT: Command = {

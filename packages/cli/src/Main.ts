@@ -3,7 +3,7 @@
  */
 
 import { run } from "./Cli.ts"
-import { reportLostOutput, stdout } from "./render/Output.ts"
+import { reportLostOutput, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 
 stdout.onError(reportLostOutput)
 

@@ -18,7 +18,7 @@ import { TopicsPage } from "./pages/Topics.tsx"
 import { TransactionPage, TransactionsPage } from "./pages/Transactions.tsx"
 import { UsersPage } from "./pages/Users.tsx"
 import { Problem, Unloaded } from "./parts/Notes.tsx"
-import { goTo, hrefOf, type Route, useRoute } from "./Route.ts"
+import { goTo, hrefOf, type Route, useRoute } from "./model/Route.ts"
 import { SchemasPage } from "./schemas/Schemas.tsx"
 import { applyTheme, nextTheme, type Theme, themeOf } from "./Theme.ts"
 

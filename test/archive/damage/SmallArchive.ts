@@ -1,8 +1,8 @@
 /** A small archive that real nodes write: tiered and untiered topics, transactions, a group, pages and two timelines. */
-import { lastStableOffset } from "@chronik-effect/client/Admin.ts"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
-import { storedOffsets, storeOffsets } from "@chronik-effect/client/GroupPositions.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { storedOffsets, storeOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
@@ -12,7 +12,7 @@ import { createTopic } from "../../badinput/Requests.ts"
 import { TransactionClient } from "../../badinput/TransactionClient.ts"
 import { eventually } from "../../support/Until.ts"
 import { newDisk, startNode } from "../ArchivingNode.ts"
-import { MemoryStore } from "../stores/MemoryStore.ts"
+import { MemoryStore } from "../../../packages/transfer/test/objects/MemoryStore.ts"
 import { TIERED } from "../TieredNode.ts"
 
 export const TOPICS = ["tiered", "plain"]

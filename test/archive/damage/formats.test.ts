@@ -4,7 +4,7 @@ import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
 import { createTopic } from "../../badinput/Requests.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "../ArchivingNode.ts"
-import { MemoryStore } from "../stores/MemoryStore.ts"
+import { MemoryStore } from "../../../packages/transfer/test/objects/MemoryStore.ts"
 
 const HELD = { holdsUpgrade: true }
 

@@ -1,13 +1,13 @@
 /** A tiered topic with enough extents for a page. The first cluster writes it, and all later ones inherit it. */
 import assert from "node:assert/strict"
 import { setTimeout as pause } from "node:timers/promises"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { LARGE_BYTES } from "@chronik-effect/core/archive/MergePlan.ts"
-import { choosePoint } from "@chronik-effect/server/client/archive/Points.ts"
-import type { ObjectStore } from "@chronik-effect/server/client/objects/ObjectStore.ts"
-import { openStore } from "@chronik-effect/server/client/objects/Open.ts"
+import { choosePoint } from "@chronik-effect/transfer/archive/Points.ts"
+import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import { Effect } from "effect"
 import { type Site, USER } from "./Site.ts"
 

@@ -1,8 +1,8 @@
 /** Adds a synthetic tier's objects to an S3 server. They precede the real ones, and are listed only within their folder. */
 import type { ServerResponse } from "node:http"
 import { keyOf, spareOf } from "@chronik-effect/core/archive/Names.ts"
-import { BUCKET } from "../stores/Endpoint.ts"
-import type { S3Server } from "../stores/S3Server.ts"
+import { BUCKET } from "../../../packages/transfer/test/objects/Endpoint.ts"
+import type { S3Server } from "../../../packages/transfer/test/objects/S3Server.ts"
 import { type Names, PACK_BYTES, type SyntheticTier } from "./SyntheticTier.ts"
 
 /** Computing each page's real size would make a listing slow. */

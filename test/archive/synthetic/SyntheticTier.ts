@@ -11,7 +11,7 @@ import { sealedExtent } from "@chronik-effect/core/archive/Pages.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
-import { Tuning } from "@chronik-effect/server/archive/Tuning.ts"
+import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
 
 export const ORPHAN: string = packName(1, "0".repeat(16), false)
 export const BATCH_RECORDS = 64

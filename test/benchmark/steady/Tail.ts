@@ -2,7 +2,7 @@
  * Explains the slow requests of a run with the brokers' own traces. A node keeps only eight slow requests per API and
  * minute, so the traces are followed during the run. The nodes build traces only for the slow requests.
  */
-import { connectAdmin, type Trace } from "../../../packages/cli/src/admin/promises.ts"
+import { connectAdmin, type Trace } from "@chronik-effect/admin/promises.ts"
 
 export interface SlowRequest {
   /** The table cells with the API, the cause and the longest stage. */

@@ -6,7 +6,7 @@
  * Kafka's read happens to end.
  */
 
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { IdMapping } from "./IdMapping.ts"

@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
-import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/Descriptor.ts"
+import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { CONTROL_FLAG, LOG_APPEND_TIME_FLAG } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchView, batchesOf } from "./Batches.ts"
 import { meaningOf, merged, unordered } from "./Fields.ts"

@@ -1,7 +1,7 @@
 /**
  * Collects the results of a differential test: counts, known differences, and groups of unexplained differences.
  */
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Difference, Value } from "./Compare.ts"
 import { type Rule, ruleFor, rules } from "./Differences.ts"
 import { RoundTrips } from "./RoundTrips.ts"

@@ -4,7 +4,7 @@
  *
  * Each cluster chooses its own coordinator for an id, so the test looks it up on each side.
  */
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { AddPartitionsToTxnApi } from "@chronik-effect/core/protocol/messages/24_AddPartitionsToTxn.ts"

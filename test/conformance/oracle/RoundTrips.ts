@@ -2,8 +2,8 @@
  * Decodes and re-encodes Kafka's raw responses with our codec, and compares the bytes. It also tracks which (API,
  * version) pairs have been seen with content.
  */
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
-import { includes } from "@chronik-effect/core/protocol/Descriptor.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
+import { includes } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Value } from "./Compare.ts"
 

@@ -2,7 +2,7 @@
  * One plausible sample request for each API, which is sent to a real Kafka in every version. `pruned` removes the
  * fields that a version lacks. The topic must exist when the requests are sent.
  */
-import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/Descriptor.ts"
+import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 
 type Value = Record<string, unknown>
 

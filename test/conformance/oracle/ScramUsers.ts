@@ -4,10 +4,10 @@
  */
 
 import { pbkdf2Sync } from "node:crypto"
-import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/client/io/ScramKeys.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
+import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"

@@ -1,7 +1,7 @@
 /**
  * A step of the script: a few related requests, with the waits that make the responses of both brokers deterministic.
  */
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { ClusterModel } from "./ClusterModel.ts"
 
 export interface Step {

@@ -1,7 +1,7 @@
 /**
  * Translates the ids in a request from Kafka's to chronik-effect's.
  */
-import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/Descriptor.ts"
+import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { translateBatch } from "./Batches.ts"
 import { meaningOf } from "./Fields.ts"
 import type { IdMapping } from "./IdMapping.ts"

@@ -6,7 +6,7 @@
  */
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
-import { FrameAssembler } from "@chronik-effect/client/FrameAssembler.ts"
+import { FrameAssembler } from "@chronik-effect/client/connection/FrameAssembler.ts"
 
 export type Response = Uint8Array | "closed" | "silent"
 

@@ -5,8 +5,8 @@
  * log. Every acknowledged record must be at its offset, no record may be duplicated, and each producer's records must
  * be in order. A group commits what it has read, and must never lose an acknowledged commit.
  */
-import { groupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Producer, stringSerializers } from "@platformatic/kafka"
 import { Effect } from "effect"
 import { withinMs } from "../../support/Until.ts"

@@ -1,10 +1,10 @@
 /**
  * Operator requests to a running cluster: topics, leaders and lagging replicas.
  */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { type ClusterStatus, clusterStatus, electPreferred } from "@chronik-effect/client/ClusterAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { initProducerId } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClusterStatus, clusterStatus, electPreferred } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { initProducerId } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { giveUp } from "../../support/stalls/Stalls.ts"
 import { NODES, type Nodes } from "./Nodes.ts"

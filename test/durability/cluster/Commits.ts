@@ -1,7 +1,7 @@
 /** Reads a group's commits for one partition from `__consumer_offsets`, in order and with their timestamps. */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { decodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import { Effect } from "effect"
 import { ask } from "./Cluster.ts"

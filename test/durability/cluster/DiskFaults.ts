@@ -4,8 +4,8 @@
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
-import { createTopic, deleteTopic } from "@chronik-effect/client/Admin.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import type { BrokerProcess } from "../../support/BrokerProcess.ts"
 import { eventually } from "../../support/Until.ts"

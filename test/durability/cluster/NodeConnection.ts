@@ -3,7 +3,7 @@
  * another node.
  */
 
-import { type Connection, connect } from "@chronik-effect/client/Connection.ts"
+import { type Connection, connect } from "@chronik-effect/client/connection/Connection.ts"
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { Effect, Exit, Scope } from "effect"
 

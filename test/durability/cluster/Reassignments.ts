@@ -4,7 +4,7 @@
  * loses its disk.
  */
 
-import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
+import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ask, statusOf, untilHealthy } from "./Cluster.ts"
 import type { Fault } from "./Faults.ts"

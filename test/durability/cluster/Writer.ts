@@ -8,7 +8,7 @@
  * offset, after record `n - 1`.
  */
 
-import type { ProducerIdentity } from "@chronik-effect/client/Produce.ts"
+import type { ProducerIdentity } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { NodeConnection, type ProduceReply, type Target } from "./NodeConnection.ts"

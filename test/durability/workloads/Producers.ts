@@ -8,7 +8,7 @@
 
 import { globSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
-import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { Producer, stringSerializers } from "@platformatic/kafka"
 import { eventually } from "../../support/Until.ts"
 import { ask } from "../cluster/Cluster.ts"

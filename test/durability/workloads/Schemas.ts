@@ -3,7 +3,7 @@
  * and a schema that one node has acknowledged must be readable on the others (`cluster/SchemaClients`).
  */
 import { setTimeout as pause } from "node:timers/promises"
-import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { eventually } from "../../support/Until.ts"
 import { ask, leaderOf } from "../cluster/Cluster.ts"
 import { killAll, killNodes, pauseNode } from "../cluster/Faults.ts"

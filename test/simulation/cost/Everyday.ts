@@ -1,6 +1,6 @@
 /** Producers and consumers below saturation, on simulated nodes with a fast disk and a fast network. */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"

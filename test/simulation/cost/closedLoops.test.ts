@@ -1,5 +1,5 @@
 /** Clients that wait for each response, and whose throughput any pacing would lower. All times are virtual. */
-import type { Connection } from "@chronik-effect/client/Connection.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"

@@ -2,8 +2,8 @@
  * Counts the work per produce request in the simulator, summed over all nodes, and prints it as JSON.
  * `cost.test.ts` runs this program with the V8 flags that it needs, and without the costly assertions of tests.
  */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { connectSocket } from "@chronik-effect/client/io/NetClient.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { PeerSwitch } from "@chronik-effect/server/peer/PeerSwitch.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"

@@ -1,6 +1,6 @@
 /** An abandoned fetch session stays until its room is needed, so it must hold little memory. */
 import { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { FetchTargets } from "@chronik-effect/server/handlers/FetchTargets.ts"
+import { FetchTargets } from "@chronik-effect/server/handlers/fetch/FetchTargets.ts"
 import { assert, expect, it, onTestFinished, vi } from "vitest"
 import { Producer, startConsumer, withTopic } from "./Everyday.ts"
 

@@ -1,5 +1,5 @@
 /** The figures of docs/internals/archive.md, "Uploads per byte". */
-import { divideMemory } from "@chronik-effect/server/io/MemoryBudgets.ts"
+import { divideMemory } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { expect, it } from "vitest"
 import { type Load, simulateUploads } from "./Uploads.ts"
 

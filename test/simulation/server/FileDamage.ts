@@ -1,5 +1,5 @@
 /** Ways to damage a segment file of a simulated node, running or not. The change is durable immediately. */
-import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import type { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import type { SegmentFile } from "@chronik-effect/server/storage/segment/SegmentFile.ts"
 import type { ServerNode } from "./ServerNode.ts"
 

@@ -5,7 +5,7 @@
  * writes with acks=all to each partition that has enough healthy replicas. Only then do the unhealthy ones recover.
  */
 
-import { produceLane } from "@chronik-effect/client/Produce.ts"
+import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas, majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"

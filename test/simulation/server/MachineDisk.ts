@@ -1,7 +1,7 @@
 /** The disk of one simulated host, across all restarts of its node: its latencies, and the operations that fail. */
 import { crc32 } from "node:zlib"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
+import type { DiskOperation } from "@chronik-effect/server/io/disk/Disk.ts"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { FaultyDisk } from "../kernel/Faults.ts"

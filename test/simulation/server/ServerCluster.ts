@@ -5,7 +5,7 @@
  * The checkers receive the nodes' internal state as observations: which node leads what, and in which epoch.
  */
 
-import { installRuntime } from "@chronik-effect/client/io/Runtime.ts"
+import { installRuntime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import type { PeerSetting } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Effect, type Exit, type Scope } from "effect"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"

@@ -6,7 +6,7 @@
  * loss. `LaggingMove` loses one disk of two.
  */
 
-import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
+import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas, majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"

@@ -9,7 +9,7 @@
  * `running` is the process whose callback is running. `io/Runtime` delegates to it.
  */
 
-import type { Runtime } from "@chronik-effect/client/io/Runtime.ts"
+import type { Runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"

@@ -1,7 +1,7 @@
 /** Adapts the ends of simulated connections to the socket interfaces of `io/Net` and `io/NetClient`. */
 
-import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
-import type { NetSocket, SocketEvents } from "@chronik-effect/server/io/Net.ts"
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/platform/net/NetClient.ts"
+import type { NetSocket, SocketEvents } from "@chronik-effect/server/io/net/Net.ts"
 import type { End } from "./Tcp.ts"
 
 const NOTHING = new Uint8Array(0)

@@ -7,9 +7,9 @@
  * when it is back.
  */
 import { crc32 } from "node:zlib"
-import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
+import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { type Listen, ListenError, type NetSocket, Ports } from "@chronik-effect/server/io/Net.ts"
+import { type Listen, ListenError, type NetSocket, Ports } from "@chronik-effect/server/io/net/Net.ts"
 import { Context, Effect, type Fiber } from "effect"
 import { Bottleneck } from "../kernel/Bottleneck.ts"
 import { exponential, uniform } from "../kernel/Draw.ts"

@@ -3,7 +3,7 @@
  * full mailbox, what they say they wait for, and their spans.
  */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { EMPTY_DELTA } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

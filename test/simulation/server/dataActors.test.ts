@@ -3,9 +3,9 @@
  * partition, the batch proposer and the replicators.
  */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"

@@ -3,11 +3,11 @@
  * offset commit and an abort. If a later batch overtook a rejected one, Java's producer would retry the rejected one until
  * its delivery timeout. `SEED=100 SEEDS=50` runs other seeds.
  */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { initProducerId } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { initProducerId } from "@chronik-effect/client/produce/Produce.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

@@ -1,5 +1,5 @@
 /** A large fetch beside a producer, which reads in steps. */
-import { aclOfNames, createAcls } from "@chronik-effect/client/AclAdmin.ts"
+import { aclOfNames, createAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"

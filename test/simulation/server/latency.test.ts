@@ -4,9 +4,9 @@
  * An operation that finishes within `PROMPT_MS` has waited for no poll, backoff, session or election timeout.
  */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { type Acks, makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Acks, makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SPARE_MS } from "@chronik-effect/core/node/Pacing.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"

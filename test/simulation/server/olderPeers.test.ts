@@ -1,6 +1,6 @@
 /** A node sends a peer only what the peer's revision knows. An older release closes the connection at anything else. */
 
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { HandshakeInitiator } from "@chronik-effect/server/peer/PeerAuthentication.ts"
 import { Peers } from "@chronik-effect/server/peer/Peers.ts"

@@ -1,7 +1,7 @@
 /** A tiered topic frees the disks of all its replicas, even after they have filled up. */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { expect, test } from "vitest"
 import { LOCATION, SimObjectStore } from "./archive/SimObjectStore.ts"

@@ -1,6 +1,6 @@
 /** Damage to the files of a stopped node, and its repair from a backup. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import type { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 
 type Files = Disk["Service"]
 

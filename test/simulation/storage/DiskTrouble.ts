@@ -1,6 +1,6 @@
 /** The ways in which a running disk rejects operations. At most one is in effect at a time, and it outlives a crash. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
+import type { DiskOperation } from "@chronik-effect/server/io/disk/Disk.ts"
 import { START_BYTES } from "@chronik-effect/server/storage/directory/Reserve.ts"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 

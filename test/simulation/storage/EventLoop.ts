@@ -3,7 +3,7 @@
  * deterministic, and it knows when nothing is left to do.
  */
 
-import { installRuntime, runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Duration, Effect, Scheduler } from "effect"
 import { countedSlices } from "../../support/CountedSlices.ts"
 

@@ -1,6 +1,6 @@
 /** Data that an operator copies into a stopped node's directory. The node must never delete or overwrite it. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import type { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { segmentName } from "@chronik-effect/server/storage/segment/Names.ts"
 import { contentOf, put } from "./Damage.ts"
 import { DATA } from "./StorageProcess.ts"

@@ -3,7 +3,7 @@
  * undefined.
  */
 
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { readMarker } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"

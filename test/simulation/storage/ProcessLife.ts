@@ -1,6 +1,6 @@
 /** One process of a history, from its start to its end, and what happens to the disk before the next one starts. */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
+import type { DiskOperation } from "@chronik-effect/server/io/disk/Disk.ts"
 import { attempt } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Effect } from "effect"
 import { LOSSES, type SimulatedDisk } from "../../durability/SimulatedDisk.ts"

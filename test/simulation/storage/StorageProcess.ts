@@ -3,9 +3,9 @@
  * is a wait that never ends, or a logged warning that no fault explains.
  */
 
-import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { EventLog, Events } from "@chronik-effect/server/observe/EventLog.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"

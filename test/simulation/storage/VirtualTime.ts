@@ -1,5 +1,5 @@
 /** Runs a test of the storage layers on a simulated event loop. */
-import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Cause, Clock, Effect, Exit, Logger } from "effect"

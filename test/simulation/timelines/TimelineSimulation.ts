@@ -1,10 +1,10 @@
 /** Several clusters share one archive (docs/internals/timelines.md). A phase with faults is followed by one without. */
-import { installRuntime, runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { formatEntryName, keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
 import { NO_WRITER } from "@chronik-effect/core/archive/Notices.ts"
 import { SliceQueue } from "@chronik-effect/core/base/SliceQueue.ts"
-import { timelineKeys } from "@chronik-effect/server/client/archive/TimelineDocuments.ts"
-import { readEnds, writeNotice } from "@chronik-effect/server/client/archive/TimelineFacts.ts"
+import { timelineKeys } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
+import { readEnds, writeNotice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { Effect } from "effect"
 import { Violation } from "../check/Checker.ts"
 import type { RunResult } from "../kernel/RunResult.ts"

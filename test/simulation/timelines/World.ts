@@ -1,6 +1,6 @@
 /** Virtual time, and a store that processes use one request at a time. Its listings are late, and it can be damaged. */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { type ObjectStore, StoreError } from "@chronik-effect/server/client/objects/ObjectStore.ts"
+import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Cause, Context, Effect, Exit, References, Scheduler } from "effect"
 
 export const LATE_MS = 20

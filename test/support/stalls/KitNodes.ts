@@ -1,5 +1,5 @@
 /** Watches the nodes that the test kit starts in this process, from the moment that this module is loaded. */
-import { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { Harness } from "@chronik-effect/testkit/harness/Harness.ts"
 import { pendingReport, watchNode } from "./Stalls.ts"
 
 const { start } = Harness.prototype

@@ -1,11 +1,11 @@
 /** Asks one node what it is waiting for. */
-import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
-import { overHttp } from "../../../packages/cli/src/admin/Http.ts"
-import { inProcess } from "../../../packages/cli/src/admin/InProcess.ts"
-import { makePromised } from "../../../packages/cli/src/admin/Promised.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+import { overHttp } from "@chronik-effect/admin/transport/Http.ts"
+import { inProcess } from "@chronik-effect/admin/transport/InProcess.ts"
+import { makePromised } from "@chronik-effect/admin/client/Promised.ts"
 import { renderFibers } from "../../../packages/cli/src/render/fibers.ts"
 import { renderInFlight } from "../../../packages/cli/src/render/inFlight.ts"
-import { plain } from "../../../packages/cli/src/render/paint.ts"
+import { plain } from "@chronik-effect/platform/terminal/Paint.ts"
 import type { WatchedNode } from "./Stalls.ts"
 
 /** A node loads its admin server for the first call, which takes seconds on a busy host. */

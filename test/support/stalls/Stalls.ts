@@ -2,8 +2,8 @@
  * Prints `fibers` and `trace --in-flight` of every node when a test or a wait gives up, because a rare stall may never
  * recur. Whatever starts a node calls `watchNode`, and awaits `pendingReport` before it tears the node down.
  */
-import type { AdminOptions } from "../../../packages/cli/src/admin/AdminApi.ts"
-import type { Link } from "../../../packages/cli/src/admin/InProcess.ts"
+import type { AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
+import type { Link } from "@chronik-effect/admin/transport/InProcess.ts"
 
 export interface WatchedNode {
   readonly name: string

@@ -2,7 +2,7 @@
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
-import { startCluster } from "../../../packages/cli/src/testing.ts"
+import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../BrokerProcess.ts"
 import { DevCluster } from "../DevCluster.ts"
 import { withinMs } from "../Until.ts"

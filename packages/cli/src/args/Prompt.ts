@@ -1,8 +1,8 @@
 /** Prompts for a password on the terminal without echoing it. */
 
 import { Writable } from "node:stream"
-import { CliFailure, usage } from "../CliFailure.ts"
-import { stderr } from "../render/Output.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
 
 export async function promptPassword(prompt: string, advice: string): Promise<string> {
   if (process.stdin.isTTY !== true) throw usage(`Cannot prompt for a password without a terminal. ${advice}`)

@@ -1,5 +1,5 @@
 /** Parses a point in time. `Date.parse` alone reads "5" as a month of 2001, and February 30 as a day in March. */
-import { warn } from "../render/Output.ts"
+import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 
 const ISO = /^\d{4}-\d\d-\d\d([T ][\d:.]+ ?(Z|[+-]\d\d:?\d\d))?$/i
 

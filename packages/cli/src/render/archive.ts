@@ -1,7 +1,7 @@
 /** Describes an archive's lag. */
-import { isReadOnly } from "@chronik-effect/client/ArchiveHealth.ts"
+import { isReadOnly } from "@chronik-effect/client/health/ArchiveHealth.ts"
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
-import { ageText, sizeText } from "./units.ts"
+import { ageText, sizeText } from "@chronik-effect/core/text/Units.ts"
 
 /** The size is also 0 while the node cannot read the archive. */
 export const pointText = ({ pointTimeMs, bytes }: ArchiveStatus): string =>

@@ -5,8 +5,8 @@
  * pipes.
  */
 import { DEFAULT_LISTENER } from "@chronik-effect/server/config/Listeners.ts"
-import type { StartReport } from "@chronik-effect/server/observe/StartReport.ts"
-import { type Paint, plain } from "./paint.ts"
+import type { StartReport } from "@chronik-effect/server/config/StartReport.ts"
+import { type Paint, plain } from "@chronik-effect/platform/terminal/Paint.ts"
 
 const count = (n: number, one: string, many = `${one}s`): string =>
   `${n.toLocaleString("en-US")} ${n === 1 ? one : many}`

@@ -1,5 +1,5 @@
 /** Renders the supervision tree: components, their fibers, and the fibers that those started. Urgent ones come first. */
-import type { Fibers, FiberView } from "../admin/AdminApi.ts"
+import type { Fibers, FiberView } from "@chronik-effect/admin/api/AdminApi.ts"
 import { renderTable } from "./table.ts"
 import { milliseconds } from "./waterfall.ts"
 

@@ -1,8 +1,8 @@
 /** Renders the requests in flight for the terminal: one line per request, and then the nodes that have a problem. */
 import { shortened } from "@chronik-effect/core/base/Printable.ts"
-import type { InFlight, InFlightRequest } from "../admin/AdminApi.ts"
-import type { Paint } from "./paint.ts"
-import { plural } from "./plural.ts"
+import type { InFlight, InFlightRequest } from "@chronik-effect/admin/api/AdminApi.ts"
+import type { Paint } from "@chronik-effect/platform/terminal/Paint.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { type Column, renderTable } from "./table.ts"
 import { milliseconds } from "./waterfall.ts"
 

@@ -1,7 +1,7 @@
 /** The nodes' releases and the state of an upgrade, for `cluster status`. */
-import type { ClusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
+import type { ClusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { type NodeRelease, upgradeObstacles } from "@chronik-effect/core/metadata/Upgrade.ts"
-import { nodeList } from "./plural.ts"
+import { nodeList } from "@chronik-effect/core/text/Plural.ts"
 
 export const releaseText = (release: NodeRelease | null | undefined): string =>
   release === undefined ? "unknown" : release === null ? "older" : `${release.version} (format ${release.format})`

@@ -2,9 +2,9 @@
 
 import { latencyMs, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
-import type { Trace, TraceSpan } from "../admin/AdminApi.ts"
-import type { Paint } from "./paint.ts"
-import { plural } from "./plural.ts"
+import type { Trace, TraceSpan } from "@chronik-effect/admin/api/AdminApi.ts"
+import type { Paint } from "@chronik-effect/platform/terminal/Paint.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 
 const BAR = 36
 const WIDTH_BY = 24

@@ -1,6 +1,6 @@
 /** The inputs from which settings are read: flags, environment variables and files. */
-import { usage } from "../CliFailure.ts"
-import { fileText } from "./FileText.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 
 export type Env = Readonly<Record<string, string | undefined>>
 

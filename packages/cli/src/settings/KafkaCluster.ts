@@ -15,7 +15,7 @@ import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
 import { usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import * as Result from "effect/Result"
-import { usage } from "../CliFailure.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import {
   byName,
   controllerListener,

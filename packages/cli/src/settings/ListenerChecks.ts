@@ -9,7 +9,7 @@ import { reviewBroker } from "@chronik-effect/server/config/BrokerReview.ts"
 import { listenersOf, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
-import { isSecret } from "./BrokerSettings.ts"
+import { isSecret } from "@chronik-effect/server/config/BrokerSettings.ts"
 import type { Resolution } from "./Resolution.ts"
 
 /**

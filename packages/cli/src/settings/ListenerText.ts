@@ -4,7 +4,7 @@
  */
 import type { Advertised, ListenerSetting } from "@chronik-effect/server/config/Listeners.ts"
 import { isSecurityProtocol, SECURITY_PROTOCOLS } from "@chronik-effect/server/config/Listeners.ts"
-import { usage } from "../CliFailure.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 
 type Draft = { -readonly [Key in keyof ListenerSetting]: ListenerSetting[Key] }
 

@@ -2,7 +2,7 @@
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { bindsEverywhere, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
-import { usage } from "../CliFailure.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { hasAuthorizer, isAnonymousSuperUser, restrictsClients } from "./Protection.ts"
 import type { Draft } from "./Setting.ts"
 

@@ -4,7 +4,7 @@
  */
 import type { ConfigEnvironment } from "@chronik-effect/core/config/ConfigProviders.ts"
 import * as Result from "effect/Result"
-import { CliFailure, usage } from "../CliFailure.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Draft } from "./Setting.ts"
 
 export interface Resolution {

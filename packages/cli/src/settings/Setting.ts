@@ -21,8 +21,8 @@ import {
   LOG_LEVELS
 } from "@chronik-effect/server/config/NodeDefaults.ts"
 import type { Flag } from "../args/Command.ts"
-import { localPath } from "../args/LocalPath.ts"
-import { usage } from "../CliFailure.ts"
+import { localPath } from "@chronik-effect/platform/input/LocalPath.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { ARCHIVE_SETTINGS } from "./ArchiveSettings.ts"
 import { listenerText, readListeners } from "./ListenerText.ts"
 import { readSwitch } from "./Switch.ts"

@@ -1,5 +1,5 @@
 /** Reads the value of a setting that is on or off. */
-import { usage } from "../CliFailure.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 
 export function readSwitch(text: string, where: string): boolean {
   const word = text.trim().toLowerCase()

@@ -2,7 +2,7 @@
 import { Readable } from "node:stream"
 import tty from "node:tty"
 import { vi } from "vitest"
-import { stderr } from "../../src/render/Output.ts"
+import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { commandLine, type Printed } from "./CommandLine.ts"
 
 export async function declining(...argv: ReadonlyArray<string>): Promise<Printed> {

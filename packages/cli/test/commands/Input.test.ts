@@ -5,9 +5,9 @@ import { join } from "node:path"
 import { afterAll, describe, expect, it } from "vitest"
 import { type Command, commandsOf } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
-import { signedCertificates } from "../../src/commands/Cert.ts"
-import { readCommandConfig } from "../../src/commands/CommandConfig.ts"
-import { startBroker } from "../../src/testing.ts"
+import { signedCertificates } from "../../src/commands/cert/Cert.ts"
+import { readCommandConfig } from "../../src/connect/CommandConfig.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { commandLine, type Printed } from "./CommandLine.ts"
 
 const [home, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "chronik-input-"))]

@@ -1,4 +1,4 @@
-import type { StartReport } from "@chronik-effect/server/observe/StartReport.ts"
+import type { StartReport } from "@chronik-effect/server/config/StartReport.ts"
 import { describe, expect, it } from "vitest"
 import { renderBanner } from "../../src/render/banner.ts"
 import { renderTable } from "../../src/render/table.ts"

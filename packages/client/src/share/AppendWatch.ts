@@ -3,9 +3,9 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import * as Effect from "effect/Effect"
-import { LATEST } from "../Admin.ts"
-import type { ClientError } from "../ClientError.ts"
-import type { Connection } from "../Connection.ts"
+import { LATEST } from "../admin/TopicAdmin.ts"
+import type { ClientError } from "../connection/ClientError.ts"
+import type { Connection } from "../connection/Connection.ts"
 
 /** Less than any batch. It is more than one byte, so that the test kit does not shorten the wait. */
 const BYTES = 2

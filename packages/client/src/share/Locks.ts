@@ -7,8 +7,8 @@ import { AcknowledgeType, STANDS_FOR } from "@chronik-effect/core/share/Acknowle
 import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
-import { type ClientError, clientError } from "../ClientError.ts"
-import { collectRecords, visitBatches } from "../Fetch.ts"
+import { type ClientError, clientError } from "../connection/ClientError.ts"
+import { collectRecords, visitBatches } from "../consume/Fetch.ts"
 
 const ACKNOWLEDGE_TYPES = {
   gap: AcknowledgeType.GAP,

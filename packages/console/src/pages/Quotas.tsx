@@ -1,7 +1,7 @@
 /** The client quotas, as a section of the users page. */
 import { useState } from "preact/hooks"
 import { useCall } from "../api/Hooks.ts"
-import { bytes } from "../Format.ts"
+import { bytes } from "../model/Format.ts"
 import { Problem } from "../parts/Notes.tsx"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
 

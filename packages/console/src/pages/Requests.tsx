@@ -3,7 +3,7 @@ import { foldSameWaits, latencyMs, longPollMs } from "@chronik-effect/core/admin
 import { useState } from "preact/hooks"
 import type { Payload } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
-import { bytes, formatDuration, formatTime } from "../Format.ts"
+import { bytes, formatDuration, formatTime } from "../model/Format.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
 import { InFlight } from "../parts/InFlight.tsx"
 import { Empty, NodeProblems, Problem, Waiting } from "../parts/Notes.tsx"

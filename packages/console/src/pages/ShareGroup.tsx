@@ -1,11 +1,11 @@
 /** The sections that only a share group's page has: its delivery counts, in total and by partition. */
 
 import type { Success } from "../api/Calls.ts"
-import { count, lagTime, plural } from "../Format.ts"
+import { count, lagTime, plural } from "../model/Format.ts"
 import { Empty, Facts } from "../parts/Notes.tsx"
 import { type Order, useOrder } from "../parts/Order.ts"
 import { Table } from "../parts/Table.tsx"
-import { hrefOf } from "../Route.ts"
+import { hrefOf } from "../model/Route.ts"
 
 type GroupView = Success<"Group">
 

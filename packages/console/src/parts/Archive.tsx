@@ -1,6 +1,6 @@
 /** The lag and the problems of the cluster's archive. */
 import type { Success } from "../api/Calls.ts"
-import { bytes, formatDuration, formatTime } from "../Format.ts"
+import { bytes, formatDuration, formatTime } from "../model/Format.ts"
 import { Table } from "./Table.tsx"
 
 export const Archive = ({ status, problems }: NonNullable<Success<"Cluster">["archive"]>) => (

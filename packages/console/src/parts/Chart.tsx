@@ -1,6 +1,6 @@
 /** A line chart over time, drawn from the values that this page has sampled. */
 import { useRef } from "preact/hooks"
-import { formatTime } from "../Format.ts"
+import { formatTime } from "../model/Format.ts"
 
 export interface Point {
   readonly atMs: number

@@ -2,7 +2,7 @@
 
 import type { Payload, Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
-import { formatDuration } from "../Format.ts"
+import { formatDuration } from "../model/Format.ts"
 import { Empty, NodeProblems, Problem, Waiting } from "./Notes.tsx"
 import { SCROLLABLE } from "./Scrollable.ts"
 

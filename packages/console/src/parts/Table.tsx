@@ -1,7 +1,7 @@
 /** A table that scrolls horizontally on a narrow screen, and the controls of a list that has more rows. */
 
 import type { ComponentChildren } from "preact"
-import { count } from "../Format.ts"
+import { count } from "../model/Format.ts"
 import type { Order } from "./Order.ts"
 import { SCROLLABLE } from "./Scrollable.ts"
 

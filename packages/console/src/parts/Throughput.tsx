@@ -2,8 +2,8 @@
 import { useMemo, useRef } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
-import { bytes, formatDuration, plural, short } from "../Format.ts"
-import { ratesOf } from "../Rates.ts"
+import { bytes, formatDuration, plural, short } from "../model/Format.ts"
+import { ratesOf } from "../model/Rates.ts"
 import { Chart, useHistory } from "./Chart.tsx"
 
 const POLL_MS = 2_000

@@ -1,6 +1,6 @@
 /** The waterfall of one request: one bar per span, on a common time scale. */
 import type { Item } from "../api/Calls.ts"
-import { formatDuration } from "../Format.ts"
+import { formatDuration } from "../model/Format.ts"
 
 export type Trace = Item<"FollowTraces">
 type Span = Trace["spans"][number]

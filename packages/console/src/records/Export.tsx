@@ -2,7 +2,7 @@
 import { useEffect, useState } from "preact/hooks"
 import { follow } from "../api/Calls.ts"
 import { useAction } from "../api/Hooks.ts"
-import { bytes, count, plural } from "../Format.ts"
+import { bytes, count, plural } from "../model/Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { ChoiceField } from "../parts/Fields.tsx"
 import { download } from "../parts/LongText.tsx"

@@ -1,6 +1,6 @@
 /** One page of records, with its range, the progress of its search, and the buttons that pause and turn it. */
 import { useMemo, useState } from "preact/hooks"
-import { count, formatTime, isToday, plural } from "../Format.ts"
+import { count, formatTime, isToday, plural } from "../model/Format.ts"
 import { Bar } from "../parts/Fields.tsx"
 import { Empty, Problem } from "../parts/Notes.tsx"
 import { isSearch, type Loaded, type Query, type Turn, useBrowsing } from "./Browsing.ts"

@@ -2,10 +2,10 @@
 import { useEffect, useMemo, useState } from "preact/hooks"
 import type { CallError } from "../api/Calls.ts"
 import { errorOf } from "../api/Hooks.ts"
-import { bytes, formatTime } from "../Format.ts"
+import { bytes, formatTime } from "../model/Format.ts"
 import { CopyButton, download, LongText } from "../parts/LongText.tsx"
 import { Problem } from "../parts/Notes.tsx"
-import { hrefOf, recordHref } from "../Route.ts"
+import { hrefOf, recordHref } from "../model/Route.ts"
 import { hexOf, integerOf, withVisibleControls } from "../text/Bytes.ts"
 import { prettyJson } from "../text/Json.ts"
 import {

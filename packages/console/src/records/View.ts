@@ -1,6 +1,6 @@
 /** The record browser's settings. They are kept in the URL, so that the address bar always links to the current search. */
 import { useEffect, useState } from "preact/hooks"
-import { currentQuery, replaceQuery } from "../Route.ts"
+import { currentQuery, replaceQuery } from "../model/Route.ts"
 import { DECODERS, type Decoders } from "./Decoders.ts"
 
 export const START_POSITIONS = [

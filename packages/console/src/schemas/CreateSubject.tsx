@@ -5,7 +5,7 @@ import { useAction } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { ALL_ROWS } from "../parts/Order.ts"
-import { goTo } from "../Route.ts"
+import { goTo } from "../model/Route.ts"
 
 const TYPES = [
   ["", "Detect from the text"],

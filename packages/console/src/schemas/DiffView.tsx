@@ -1,6 +1,6 @@
 /** Shows the changed lines between two texts, with a few lines of context, one page at a time. */
 import { useMemo, useState } from "preact/hooks"
-import { count, plural } from "../Format.ts"
+import { count, plural } from "../model/Format.ts"
 import { Check } from "../parts/Fields.tsx"
 import { Pager } from "../parts/Table.tsx"
 import { withVisibleControls } from "../text/Bytes.ts"

@@ -2,7 +2,7 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ArchiveStatus } from "../archive/Status.ts"
-import { PROBLEM_KINDS } from "../node/Problem.ts"
+import { PROBLEM_KINDS } from "../model/Problem.ts"
 import { DescribeError, RequestError, ResourceError } from "./AdminErrors.ts"
 import { openLiterals } from "./Literals.ts"
 

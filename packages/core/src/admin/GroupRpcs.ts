@@ -2,7 +2,7 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import type { GroupState as ClassicGroupState } from "../group/classic/ClassicGroup.ts"
-import type { ConsumerGroupState } from "../group/consumer/ConsumerGroup.ts"
+import type { ConsumerGroupState } from "../group/state/ConsumerGroup.ts"
 import { RequestError, ResourceError } from "./AdminErrors.ts"
 import { keysOf, openLiterals } from "./Literals.ts"
 

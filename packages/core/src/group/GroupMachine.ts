@@ -35,8 +35,8 @@ import {
   type LeaveCommand,
   rejection,
   type SyncCommand
-} from "./Commands.ts"
-import { subscribedTopics } from "./ConsumerSubscription.ts"
+} from "./model/Commands.ts"
+import { subscribedTopics } from "./classic/ConsumerSubscription.ts"
 import { ClassicGroup, type GroupTimerEvent } from "./classic/ClassicGroup.ts"
 import { join, validateJoin } from "./classic/Join.ts"
 import { heartbeat, leave, recordHeartbeat, sessionExpired } from "./classic/Membership.ts"
@@ -51,13 +51,13 @@ import {
   syncPhaseExpired
 } from "./classic/Rebalance.ts"
 import { onAssignmentCommitted, onAssignmentLost, sync } from "./classic/Sync.ts"
-import { type ConsumerEnvironment, defaultConsumerEnvironment } from "./consumer/ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "./consumer/ConsumerGroup.ts"
+import { type ConsumerEnvironment, defaultConsumerEnvironment } from "./state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "./state/ConsumerGroup.ts"
 import { ConsumerGroups } from "./consumer/ConsumerGroups.ts"
 import { validateConsumerCommit } from "./consumer/ConsumerOffsets.ts"
-import { GROUPS_MAX, type GroupConfig } from "./GroupConfig.ts"
-import type { GroupRecord } from "./GroupRecord.ts"
-import type { Group, GroupEntry } from "./GroupTable.ts"
+import { GROUPS_MAX, type GroupConfig } from "./model/GroupConfig.ts"
+import type { GroupRecord } from "./model/GroupRecord.ts"
+import type { Group, GroupEntry } from "./state/GroupTable.ts"
 import { planCommit, validateCommit } from "./offsets/CommitOffsets.ts"
 import { planGroupDeletion, planOffsetDeletion } from "./offsets/Deletion.ts"
 import { planExpiry } from "./offsets/Expiry.ts"
@@ -66,7 +66,7 @@ import { OffsetTransactions } from "./offsets/OffsetTransactions.ts"
 import { deleteShareGroup } from "./share/Administration.ts"
 import { decideShare, rejectOtherProtocol } from "./share/ShareDispatch.ts"
 import { expireSessions } from "./share/ShareMembership.ts"
-import { isShareRecord } from "./share/ShareRecord.ts"
+import { isShareRecord } from "./model/ShareRecord.ts"
 import { ShareTable } from "./share/ShareTable.ts"
 import { removeDeletedTopics } from "./share/StoredState.ts"
 

@@ -5,13 +5,13 @@
 import { ZERO_UUID } from "../base/Uuid.ts"
 import { visiting, type Work } from "../base/Work.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import { NO_BYTES } from "./Commands.ts"
+import { NO_BYTES } from "./model/Commands.ts"
 import { metadataFor } from "./classic/Member.ts"
 import { validateConsumerFetch } from "./consumer/ConsumerOffsets.ts"
 import { type ConsumerGroupDescription, describeConsumer, noConsumerGroup } from "./consumer/ConsumerViews.ts"
 import { preferredAssignor } from "./consumer/TargetAssignment.ts"
 import type { GroupMachine } from "./GroupMachine.ts"
-import type { Group, GroupEntry } from "./GroupTable.ts"
+import type { Group, GroupEntry } from "./state/GroupTable.ts"
 import type { ShareGroup } from "./share/ShareGroup.ts"
 
 export interface MemberDescription {

@@ -25,8 +25,8 @@ import { GroupMetadataKey, GroupMetadataValue } from "../protocol/records/GroupM
 import { OffsetCommitKey, OffsetCommitValue } from "../protocol/records/OffsetCommit.ts"
 import { decodeMarker, markerRecord } from "../record/ControlRecord.ts"
 import { decodeConsumerRecord, encodeConsumerRecord } from "./consumer/ConsumerRecordCodec.ts"
-import type { CommittedOffset, GroupMetadata, GroupRecord, ProducerIdentity } from "./GroupRecord.ts"
-import { decodeShareRecord, encodeShareRecord, isShareRecord } from "./share/ShareRecord.ts"
+import type { CommittedOffset, GroupMetadata, GroupRecord, ProducerIdentity } from "./model/GroupRecord.ts"
+import { decodeShareRecord, encodeShareRecord, isShareRecord } from "./model/ShareRecord.ts"
 
 const LEGACY_OFFSET_KEY = 0
 const OFFSET_KEY = 1

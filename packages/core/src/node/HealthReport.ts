@@ -10,7 +10,7 @@ import type { ArchiveStatus } from "../archive/Status.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { NodeRelease } from "../metadata/Upgrade.ts"
 import type { HostedReplica } from "./HostedReplica.ts"
-import type { Problem } from "./Problem.ts"
+import type { Problem } from "../model/Problem.ts"
 
 export const HEALTH_KEY = "chronik.health"
 

@@ -13,7 +13,7 @@
  * implementation.
  */
 import { pack, unpack } from "../metadata/CommandCodec.ts"
-import { ProtocolError } from "../protocol/ProtocolError.ts"
+import { ProtocolError } from "../protocol/codec/ProtocolError.ts"
 import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
 
 /** The traffic on a connection: the `Raft` and `Control` calls, or `Replicate`. */

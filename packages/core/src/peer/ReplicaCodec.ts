@@ -10,9 +10,9 @@
  */
 
 import { unreachable } from "../base/Assert.ts"
-import { ProtocolError } from "../protocol/ProtocolError.ts"
-import { Reader } from "../protocol/Reader.ts"
-import type { Writer } from "../protocol/Writer.ts"
+import { ProtocolError } from "../protocol/codec/ProtocolError.ts"
+import { Reader } from "../protocol/codec/Reader.ts"
+import type { Writer } from "../protocol/codec/Writer.ts"
 import type { AppendRequest, Batch, EpochStartRecord, ReplicaId } from "../replication/AppendRequest.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 import type { ProposalEntry, ReplicationMessage } from "../replication/Proposal.ts"

@@ -4,7 +4,7 @@
  * The dispatcher decides which of them a broker serves. ApiVersions must advertise only keys that have a handler,
  * because the mere presence of a key changes how clients behave.
  */
-import type { Api } from "./Api.ts"
+import type { Api } from "./codec/Api.ts"
 import { ProduceApi } from "./messages/00_Produce.ts"
 import { FetchApi } from "./messages/01_Fetch.ts"
 import { ListOffsetsApi } from "./messages/02_ListOffsets.ts"

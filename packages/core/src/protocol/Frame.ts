@@ -5,10 +5,10 @@
  * the caller must keep it unchanged until the parts have been sent. Decoding takes the bytes *after* the length prefix,
  * which the listener has already split and size-checked. As in Kafka, trailing bytes after the body are ignored.
  */
-import type { Api } from "./Api.ts"
-import { codecOf, type Partially } from "./Message.ts"
-import { ProtocolError } from "./ProtocolError.ts"
-import { Reader } from "./Reader.ts"
+import type { Api } from "./codec/Api.ts"
+import { codecOf, type Partially } from "./codec/Message.ts"
+import { ProtocolError } from "./codec/ProtocolError.ts"
+import { Reader } from "./codec/Reader.ts"
 import {
   decodeRequestHeader,
   decodeResponseHeader,
@@ -16,7 +16,7 @@ import {
   encodeResponseHeader,
   type RequestHeader
 } from "./RequestHeader.ts"
-import { Writer } from "./Writer.ts"
+import { Writer } from "./codec/Writer.ts"
 
 const LENGTH_BYTES = 4
 

@@ -4,12 +4,12 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { Work } from "../base/Work.ts"
-import type { Api } from "./Api.ts"
-import { type Codec, codecOfPlan } from "./Message.ts"
-import { type PlanField, planOf } from "./Plan.ts"
-import { Reader } from "./Reader.ts"
+import type { Api } from "./codec/Api.ts"
+import { type Codec, codecOfPlan } from "./codec/Message.ts"
+import { type PlanField, planOf } from "./codec/Plan.ts"
+import { Reader } from "./codec/Reader.ts"
 import { decodeResponseHeader, encodeResponseHeader } from "./RequestHeader.ts"
-import { Writer } from "./Writer.ts"
+import { Writer } from "./codec/Writer.ts"
 
 const ELEMENTS_PER_STEP = 256
 const LENGTH_BYTES = 4

@@ -1,5 +1,5 @@
 /**
- * The interface through which pure code uses the compression codecs. `client/io/Compression.ts` implements it.
+ * The interface through which pure code uses the compression codecs. `platform/compression/Compression.ts` implements it.
  *
  * Failures are returned as values, not thrown. Compressed data comes from clients, so corrupt input and decompression
  * bombs are expected.

@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs"
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { makeUuid, ZERO_UUID } from "../../src/base/Uuid.ts"
-import { topicsOf } from "../../src/group/ConsumerSubscription.ts"
-import type { CommittedOffset, GroupRecord } from "../../src/group/GroupRecord.ts"
+import { topicsOf } from "../../src/group/classic/ConsumerSubscription.ts"
+import type { CommittedOffset, GroupRecord } from "../../src/group/model/GroupRecord.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "../../src/group/RecordCodec.ts"
 
 const hex = (bytes: Uint8Array | null) => (bytes === null ? "null" : Buffer.from(bytes).toString("hex"))

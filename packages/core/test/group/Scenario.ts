@@ -7,8 +7,8 @@
  * CODE`.
  */
 import { atOnce } from "../../src/base/Work.ts"
-import type { GroupCommand, GroupResult, JoinCommand } from "../../src/group/Commands.ts"
-import { defaultGroupConfig, type GroupConfig } from "../../src/group/GroupConfig.ts"
+import type { GroupCommand, GroupResult, JoinCommand } from "../../src/group/model/Commands.ts"
+import { defaultGroupConfig, type GroupConfig } from "../../src/group/model/GroupConfig.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import { describeGroup, fetchOffsets, listGroups } from "../../src/group/GroupViews.ts"
 import { ErrorCode, errorName } from "../../src/model/ErrorCode.ts"

@@ -1,16 +1,16 @@
 /** Formats the group state machine's records and responses as lines of a scenario's trace. */
 
-import type { GroupResult } from "../../src/group/Commands.ts"
+import type { GroupResult } from "../../src/group/model/Commands.ts"
 import {
   type ConsumerRecord,
   type EpochPartitions,
   isConsumerRecord,
   MemberState,
   type Partitions
-} from "../../src/group/consumer/ConsumerRecord.ts"
-import type { TopicPartitions } from "../../src/group/consumer/PartitionSets.ts"
-import type { GroupRecord } from "../../src/group/GroupRecord.ts"
-import { isShareRecord } from "../../src/group/share/ShareRecord.ts"
+} from "../../src/group/model/ConsumerRecord.ts"
+import type { TopicPartitions } from "../../src/group/model/PartitionSets.ts"
+import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
+import { isShareRecord } from "../../src/group/model/ShareRecord.ts"
 import { errorName } from "../../src/model/ErrorCode.ts"
 import { ConsumerProtocolAssignment } from "../../src/protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient } from "../../src/protocol/records/CoordinatorRecord.ts"

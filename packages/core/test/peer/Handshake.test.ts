@@ -8,7 +8,7 @@ import {
   mismatchReason,
   proofInput
 } from "../../src/peer/Handshake.ts"
-import { ProtocolError } from "../../src/protocol/ProtocolError.ts"
+import { ProtocolError } from "../../src/protocol/codec/ProtocolError.ts"
 
 const nonce = (fill: number) => new Uint8Array(16).fill(fill)
 const claims = (node: number, clusterId: string | null = null, fill = node) =>

@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest"
 import type { PeerLanes } from "../../src/peer/PeerMessage.ts"
 import { decodeReplicaMessages, encodeReplicaMessage, encodeSenderAndReceiver } from "../../src/peer/ReplicaCodec.ts"
 import { ReplicaMessageSchema } from "../../src/peer/ReplicaSchemas.ts"
-import { ProtocolError } from "../../src/protocol/ProtocolError.ts"
-import { Writer } from "../../src/protocol/Writer.ts"
+import { ProtocolError } from "../../src/protocol/codec/ProtocolError.ts"
+import { Writer } from "../../src/protocol/codec/Writer.ts"
 
 type Message = PeerLanes["replica"]
 

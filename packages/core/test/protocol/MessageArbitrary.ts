@@ -6,8 +6,8 @@ import {
   includes,
   type Message,
   type PrimitiveKind
-} from "@chronik-effect/core/protocol/Descriptor.ts"
-import { makeDefaultStruct, planOf } from "@chronik-effect/core/protocol/Plan.ts"
+} from "../../src/protocol/codec/Descriptor.ts"
+import { makeDefaultStruct, planOf } from "../../src/protocol/codec/Plan.ts"
 import fc from "fast-check"
 
 type Value = Record<string, unknown>

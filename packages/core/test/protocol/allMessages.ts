@@ -1,7 +1,7 @@
 /** Every message that the codec supports, discovered from the tables and modules so that no list needs maintaining. */
 
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import { type Message, OPEN } from "@chronik-effect/core/protocol/Descriptor.ts"
+import { type Message, OPEN } from "../../src/protocol/codec/Descriptor.ts"
 import * as consumerGroup from "@chronik-effect/core/protocol/records/ConsumerGroupRecords.ts"
 import * as consumerProtocol from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
 import * as groupMetadata from "@chronik-effect/core/protocol/records/GroupMetadata.ts"

@@ -1,6 +1,6 @@
 /** Builds and reports the errors of a queue. */
 import { inspect } from "node:util"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { escapedText } from "@chronik-effect/core/base/Escapes.ts"
 import { QueueError, type QueueErrorCode } from "./Errors.ts"
 import { runningHeaders } from "./Records.ts"

@@ -1,7 +1,7 @@
 /** Turns dead letters back into jobs. A worker's letter has the whole job, but a broker's may lack parts of it. */
 
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { EMPTY_BYTES, equalBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { DEAD_LETTER_HEADER_PREFIX as PREFIX } from "@chronik-effect/core/share/DeadLetterBatch.ts"

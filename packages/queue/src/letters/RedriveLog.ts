@@ -3,8 +3,8 @@
  * each group has a compacted topic for this.
  */
 
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import { REDRIVE_PREFIX, topicNameOf } from "../topics/JobTopics.ts"
 import { rangesOf, readPage, scan } from "../topics/Pages.ts"

@@ -1,14 +1,14 @@
 /** Runs the steps of a `RedriveMachine` against a cluster. */
 
-import { BatchingProducer, type Stored, sizeOf } from "@chronik-effect/client/BatchingProducer.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { BatchingProducer, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import {
   openTransactions,
   refusesRecord,
   type TransactionBatch,
   type Transactions
-} from "@chronik-effect/client/Transactions.ts"
+} from "@chronik-effect/client/produce/Transactions.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"

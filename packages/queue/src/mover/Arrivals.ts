@@ -4,9 +4,9 @@
  * A pending poll cannot take more partitions, so a mover that is in none is woken after a short time. Any error also
  * just wakes the movers, whose own fetches then handle it.
  */
-import { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { BrokerAddress, KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { type Range, readAt } from "@chronik-effect/client/RangeReader.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { BrokerAddress, KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Range, readAt } from "@chronik-effect/client/consume/RangeReader.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"

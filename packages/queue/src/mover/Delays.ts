@@ -1,8 +1,8 @@
 /** A queue's use of wait topics: it runs a mover for each. */
-import type { BatchingProducer } from "@chronik-effect/client/BatchingProducer.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { lookUpGroup } from "@chronik-effect/client/GroupAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"

@@ -3,9 +3,9 @@
  * timeout, and so how soon a process that has crashed is replaced.
  */
 
-import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"

@@ -1,11 +1,11 @@
 /** The requests with which a mover reads a wait topic and deletes its moved jobs. */
 
-import { EARLIEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import { brokerError, ClientError, clientError, notRetriable } from "@chronik-effect/client/ClientError.ts"
-import { recordsIn } from "@chronik-effect/client/Fetch.ts"
-import { groupOffsetsAt, PENDING_OFFSET } from "@chronik-effect/client/GroupAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { type Range, readRound } from "@chronik-effect/client/RangeReader.ts"
+import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, ClientError, clientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
+import { recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
+import { groupOffsetsAt, PENDING_OFFSET } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Range, readRound } from "@chronik-effect/client/consume/RangeReader.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"

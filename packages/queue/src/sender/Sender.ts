@@ -1,5 +1,5 @@
 /** Holds a queue's pending sends. Each is a plain entry with one promise, because a fiber takes kilobytes. */
-import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"

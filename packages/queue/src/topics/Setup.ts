@@ -1,5 +1,5 @@
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { refusesRecord } from "@chronik-effect/client/Transactions.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { refusesRecord } from "@chronik-effect/client/produce/Transactions.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"

@@ -1,5 +1,5 @@
 /** Carries out the steps of a failed job's `Fate`. The worker keeps the job's lock meanwhile. */
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { backoffMs } from "@chronik-effect/client/share/ShareSession.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

@@ -1,14 +1,14 @@
 /** Gives a share group the configs that a job queue needs. A config that is already set is never changed. */
 
-import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import {
   alterConfigs,
   type ConfigResource,
   type DescribedConfig,
   describeConfigs,
   describeConfigsAt
-} from "@chronik-effect/client/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+} from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 
 import * as Effect from "effect/Effect"
 import type { QueueError } from "../api/Errors.ts"

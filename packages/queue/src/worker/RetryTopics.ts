@@ -2,8 +2,8 @@
  * A worker's retry topic and wait topics. They are created when the first job needs them, so that a queue without
  * failures and delays has none. Every worker therefore looks for those that others have created.
  */
-import { validateTopic } from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"

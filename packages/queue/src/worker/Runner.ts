@@ -1,5 +1,5 @@
 /** The shell of the `Scheduler`. It runs the handler for each job that starts, and reports the job's outcome. */
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Delivery, ShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"

@@ -1,6 +1,6 @@
 /** Looks up the topics of all workers of a queue in one request, which also keeps the client's cached metadata fresh. */
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"

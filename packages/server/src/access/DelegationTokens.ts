@@ -6,8 +6,8 @@
  * created.
  */
 
-import { runtime } from "@chronik-effect/client/io/Runtime.ts"
-import { tokenSecret } from "@chronik-effect/client/io/StoredSecrets.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"

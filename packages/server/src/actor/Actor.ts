@@ -21,7 +21,7 @@
  *    the actor stops, rejects all messages, and runs `onGiveUp`.
  */
 import { Cause, Deferred, Effect, Exit, type Fiber, Queue, Scope } from "effect"
-import { afterCallback, afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
+import { afterCallback, afterNextPoll, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type ActorStatistics, type FiberEntry, type FiberRegistry, Fibers } from "../observe/Fibers.ts"
 import { makeMailbox } from "./Mailbox.ts"
 import { currentEntry, type Restart, superviseEntry } from "./Supervisor.ts"

@@ -9,7 +9,7 @@
  * that arrived meanwhile, before it calls its owner. Otherwise a state machine would consider its peers dead only
  * because it was stalled itself.
  */
-import { afterNextPoll } from "../io/EventLoopTick.ts"
+import { afterNextPoll } from "../io/process/EventLoopTick.ts"
 import type { Deadline, Deadlines } from "./Deadlines.ts"
 
 /**

@@ -4,7 +4,7 @@
  * after the last expiry.
  */
 import { Effect } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 
 /** Well below the request timeout of Kafka's clients. */
 const TIMEOUT_MS_MAX = 16_000

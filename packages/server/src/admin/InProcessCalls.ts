@@ -1,9 +1,9 @@
 /** Serves admin calls to the program that embeds the node. They need neither the admin port nor a key. */
 import { Effect, Fiber, Latch, Stream } from "effect"
 import type { RpcMessage } from "effect/rpc"
-import { makeAdminCalls } from "./AdminCalls.ts"
+import { makeAdminCalls } from "./calls/AdminCalls.ts"
 import type { NodeRef } from "./AdminServer.ts"
-import { responsesTo } from "./RpcCalls.ts"
+import { responsesTo } from "./http/RpcCalls.ts"
 
 const makeServer = Effect.gen(function* () {
   const calls = yield* makeAdminCalls()

@@ -15,7 +15,7 @@ import { type Configuration, EMPTY_CONFIGURATION, type Member } from "@chronik-e
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Context, Data, Deferred, Effect, Exit, Layer, Queue, Random } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
-import type { Disk, DiskError } from "../io/Disk.ts"
+import type { Disk, DiskError } from "../io/disk/Disk.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { type PeerIdentity, Peers } from "../peer/Peers.ts"
 import { clusterIdConflict, NodeFileRejected } from "../storage/directory/NodeFile.ts"

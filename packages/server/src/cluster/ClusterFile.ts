@@ -13,7 +13,7 @@
  *   `clusterId`.
  */
 import { Data, Effect, Schema } from "effect"
-import { Disk, DiskError, readWhole, writeWhole } from "../io/Disk.ts"
+import { Disk, DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
 import { SALVAGE_REPORT } from "../storage/directory/Entries.ts"
 
 const CLUSTER_FILE = "cluster.json"

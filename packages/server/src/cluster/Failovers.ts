@@ -9,7 +9,7 @@ import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadat
 import { NO_NODE } from "@chronik-effect/core/metadata/ReassignmentState.ts"
 import { majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { Effect, Latch, Layer } from "effect"
-import { afterCallback } from "../io/EventLoopTick.ts"
+import { afterCallback } from "../io/process/EventLoopTick.ts"
 import { Failovers } from "../metadata/ClientView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"

@@ -6,7 +6,7 @@ import type { Controller, PromiseRequest } from "@chronik-effect/core/controller
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { Tracer } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { nodesHave } from "../metadata/RaftReport.ts"
 import type { Spans } from "../observe/Spans.ts"
 

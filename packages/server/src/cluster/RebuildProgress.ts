@@ -9,7 +9,7 @@
 import { rebuildState } from "@chronik-effect/core/metadata/Rebuild.ts"
 import { Effect, Queue, Schema } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
-import { attemptDisk, Disk, type DiskError, readWhole, writeWhole } from "../io/Disk.ts"
+import { attemptDisk, Disk, type DiskError, readWhole, writeWhole } from "../io/disk/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"

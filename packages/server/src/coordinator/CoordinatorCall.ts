@@ -4,7 +4,7 @@
  */
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Deferred, type Effect, Exit } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import type { Holder, Stages } from "../observe/RequestStages.ts"
 

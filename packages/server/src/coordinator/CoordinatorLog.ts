@@ -5,8 +5,8 @@
  * The interface is kept narrow so that a coordinator can also run on an in-memory log.
  */
 
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
-import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import type { BatchOrigin } from "@chronik-effect/core/coordinator/Decision.ts"

@@ -21,7 +21,7 @@
  * `CoordinatorRuntime` decides which shards exist on this node.
  */
 
-import { isSliceOver, pace, runSlice } from "@chronik-effect/client/io/Slices.ts"
+import { isSliceOver, pace, runSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import {

@@ -3,7 +3,7 @@
  * records once they are committed, and only then sends the responses. If an append fails, the state machine rejects the
  * decisions in it.
  */
-import { pace } from "@chronik-effect/client/io/Slices.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type {
   BatchOrigin,
   CoordinatorMachine,

@@ -13,11 +13,11 @@ import {
   type GroupCommand,
   type GroupResult,
   rejection
-} from "@chronik-effect/core/group/Commands.ts"
+} from "@chronik-effect/core/group/model/Commands.ts"
 import type { ConsumerGroupDescription } from "@chronik-effect/core/group/consumer/ConsumerViews.ts"
-import type { GroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
+import type { GroupConfig } from "@chronik-effect/core/group/model/GroupConfig.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
-import type { GroupRecord, ProducerIdentity } from "@chronik-effect/core/group/GroupRecord.ts"
+import type { GroupRecord, ProducerIdentity } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import {
   describeConsumerGroup,
   describeGroup,
@@ -33,7 +33,7 @@ import {
   validateOffsetFetch
 } from "@chronik-effect/core/group/GroupViews.ts"
 import { rebalanceWaitedFor, rebalanceWaitsFor } from "@chronik-effect/core/group/GroupWaits.ts"
-import { memberUuid } from "@chronik-effect/core/group/MemberId.ts"
+import { memberUuid } from "@chronik-effect/core/group/model/MemberId.ts"
 import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
 import { describeShareGroup, type ShareGroupDescription } from "@chronik-effect/core/group/share/ShareViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

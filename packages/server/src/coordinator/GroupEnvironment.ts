@@ -13,7 +13,7 @@ import type {
   MigrationPolicy,
   TopicsView,
   TopicView
-} from "@chronik-effect/core/group/consumer/ConsumerEnvironment.ts"
+} from "@chronik-effect/core/group/state/ConsumerEnvironment.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"

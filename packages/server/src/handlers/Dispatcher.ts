@@ -14,14 +14,14 @@
  *
  * A handler's fiber runs under the request's server span. The `hot` handlers have no live span (see `RequestSpans`).
  */
-import { inSlices } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { encodingList, hasLongList } from "@chronik-effect/core/protocol/LongLists.ts"
-import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
+import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
+import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
 import { Cause, Effect, Layer, Scope } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Request, RequestHandler } from "../network/RequestHandler.ts"
 import { loopWatch } from "../observe/LoopWatch.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
@@ -30,10 +30,10 @@ import { RequestSpans } from "../observe/RequestSpans.ts"
 import { RequestStages, Stages } from "../observe/RequestStages.ts"
 import { makeSpans, noSpans, runInSpan, type Spans } from "../observe/Spans.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
-import type { AnyHandler, HotHandler, RequestContext } from "./Handler.ts"
-import { requestAttributes } from "./RequestAttributes.ts"
-import { bodyOf } from "./RequestBody.ts"
-import { firstErrorIn } from "./ResponseErrors.ts"
+import type { AnyHandler, HotHandler, RequestContext } from "./request/Handler.ts"
+import { requestAttributes } from "./request/RequestAttributes.ts"
+import { bodyOf } from "./request/RequestBody.ts"
+import { firstErrorIn } from "./request/ResponseErrors.ts"
 
 export interface Handlers {
   readonly hot: ReadonlyArray<HotHandler>

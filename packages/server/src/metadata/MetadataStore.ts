@@ -14,7 +14,7 @@
  * (`core/metadata/Decide`).
  */
 
-import { inSlices } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
@@ -26,8 +26,8 @@ import { GrowingTimeout } from "../actor/GrowingTimeout.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { Release } from "../config/Release.ts"
-import type { DiskError } from "../io/Disk.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import type { DiskError } from "../io/disk/Disk.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { RegistryPort } from "../network/RegistryPort.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { Dependency } from "../observe/Recorder.ts"

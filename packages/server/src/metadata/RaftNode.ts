@@ -18,7 +18,7 @@
  * the same effect.
  */
 
-import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
@@ -36,8 +36,8 @@ import { Actor, type Behavior, type Rejection, type Spawn } from "../actor/Actor
 import { Alarm } from "../actor/Alarm.ts"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
-import type { DiskError } from "../io/Disk.ts"
-import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
+import type { DiskError } from "../io/disk/Disk.ts"
+import { afterNextPoll, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
 import type { DirectoryFormat, FormatUnsupported } from "../storage/directory/DirectoryFormat.ts"
 import { isShortage } from "../storage/segment/StorageError.ts"

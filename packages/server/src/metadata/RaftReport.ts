@@ -2,7 +2,7 @@
 import { sameMember } from "@chronik-effect/core/raft/Entry.ts"
 import type { Raft } from "@chronik-effect/core/raft/Raft.ts"
 import { Effect, type Tracer } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { Spans } from "../observe/Spans.ts"
 import type { RaftShell } from "./RaftShell.ts"
 

@@ -11,7 +11,7 @@
 import { decodeConfiguration, encodeConfiguration } from "@chronik-effect/core/raft/ConfigurationCodec.ts"
 import type { Configuration, Snapshot } from "@chronik-effect/core/raft/Entry.ts"
 import { Effect, Semaphore } from "effect"
-import { attemptDisk, type Disk, type DiskError, diskCallback, readWhole, writeWholeLater } from "../io/Disk.ts"
+import { attemptDisk, type Disk, type DiskError, diskCallback, readWhole, writeWholeLater } from "../io/disk/Disk.ts"
 
 const MAGIC = 0x32534d43
 /** The size of the magic, length and checksum. */

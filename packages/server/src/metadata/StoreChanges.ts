@@ -13,7 +13,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Layer, Result } from "effect"
 import type { LiveStores, StoreValues } from "../config/LiveStores.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { isSmallFile } from "../io/FileText.ts"
+import { isSmallFile } from "../io/disk/FileText.ts"
 import { MetadataStore } from "./MetadataStore.ts"
 
 const isStoreOfListener = (name: string): boolean => isStoreKey(parseListenerKey(name)?.key ?? "")

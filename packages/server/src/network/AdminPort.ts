@@ -10,11 +10,11 @@ import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { Clock, Context, Effect, Layer, type Scope } from "effect"
 import { usesTls } from "../config/Listeners.ts"
 import { type AdminSetting, advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
-import { routableAddress } from "../io/Host.ts"
-import { type HttpPort, type LoadServer, listenHttp } from "../io/HttpPort.ts"
-import type { ListenError } from "../io/Net.ts"
-import type { CertificateRejected, TlsServer } from "../io/TlsServer.ts"
-import type { AdminAddress } from "../observe/StartReport.ts"
+import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
+import { type HttpPort, type LoadServer, listenHttp } from "../io/http/HttpPort.ts"
+import type { ListenError } from "../io/net/Net.ts"
+import type { CertificateRejected, TlsServer } from "../io/tls/TlsServer.ts"
+import type { AdminAddress } from "../config/StartReport.ts"
 import { type Certificates, hasCertificate, makeCertificates, monitored } from "./Certificates.ts"
 
 /**

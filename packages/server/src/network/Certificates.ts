@@ -3,7 +3,7 @@
  * own setup.
  */
 
-import type { ClientTls } from "@chronik-effect/client/io/NetClient.ts"
+import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { clientAuthOf, type Listener, listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
@@ -19,7 +19,7 @@ import {
   rejectionOf,
   type TlsFiles,
   type TlsServer
-} from "../io/TlsServer.ts"
+} from "../io/tls/TlsServer.ts"
 
 export interface Certificates {
   readonly server: TlsServer

@@ -8,7 +8,7 @@
  * `handle` runs. Use `retain` to keep the slab longer.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import type { Lease, Slab } from "../io/Slabs.ts"
+import type { Lease, Slab } from "../io/net/Slabs.ts"
 import type { Handling } from "../observe/Waits.ts"
 import type { Connection, Request } from "./RequestHandler.ts"
 import type { RequestHeader } from "./RequestHeader.ts"

@@ -9,8 +9,8 @@ import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { Context, Effect, Layer } from "effect"
 import { DEFAULT_LISTENER, type ListenerSetting, type SecurityProtocol, usesTls } from "../config/Listeners.ts"
 import { advertisedAddress } from "../config/NodeConfig.ts"
-import { routableAddress } from "../io/Host.ts"
-import { type ListenError, type Listening, listen } from "../io/Net.ts"
+import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
+import { type ListenError, type Listening, listen } from "../io/net/Net.ts"
 import type { Certificates } from "./Certificates.ts"
 
 export interface KafkaPortOptions {

@@ -10,8 +10,8 @@
  * **Ownership:** the buffer belongs to this object until a flush gets stuck. The buffer then belongs to the socket, and
  * a new one is allocated.
  */
-import type { NetSocket } from "../io/Net.ts"
-import type { Lease } from "../io/Slabs.ts"
+import type { NetSocket } from "../io/net/Net.ts"
+import type { Lease } from "../io/net/Slabs.ts"
 import { REFERENCED_BYTES_MIN } from "./RequestHandler.ts"
 import type { TrafficStats } from "./Traffic.ts"
 

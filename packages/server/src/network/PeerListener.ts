@@ -6,7 +6,7 @@
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
-import { CertificateRejected, type TlsFiles } from "../io/TlsServer.ts"
+import { CertificateRejected, type TlsFiles } from "../io/tls/TlsServer.ts"
 import { storeReader } from "./Stores.ts"
 
 /** Whether `list` is a subset of `allowed`. An undefined list allows everything. */

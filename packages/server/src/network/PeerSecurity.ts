@@ -8,12 +8,12 @@
  * the operator finds it before any node requires TLS.
  */
 
-import { Addresses } from "@chronik-effect/client/io/NetClient.ts"
+import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
 import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
 import { Effect, Layer } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
-import { Ports } from "../io/Net.ts"
-import { CertificateRejected } from "../io/TlsServer.ts"
+import { Ports } from "../io/net/Net.ts"
+import { CertificateRejected } from "../io/tls/TlsServer.ts"
 import { makeCertificates } from "./Certificates.ts"
 
 const NO_AUTHORITY = "TLS between nodes needs a trust store to verify their certificates. Set ssl.truststore.location."

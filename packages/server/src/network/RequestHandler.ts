@@ -13,10 +13,10 @@
  */
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context } from "effect"
-import type { Lease } from "../io/Slabs.ts"
+import type { Lease } from "../io/net/Slabs.ts"
 import type { Handling } from "../observe/Waits.ts"
 
-export type { Lease } from "../io/Slabs.ts"
+export type { Lease } from "../io/net/Slabs.ts"
 
 /** Why a connection is muted, and until when. Both fields change if a longer pause replaces this one. */
 export interface Throttle {

@@ -2,7 +2,7 @@
  * Converts the `ssl.*` settings of one listener into options for Node's TLS. The files are read again when they change.
  */
 
-import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import {
   jksConversionHint,
@@ -14,10 +14,10 @@ import { listenerKey, listenerView } from "@chronik-effect/core/config/ListenerC
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
-import { bytesOfFile, isSmallFile } from "../io/FileText.ts"
-import { readJavaStore } from "../io/JavaStores.ts"
-import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD } from "../io/Pem.ts"
-import { CertificateRejected, type TlsFiles } from "../io/TlsServer.ts"
+import { bytesOfFile, isSmallFile } from "../io/disk/FileText.ts"
+import { readJavaStore } from "../io/tls/JavaStores.ts"
+import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD } from "../io/tls/Pem.ts"
+import { CertificateRejected, type TlsFiles } from "../io/tls/TlsServer.ts"
 
 const GIVE_PASSWORD = "Set ssl.key.password for a PEM key, or ssl.keystore.password for a key store."
 const CHECK_TRUST_STORE = "Check ssl.truststore.location and ssl.truststore.password."

@@ -1,9 +1,9 @@
 /** Decides where the TLS work of the Kafka listeners runs: in threads if `num.tls.threads` asks for them. */
 import { Effect, type Scope } from "effect"
-import { coreCount, memoryBytes } from "../io/Host.ts"
-import { divideMemory } from "../io/MemoryBudgets.ts"
-import type { NetSocket } from "../io/Net.ts"
-import type { TlsServer } from "../io/TlsServer.ts"
+import { coreCount, memoryBytes } from "@chronik-effect/platform/runtime/Host.ts"
+import { divideMemory } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import type { NetSocket } from "../io/net/Net.ts"
+import type { TlsServer } from "../io/tls/TlsServer.ts"
 
 /** With fewer cores, the threads would take time from the event loop, and passing bytes to them is extra work. */
 const CORES_MIN = 4
@@ -24,7 +24,7 @@ export const makeSecure = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Secure, never, Scope.Scope> {
   const count = configured === -1 ? tlsThreadCount(coreCount(), memoryBytes()) : configured
   if (count === 0) return onEventLoop
-  const { TlsThreads, transfersSockets } = yield* Effect.promise(() => import("../io/TlsThreads.ts"))
+  const { TlsThreads, transfersSockets } = yield* Effect.promise(() => import("../io/tls/TlsThreads.ts"))
   if (!transfersSockets()) {
     warn(
       `num.tls.threads is ${configured}, but this version of Node cannot pass sockets to threads, so TLS runs on the ` +

@@ -2,7 +2,7 @@
  * The requests that wait on a connection: for their handler, for an earlier response, for the client to read, or for
  * the end of a throttle. The list is computed on demand from the connection's response queue.
  */
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { Recorded, Recorder } from "../observe/Recorder.ts"
 import { At } from "../observe/Rows.ts"
 import { IN_HANDLER, type PartitionName, type Wait } from "../observe/Waits.ts"

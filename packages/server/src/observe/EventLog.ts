@@ -6,7 +6,7 @@
  */
 import type { ClusterEvent, EventKind } from "@chronik-effect/core/admin/EventRpcs.ts"
 import { Context } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 
 const KEPT_MAX = 1_000
 

@@ -16,7 +16,7 @@
  */
 import { atOnce, sorting, visiting, type Work } from "@chronik-effect/core/base/Work.ts"
 import { Cause, Context, Deferred, Effect, Fiber, Latch, Queue, Semaphore, type Supervisor } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 
 const GIVEN_UP_MAX = 100
 const CAUSE_CHARACTERS_MAX = 2_000

@@ -10,8 +10,8 @@
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
-import { after, afterReading, type Cancel, type CollectionKind, watchCollections } from "../io/ProcessProbes.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import { after, afterReading, type Cancel, type CollectionKind, watchCollections } from "../io/process/ProcessProbes.ts"
 import { durations, type Histogram } from "./Histogram.ts"
 import { PAUSE_MICROS_MIN, type Pause, PauseRing, type PauseSource } from "./Pauses.ts"
 

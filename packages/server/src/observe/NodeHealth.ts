@@ -3,7 +3,7 @@
  *
  * The list is in memory. A component whose problem outlasts a restart reports it again at startup.
  */
-import { type Problem, type ProblemKey, type ProblemKind, WRITE_PROBLEMS } from "@chronik-effect/core/node/Problem.ts"
+import { type Problem, type ProblemKey, type ProblemKind, WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
 import { Context } from "effect"
 
 export type ProblemListener = (problem: Problem, change: "reported" | "cleared") => void

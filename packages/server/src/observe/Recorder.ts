@@ -18,7 +18,7 @@
  */
 import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { Context } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Acknowledged, Acknowledgments } from "./Acknowledgments.ts"
 import { CommitHistory } from "./CommitHistory.ts"
 import { loopWatch } from "./LoopWatch.ts"

@@ -3,7 +3,7 @@
  * handler calls records these times, and they are read when the response is ready.
  */
 import { Context } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { Dependency } from "./Recorder.ts"
 import { type Handling, IN_HANDLER, type PastWait, type Wait } from "./Waits.ts"
 

@@ -3,7 +3,7 @@
  * for a rejection.
  */
 
-import { keyedHash, nonce, sameHash } from "@chronik-effect/client/io/Secret.ts"
+import { keyedHash, nonce, sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 import {
   type ConnectionKind,
   claimsWith,

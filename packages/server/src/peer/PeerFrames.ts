@@ -8,7 +8,7 @@
  * load.
  */
 import { readInt32, writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
-import { type Lease, leaseRegion } from "../io/Slabs.ts"
+import { type Lease, leaseRegion } from "../io/net/Slabs.ts"
 
 export const FrameType = { Handshake: 0, Payload: 1, Ping: 2, Pong: 3 } as const
 export type FrameType = (typeof FrameType)[keyof typeof FrameType]

@@ -7,18 +7,18 @@
  * because a network failure does not close connections.
  */
 
-import { NameCache } from "@chronik-effect/client/io/NameCache.ts"
+import { NameCache } from "@chronik-effect/platform/net/NameCache.ts"
 import {
   type ClientSocket,
   type ClientSocketHandlers,
   type ConnectFailed,
   connectSocket
-} from "@chronik-effect/client/io/NetClient.ts"
+} from "@chronik-effect/platform/net/NetClient.ts"
 import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
-import { type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
+import { type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Credentials, HandshakeInitiator, type Step } from "./PeerAuthentication.ts"
 import { FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
 import type { PeerAddress, PeerIdentity } from "./Peers.ts"

@@ -15,7 +15,7 @@ import type {
 import { Context, Effect, Layer, type Scope, type Tracer } from "effect"
 import type { Recipient } from "../actor/Actor.ts"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type PeerIdentity, Peers } from "./Peers.ts"
 
 /** A message of the control lane. `parent` is the span that the sender passed along. */

@@ -3,10 +3,10 @@
  * which keeps the overhead per message small.
  */
 import { encodeReplicaMessage, encodeSenderAndReceiver, isCopied } from "@chronik-effect/core/peer/ReplicaCodec.ts"
-import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
+import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import type { ReplicationMessage } from "@chronik-effect/core/replication/Proposal.ts"
 import { sameReplica } from "@chronik-effect/core/replication/ReplicaContext.ts"
-import type { EndOfTickTask, EventLoopTick } from "../io/EventLoopTick.ts"
+import type { EndOfTickTask, EventLoopTick } from "../io/process/EventLoopTick.ts"
 import type { PeerLink } from "./PeerLink.ts"
 
 /**

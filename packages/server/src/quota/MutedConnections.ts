@@ -4,7 +4,7 @@
  * A longer pause replaces a shorter one. The code that closes a connection must call `forget`.
  */
 import type { Deadline, Deadlines } from "../actor/Deadlines.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { Connection } from "../network/RequestHandler.ts"
 
 interface Muted {

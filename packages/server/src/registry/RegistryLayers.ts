@@ -3,11 +3,11 @@
  * in use fails the start. `layerRunning` starts the registry behind that port once the node serves clients.
  */
 import { Context, Effect, Layer } from "effect"
-import { BuiltInRegistry } from "../client/schemas/RegistryTransport.ts"
+import { BuiltInRegistry } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { usesTls } from "../config/Listeners.ts"
 import { advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
-import { hostName, routableAddress } from "../io/Host.ts"
-import { listenHttp } from "../io/HttpPort.ts"
+import { hostName, routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
+import { listenHttp } from "../io/http/HttpPort.ts"
 import { addressText } from "../metadata/BrokerSettings.ts"
 import { watchRestore } from "../metadata/RestoreWatch.ts"
 import { isLoopback } from "../network/AdminPort.ts"

@@ -5,14 +5,14 @@
  * The fiber works in sessions. A session ends when the topic or its leader changes, or when a connection fails.
  */
 
-import { EARLIEST, LATEST, offsetAt } from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import { type Fetched, fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
-import { md5 } from "@chronik-effect/client/io/Secret.ts"
-import { nextSlice } from "@chronik-effect/client/io/Slices.ts"
-import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { EARLIEST, LATEST, offsetAt } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { type Fetched, fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
+import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"
+import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { assert, costlyAssertions, rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"

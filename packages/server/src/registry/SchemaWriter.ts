@@ -12,8 +12,8 @@
  * may try again, and the actor restarts.
  */
 
-import { md5 } from "@chronik-effect/client/io/Secret.ts"
-import { pace } from "@chronik-effect/client/io/Slices.ts"
+import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"

@@ -1,5 +1,5 @@
 /** Runs the registry's tasks: small jobs on the event loop, in short time slices, and large ones in a thread. */
-import { isSliceOver, pace } from "@chronik-effect/client/io/Slices.ts"
+import { isSliceOver, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { INLINE_CHARACTERS_MAX } from "@chronik-effect/schemas/model/Limits.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Task } from "@chronik-effect/schemas/registry/Task.ts"
@@ -51,7 +51,7 @@ const runnerOf = (inThread: RunInThread): RunTask => {
 /** The writer has its own runner, so that each write of a group does not wait behind all reads. */
 export const makeRunners: Effect.Effect<Record<"reads" | "writes", RunTask>, never, Scope.Scope> = Effect.gen(
   function* () {
-    const thread = yield* Effect.promise(() => import("../io/RulesThread.ts")).pipe(
+    const thread = yield* Effect.promise(() => import("../io/threads/RulesThread.ts")).pipe(
       Effect.flatMap(({ makeRulesThread }) => makeRulesThread),
       Effect.provideService(Scope.Scope, yield* Effect.scope),
       Effect.uninterruptible,

@@ -6,8 +6,8 @@
  * through another node, so the state catches up before the batch is rejected.
  */
 
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
-import { nextSlice } from "@chronik-effect/client/io/Slices.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
@@ -18,7 +18,7 @@ import { headerPrefix, type RecordPart, type SchemaHandle, schemaAt } from "@chr
 import type { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
 import { aliasOf } from "@chronik-effect/schemas/registry/Settings.ts"
 import { Effect } from "effect"
-import { decompressInThread } from "../io/CodecPool.ts"
+import { decompressInThread } from "../io/threads/CodecPool.ts"
 import type { RegistryPort, SchemaRejection, SchemaVerdict } from "../network/RegistryPort.ts"
 import type { SchemaLog } from "./SchemaLog.ts"
 

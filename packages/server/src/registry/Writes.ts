@@ -5,7 +5,7 @@ import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryEr
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
 import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
 import { Effect, Schedule, Semaphore } from "effect"
-import type { RegistryRequest, RegistryResponse } from "../client/schemas/RegistryTransport.ts"
+import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { SchemaLog } from "./SchemaLog.ts"

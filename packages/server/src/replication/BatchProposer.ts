@@ -17,7 +17,7 @@ import type { AppendRequest, ReplicaMessage } from "@chronik-effect/core/replica
 import type { ProposalAcknowledgement } from "@chronik-effect/core/replication/Proposal.ts"
 import { Cause, Context, Deferred, Effect, Exit, Layer } from "effect"
 import { Actor, type Behavior, type Rejection } from "../actor/Actor.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { METADATA_LOG_ID } from "../metadata/RaftRecords.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { type BatchNotification, WalEvents, WalFailed } from "../storage/wal/Wal.ts"

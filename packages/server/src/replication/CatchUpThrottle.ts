@@ -2,7 +2,7 @@
  * Limits how much committed data a node reads for its followers in one event-loop tick, so that a follower that is
  * gigabytes behind barely affects client requests. Each peer's replicator limits what is in flight.
  */
-import { afterNextPoll } from "../io/EventLoopTick.ts"
+import { afterNextPoll } from "../io/process/EventLoopTick.ts"
 
 /** A log that is read on behalf of followers. */
 export interface CatchUpReader {

@@ -6,7 +6,7 @@
 
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { hasLostSource } from "@chronik-effect/core/metadata/Rebuild.ts"
-import type { ProblemKey } from "@chronik-effect/core/node/Problem.ts"
+import type { ProblemKey } from "@chronik-effect/core/model/Problem.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import type { ProblemList } from "../observe/NodeHealth.ts"
 import type { KeptLogs } from "../storage/log/KeptLogs.ts"

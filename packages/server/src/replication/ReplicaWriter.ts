@@ -12,7 +12,7 @@ import { NO_PRODUCER_ID, partitionLeaderEpoch, producerId } from "@chronik-effec
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { RecoveredReplica } from "@chronik-effect/core/replication/Assignment.ts"
 import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { Recorder } from "../observe/Recorder.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import type { PartitionState } from "./PartitionState.ts"

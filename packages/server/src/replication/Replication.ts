@@ -21,7 +21,7 @@ import type { ReplicationMessage } from "@chronik-effect/core/replication/Propos
 import { Effect } from "effect"
 import type { Actor, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
-import { MEMORY } from "../io/MemoryBudgets.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import type { Recorder } from "../observe/Recorder.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { AppendQueue } from "./AppendQueue.ts"

@@ -7,7 +7,7 @@
  */
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Effect } from "effect"
-import { attemptDisk, type Disk, type DiskFile, diskCallback } from "../io/Disk.ts"
+import { attemptDisk, type Disk, type DiskFile, diskCallback } from "../io/disk/Disk.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import type { StoreContext } from "../storage/log/StoreContext.ts"
 import { StorageError } from "../storage/segment/StorageError.ts"

@@ -8,14 +8,14 @@
  *   them. A node cannot always know what was acknowledged, so these records are kept for a day, within a size limit. A
  *   failure to save them does not block the replica.
  */
-import type { Problem } from "@chronik-effect/core/node/Problem.ts"
+import type { Problem } from "@chronik-effect/core/model/Problem.ts"
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import { comparePositions } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
 import type { Discard, SaveState } from "@chronik-effect/core/replication/Output.ts"
 import { Effect, Queue } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
-import { attemptDisk, type Disk } from "../io/Disk.ts"
+import { attemptDisk, type Disk } from "../io/disk/Disk.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { NodeHealth, type ProblemList } from "../observe/NodeHealth.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"

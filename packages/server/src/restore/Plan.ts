@@ -4,7 +4,7 @@ import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata
 import { RESTORE_PLAN } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Data, Effect, type Scope } from "effect"
 import * as Schema from "effect/Schema"
-import type { ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
+import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import type { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
 
 export type Metadata = MetadataStore["Service"]

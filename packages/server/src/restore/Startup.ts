@@ -3,16 +3,16 @@
  * to record a plan does the work, and the others wait. A failure fails that node's start, and its next start continues.
  */
 
-import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { Cause, Deferred, Effect, Schedule } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
-import { ArchiveError } from "../client/archive/Documents.ts"
-import { type ObjectStore, StoreError } from "../client/objects/ObjectStore.ts"
-import { openStore } from "../client/objects/Open.ts"
+import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
+import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import { Upgrade } from "../cluster/Upgrade.ts"
 import { NodeConfig, type RestoreSetting } from "../config/NodeConfig.ts"
-import { processEnvironment } from "../io/Environment.ts"
+import { processEnvironment } from "../io/process/Environment.ts"
 import { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
 import { BatchProposer } from "../replication/BatchProposer.ts"
 import { checkRestored, claim } from "./Claim.ts"

@@ -5,7 +5,7 @@ import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/
 import { firstProducerId } from "@chronik-effect/core/metadata/ProducerIds.ts"
 import { withTopic } from "@chronik-effect/core/metadata/ReplayConfigs.ts"
 import { hasRecords, tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { writeWhole } from "../io/Disk.ts"
+import { writeWhole } from "../io/disk/Disk.ts"
 import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../storage/directory/Entries.ts"
 import { encodeCheckpoint } from "../storage/manifest/Checkpoint.ts"
 import { type Catalog, TRANSACTIONS_TOPIC } from "./Catalog.ts"

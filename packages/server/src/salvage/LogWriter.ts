@@ -5,7 +5,7 @@ import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import type { Disk, DiskFile } from "../io/Disk.ts"
+import type { Disk, DiskFile } from "../io/disk/Disk.ts"
 import { LOG_SUFFIX, segmentName } from "../storage/segment/Names.ts"
 import { FILE_OFFSETS_MAX } from "./SegmentScan.ts"
 

@@ -4,7 +4,7 @@
  *
  * A flipped bit or byte can be located with the CRC-32 that covers it. The correction exists only in memory.
  */
-import { type Disk, DiskError, type DiskFile } from "../io/Disk.ts"
+import { type Disk, DiskError, type DiskFile } from "../io/disk/Disk.ts"
 
 const SECTOR_BYTES = 4096
 const OPEN_FILES_MAX = 32

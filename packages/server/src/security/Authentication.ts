@@ -5,15 +5,15 @@
  * responses are sent. The client gets an error when it next authenticates.
  */
 
-import { runtime } from "@chronik-effect/client/io/Runtime.ts"
-import { SCRAM_MECHANISMS } from "@chronik-effect/client/io/ScramKeys.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Clock, Effect, type Fiber, Layer } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import type { Disk } from "../io/Disk.ts"
+import type { Disk } from "../io/disk/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type AuthenticatingConnection, type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"

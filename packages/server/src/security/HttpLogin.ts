@@ -1,7 +1,7 @@
 /** Checks the credentials of an HTTP request with the SASL mechanisms of a listener. */
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { Effect } from "effect"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { Credentials, Identity } from "../network/Authenticator.ts"
 import { bytesOf, LoginRejected } from "./Mechanism.ts"
 import type { SaslRules } from "./SaslSession.ts"

@@ -3,8 +3,8 @@
  * require authentication, and the other nodes through their peer ports.
  */
 
-import type { Connect } from "@chronik-effect/client/io/NetClient.ts"
-import { type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { Connect } from "@chronik-effect/platform/net/NetClient.ts"
+import { type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"

@@ -3,9 +3,9 @@
  * in use.
  */
 
-import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
+import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import type { JWTVerifyGetKey } from "jose"
-import { textOfFile } from "../io/FileText.ts"
+import { textOfFile } from "../io/disk/FileText.ts"
 
 export interface KeySetOptions {
   /** `https://…`, `http://…` or `file:…`. */

@@ -6,8 +6,8 @@
  * `NodeLogin`.
  */
 
-import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
-import { type Connect, ConnectFailed, connectSocket } from "@chronik-effect/client/io/NetClient.ts"
+import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
+import { type Connect, ConnectFailed, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect, Option } from "effect"
 import { usesTls } from "../config/Listeners.ts"

@@ -6,8 +6,8 @@
  * connections for the requests that operators make at the admin port, which has its own token.
  */
 
-import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
-import { hmac } from "@chronik-effect/client/io/Secret.ts"
+import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
+import { hmac } from "@chronik-effect/platform/crypto/Secret.ts"
 import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts"
 
 /**

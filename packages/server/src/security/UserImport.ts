@@ -8,8 +8,8 @@ import { decodePendingUser } from "@chronik-effect/core/security/PendingUser.ts"
 import { Effect, Queue } from "effect"
 import { logAssertion } from "../actor/Assertions.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
-import { Disk, DiskError, readWhole } from "../io/Disk.ts"
-import { watchFolder } from "../io/FolderWatch.ts"
+import { Disk, DiskError, readWhole } from "../io/disk/Disk.ts"
+import { watchFolder } from "../io/disk/FolderWatch.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 
 export const importUsers = Effect.fnUntraced(function* (directory: string) {

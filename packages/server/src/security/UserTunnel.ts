@@ -3,7 +3,7 @@
  *
  * It has a kind of tunnel to itself. An older node therefore rejects it, and cannot mistake it for the node's own.
  */
-import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
+import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { TunnelUser } from "@chronik-effect/core/peer/PeerSchemas.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect, Schema } from "effect"

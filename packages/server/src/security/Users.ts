@@ -7,10 +7,10 @@
  * disk I/O. Once a password has been verified, it is recognized by a fast hash.
  */
 
-import { runtime } from "@chronik-effect/client/io/Runtime.ts"
-import { newSalt, scramCredential } from "@chronik-effect/client/io/ScramKeys.ts"
-import { keyedHash, sameHash } from "@chronik-effect/client/io/Secret.ts"
-import { tokenSecret } from "@chronik-effect/client/io/StoredSecrets.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { newSalt, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import { keyedHash, sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
+import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import {
   type DelegationToken,

@@ -1,10 +1,10 @@
 /** Chooses the compression with which a batch of dead letters fits into its topic. */
-import { compress } from "@chronik-effect/client/io/Compression.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CODEC_NAMES, Codec, codecId, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
-import { compressInThread } from "../io/CodecPool.ts"
+import { compressInThread } from "../io/threads/CodecPool.ts"
 
 const INLINE_BYTES_MAX = 256 * 1024
 

@@ -3,7 +3,7 @@
  * write is committed, so it is written at least once. If the topic cannot take it, it waits, and the reason is logged.
  */
 
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import type { ShareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"

@@ -3,7 +3,7 @@ import { Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import type { RunningNode } from "../../src/observe/StartReport.ts"
+import type { RunningNode } from "../../src/config/StartReport.ts"
 import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 const KEY = "s3cret"

@@ -3,7 +3,7 @@ import * as http from "node:http"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { IN_TIME } from "../../../../test/support/Time.ts"
-import type { RunningNode } from "../../src/observe/StartReport.ts"
+import type { RunningNode } from "../../src/config/StartReport.ts"
 import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 let node: RunningNode

@@ -11,8 +11,8 @@ import { text } from "node:stream/consumers"
 import { pathToFileURL } from "node:url"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
-import { connectAdmin } from "../../../cli/src/admin/promises.ts"
-import { signedCertificates } from "../../../cli/src/commands/Cert.ts"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { signedCertificates } from "../../../cli/src/commands/cert/Cert.ts"
 import { ANY_PORT, ask, startNode } from "./Node.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-login-"))

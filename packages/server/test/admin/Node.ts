@@ -5,7 +5,7 @@ import { Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { RpcClient, type RpcClientError, RpcSerialization } from "effect/rpc"
 import { type AdminSetting, defaultNodeConfig, type NodeConfigValues } from "../../src/config/NodeConfig.ts"
-import type { RunningNode } from "../../src/observe/StartReport.ts"
+import type { RunningNode } from "../../src/config/StartReport.ts"
 import { startStandalone } from "../../src/Standalone.ts"
 
 export const ANY_PORT: AdminSetting = { host: "127.0.0.1", port: 0, exactly: true }

@@ -1,13 +1,13 @@
 /** Quotas, delegation tokens and the other operator calls, on a real node with SASL, an authorizer and an audit log. */
 
-import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
-import { groupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
+import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
-import type { RunningNode } from "../../src/observe/StartReport.ts"
+import type { RunningNode } from "../../src/config/StartReport.ts"
 import { inputsOf } from "./ExtremeInputs.ts"
 import { type AdminRpcClient, ANY_PORT, ask, call, overRpc, startNode } from "./Node.ts"
 

@@ -1,9 +1,9 @@
 import { Context, Effect, Result, Tracer } from "effect"
 import { expect, it } from "vitest"
 import { makeAdminServer } from "../../src/admin/AdminServer.ts"
-import { caughtUp, readiness } from "../../src/admin/Routes.ts"
+import { caughtUp, readiness } from "../../src/admin/http/Routes.ts"
 import { makeNodeConfig, NodeConfig } from "../../src/config/NodeConfig.ts"
-import { listenHttp } from "../../src/io/HttpPort.ts"
+import { listenHttp } from "../../src/io/http/HttpPort.ts"
 import { NodeHealth, ProblemList } from "../../src/observe/NodeHealth.ts"
 
 it("responds to probes and scrapes while the node starts, and makes no span for them", async () => {

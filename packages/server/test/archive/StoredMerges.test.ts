@@ -4,8 +4,8 @@ import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Deferred, Effect } from "effect"
 import { expect, test } from "vitest"
-import { MemoryStore } from "../../../../test/archive/stores/MemoryStore.ts"
-import { Uploader } from "../../src/archive/Uploader.ts"
+import { MemoryStore } from "../../../transfer/test/objects/MemoryStore.ts"
+import { Uploader } from "../../src/archive/upload/Uploader.ts"
 import type { Partitions } from "../../src/replication/Partitions.ts"
 
 test("merges from a slow store stop when their time is up, although the pack has room", async () => {

@@ -1,6 +1,6 @@
 /** The actor of both coordinators: a defect at each of its inputs, and a full mailbox. */
 
-import { type GroupCommand, rejection } from "@chronik-effect/core/group/Commands.ts"
+import { type GroupCommand, rejection } from "@chronik-effect/core/group/model/Commands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { rejectedResult, type TransactionCommand } from "@chronik-effect/core/transaction/Commands.ts"
 import { TransactionMachine } from "@chronik-effect/core/transaction/TransactionMachine.ts"

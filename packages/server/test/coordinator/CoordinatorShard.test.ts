@@ -4,7 +4,7 @@ import type {
   HeartbeatResult,
   JoinResult,
   SyncResult
-} from "@chronik-effect/core/group/Commands.ts"
+} from "@chronik-effect/core/group/model/Commands.ts"
 import { describeGroup } from "@chronik-effect/core/group/GroupViews.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { describe, expect, it } from "@effect/vitest"

@@ -1,6 +1,6 @@
 /** Group commands that the simulator's scenarios use too. They run without Vitest. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
-import type { CommitCommand, ConsumerHeartbeatCommand } from "@chronik-effect/core/group/Commands.ts"
+import type { CommitCommand, ConsumerHeartbeatCommand } from "@chronik-effect/core/group/model/Commands.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 
 export const commit = (offset: number, more: Partial<CommitCommand> = {}): CommitCommand => ({

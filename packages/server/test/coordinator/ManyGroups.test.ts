@@ -1,7 +1,7 @@
 /** Counts the work per slice of a coordinator with many groups. */
 
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
-import { OffsetTable } from "@chronik-effect/core/group/offsets/OffsetTable.ts"
+import { OffsetTable } from "@chronik-effect/core/group/state/OffsetTable.ts"
 import { expect, it, onTestFinished, vi } from "@effect/vitest"
 import { Effect } from "effect"
 import { installCountedSlices } from "../../../../test/support/CountedSlices.ts"

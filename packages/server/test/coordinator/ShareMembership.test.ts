@@ -1,6 +1,6 @@
 /** The members of a share group, on a coordinator shard with a test clock. */
 
-import { SHARE_PARTITIONS_MAX } from "@chronik-effect/core/group/GroupConfig.ts"
+import { SHARE_PARTITIONS_MAX } from "@chronik-effect/core/group/model/GroupConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"

@@ -1,6 +1,6 @@
 /** The caller for tests that invoke handlers without a listener. */
 import { anonymous, type Principal } from "@chronik-effect/core/security/Principal.ts"
-import type { RequestContext } from "@chronik-effect/server/handlers/Handler.ts"
+import type { RequestContext } from "../../src/handlers/request/Handler.ts"
 
 export const callerOf = (
   apiVersion: number,

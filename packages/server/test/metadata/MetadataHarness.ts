@@ -3,7 +3,7 @@ import type { Command, CreateTopic } from "@chronik-effect/core/metadata/Command
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { NodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { Disk } from "../../src/io/disk/Disk.ts"
 import { type LogSink, MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { METADATA_LOG_ID } from "@chronik-effect/server/metadata/RaftRecords.ts"

@@ -1,5 +1,5 @@
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, References } from "effect"

@@ -1,6 +1,6 @@
 import { encodeCommand, pack } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"

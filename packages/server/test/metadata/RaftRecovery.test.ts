@@ -1,6 +1,6 @@
 import { type Configuration, type Entry, EntryKind, type HardState } from "@chronik-effect/core/raft/Entry.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import {
   encodeHardState,
   entryRecordBytes,

@@ -1,7 +1,7 @@
 import * as net from "node:net"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { shareDescriptors } from "@chronik-effect/server/io/Descriptors.ts"
+import { shareDescriptors } from "../../src/io/process/Descriptors.ts"
 import { Effect, Exit, Layer } from "effect"
 import { afterEach, describe, expect, it, vi } from "vitest"
 import type { Connection } from "../../src/network/Connection.ts"

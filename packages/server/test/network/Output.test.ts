@@ -2,7 +2,7 @@ import { once } from "node:events"
 import { connect } from "node:net"
 import { Effect, Exit, Scope } from "effect"
 import { expect, it, onTestFinished } from "vitest"
-import { listen, type NetSocket } from "../../src/io/Net.ts"
+import { listen, type NetSocket } from "../../src/io/net/Net.ts"
 import { Output } from "../../src/network/Output.ts"
 import type { TrafficStats } from "../../src/network/Traffic.ts"
 

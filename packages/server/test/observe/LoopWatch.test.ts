@@ -1,4 +1,4 @@
-import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { LoopWatch } from "@chronik-effect/server/observe/LoopWatch.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
 

@@ -1,5 +1,5 @@
 /** Calls between two nodes, with the real peer protocol on a network in memory. */
-import { Addresses } from "@chronik-effect/client/io/NetClient.ts"
+import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -10,7 +10,7 @@ import { describe, expect, it } from "@effect/vitest"
 import { Arbitrary, Context, Deferred, Effect, Exit, Fiber, Layer, Logger, Queue, Scope, type Tracer } from "effect"
 import { TestClock } from "effect/testing"
 import { layerTransactionPeers, TransactionPeers } from "../../src/coordinator/TransactionPeers.ts"
-import { Ports } from "../../src/io/Net.ts"
+import { Ports } from "../../src/io/net/Net.ts"
 import { layerPartitionedCalls } from "../../src/peer/NetworkPartition.ts"
 import * as PeerLinks from "../../src/peer/PeerLinks.ts"
 import { PeerRpc } from "../../src/peer/PeerRpc.ts"
@@ -19,7 +19,7 @@ import { Peers, PeerTunnels } from "../../src/peer/Peers.ts"
 import { UNSENT_REQUESTS_MAX } from "../../src/peer/rpc/Connection.ts"
 import { INCOMING_REQUESTS_MAX } from "../../src/peer/rpc/Handlers.ts"
 import { layerPeerRpc } from "../../src/peer/rpc/Layer.ts"
-import { PeerNetwork, peerAddressOf } from "../../src/testing/cluster/PeerNetwork.ts"
+import { PeerNetwork, peerAddressOf } from "@chronik-effect/testkit/cluster/PeerNetwork.ts"
 
 const NONE = [ErrorCode.NONE]
 const RETRY = [ErrorCode.COORDINATOR_NOT_AVAILABLE]

@@ -1,4 +1,4 @@
-import { afterNextPoll, EventLoopTick } from "@chronik-effect/server/io/EventLoopTick.ts"
+import { afterNextPoll, EventLoopTick } from "../../src/io/process/EventLoopTick.ts"
 import { type CatchUpReader, CatchUpThrottle, CHUNK_BYTES } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
 import { describe, expect, it } from "vitest"
 

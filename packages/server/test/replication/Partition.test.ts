@@ -2,7 +2,7 @@ import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import type { ReplicaSignal } from "@chronik-effect/server/replication/CommitPath.ts"

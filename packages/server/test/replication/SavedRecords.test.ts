@@ -1,6 +1,6 @@
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { Discard } from "@chronik-effect/core/replication/Output.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { listSaved } from "@chronik-effect/server/replication/SavedFiles.ts"
 import {

@@ -1,11 +1,11 @@
 import { rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { MemoryStore } from "../../../../test/archive/stores/MemoryStore.ts"
-import { writeReport } from "../../src/client/archive/DamageReports.ts"
-import { Losses } from "../../src/client/restore/Losses.ts"
+import { MemoryStore } from "../../../transfer/test/objects/MemoryStore.ts"
+import { writeReport } from "@chronik-effect/transfer/archive/DamageReports.ts"
+import { Losses } from "@chronik-effect/transfer/import/Losses.ts"
 import { probeTiers } from "../../src/restore/TierProbe.ts"
-import { batchAt, HandMadeArchive, TIMELINE, topicOf } from "../client/restore/HandMadeArchive.ts"
+import { batchAt, HandMadeArchive, TIMELINE, topicOf } from "../../../transfer/test/import/HandMadeArchive.ts"
 
 it("finds missing and reported packs beyond its sample, and admits what it has not read", async () => {
   const store = new MemoryStore()

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { setImmediate } from "node:timers/promises"
-import { authenticate } from "@chronik-effect/client/ClientLogin.ts"
-import { connect } from "@chronik-effect/client/Connection.ts"
-import * as ScramKeys from "@chronik-effect/client/io/ScramKeys.ts"
+import { authenticate } from "@chronik-effect/client/connection/ClientLogin.ts"
+import { connect } from "@chronik-effect/client/connection/Connection.ts"
+import * as ScramKeys from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
@@ -13,11 +13,11 @@ import { CreateDelegationTokenApi } from "@chronik-effect/core/protocol/messages
 import { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { Deferred, Effect } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
-import { connectAdmin } from "../../../cli/src/admin/promises.ts"
-import { startEmbedded } from "../../../cli/src/embedded.ts"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Users } from "../../src/security/Users.ts"
 
-vi.mock("@chronik-effect/client/io/ScramKeys.ts", { spy: true })
+vi.mock("@chronik-effect/platform/crypto/ScramKeys.ts", { spy: true })
 
 const open = (port: number) => connect({ host: "127.0.0.1", port, clientId: "test", timeoutMs: 10_000 })
 
@@ -55,7 +55,7 @@ it("rejects a SCRAM authentication whose user is removed between the challenge a
   await using broker = await startEmbedded({ users: { root: "secret" }, adminPort: 0 })
   const admin = connectAdmin({ address: broker.admin })
   await admin.setPassword({ user: "alice", password: "secret" })
-  const { clientProof } = await vi.importActual<typeof ScramKeys>("@chronik-effect/client/io/ScramKeys.ts")
+  const { clientProof } = await vi.importActual<typeof ScramKeys>("@chronik-effect/platform/crypto/ScramKeys.ts")
   vi.mocked(ScramKeys.clientProof).mockImplementationOnce((...challenge) =>
     Effect.andThen(
       Effect.promise(() => admin.deleteUser({ user: "alice" })),

@@ -1,5 +1,5 @@
 /** A `PartitionStoreWorld` on a simulated disk that closes with the test, and keeps what it logs. Tests only. */
-import { writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { writeWhole } from "../../src/io/disk/Disk.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { parentOf } from "@chronik-effect/server/storage/segment/Names.ts"

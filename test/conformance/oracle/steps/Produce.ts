@@ -3,7 +3,7 @@
  * producers.
  */
 
-import { compress } from "@chronik-effect/client/io/Compression.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"

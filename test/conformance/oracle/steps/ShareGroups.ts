@@ -5,7 +5,7 @@
  * offsets before a member joins. Kafka's assignor depends on hash map order, so a group has one member or one partition.
  */
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"

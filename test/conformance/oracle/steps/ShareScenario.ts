@@ -4,8 +4,8 @@
  * A scenario stops at the first difference that can leave the brokers in different states.
  */
 import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"

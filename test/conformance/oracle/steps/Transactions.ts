@@ -6,8 +6,8 @@
  * coordinators report it as complete before it sends anything that depends on it.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"

@@ -32,7 +32,7 @@ export const ADOPTION_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   inScene("chained restores survive merges and the expiry of their parents")(
     "a merge keeps inherited epochs",
-    "server/src/archive/Pack.ts",
+    "server/src/archive/upload/Pack.ts",
     "resetEpochs(taken",
     "void (taken"
   ),

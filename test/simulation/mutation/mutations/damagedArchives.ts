@@ -9,31 +9,31 @@ const marker = inScene("a lost abort marker is skipped only on request, and hide
 export const DAMAGED_ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
   documents(
     "an untiered journal has no spares",
-    "server/src/archive/JournalWriter.ts",
+    "server/src/archive/journal/JournalWriter.ts",
     "needsSpares ? yield*",
     "false ? yield*"
   ),
   documents(
     "a listing of entries ignores their spares",
-    "server/src/client/archive/Journal.ts",
+    "transfer/src/archive/Journal.ts",
     ", keyOf(spareOf(timeline), folder)]",
     "]"
   ),
   documents(
     "a timeline is found only by its document",
-    "server/src/client/archive/Journal.ts",
+    "transfer/src/archive/Journal.ts",
     "yield* listFolders(store)",
     "new Set()"
   ),
   marker(
     "a restore skips damage without its flag",
-    "server/src/client/restore/Losses.ts",
+    "transfer/src/import/Losses.ts",
     "if (!this.skips)",
     "if (false)"
   ),
   marker(
     "a denied read counts as damage",
-    "server/src/client/archive/Documents.ts",
+    "transfer/src/archive/Documents.ts",
     'error.reason === "missing"',
     "true"
   ),

@@ -16,13 +16,13 @@ export const PROOF_MUTATIONS: ReadonlyArray<Mutation> = [
   }),
   inScene("rot: records stay on disk until an upload arrives intact")(
     "proof: only the size is compared",
-    "server/src/client/archive/ReadBack.ts",
+    "transfer/src/archive/ReadBack.ts",
     " || crcs[i] !== extent.crc32c",
     ""
   ),
   afterTierEnd(
     "proof: a leader deletes whatever its tier has",
-    "server/src/archive/Participant.ts",
+    "server/src/archive/upload/Participant.ts",
     ", this.#releasedOffset(log))",
     ")"
   ),
@@ -47,7 +47,7 @@ export const PROOF_MUTATIONS: ReadonlyArray<Mutation> = [
   afterFailover("proof: known damage is not stored", proof("Suspects"), "key: isEmpty ?", "key: true ?"),
   inScene("rot: a proof lasts through a round with a slow upload")(
     "proof: a slow round outlasts every proof",
-    "server/src/archive/Offload.ts",
+    "server/src/archive/rounds/Offload.ts",
     " - graceMs",
     ""
   ),

@@ -122,7 +122,7 @@ export const SERVER_REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "a creation conflicts with itself",
     rule: "24",
     what: "The second attempt does not recognize the topic of the first.",
-    file: "packages/server/src/handlers/19_CreateTopics.ts",
+    file: "packages/server/src/handlers/topics/19_CreateTopics.ts",
     find: "topic === undefined ? decision : Result.succeed(topic)",
     replace: "decision",
     scene: "a topic's creation that is forwarded twice is applied once"

@@ -73,7 +73,7 @@ export const TIER_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   inScene("no replica calls an offloaded offset out of range (KAFKA-16073)")(
     "a fetch below the local start is out of range",
-    "server/src/handlers/FetchRead.ts",
+    "server/src/handlers/fetch/FetchRead.ts",
     "target.fetchOffset < partition.logStartOffset",
     "target.fetchOffset < partition.localStartOffset"
   ),

@@ -4,7 +4,7 @@ import { defineMutation } from "./define.ts"
 
 const EXPIRY = "core/src/archive/Expiry.ts"
 const GARBAGE = "core/src/archive/Garbage.ts"
-const FACTS = "server/src/client/archive/TimelineFacts.ts"
+const FACTS = "transfer/src/archive/TimelineFacts.ts"
 const sweep = (name: string): string => `server/src/archive/sweep/${name}.ts`
 
 const of = (rule: number, name: string, file: string, find: string, replace: string): Mutation =>

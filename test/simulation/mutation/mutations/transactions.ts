@@ -94,14 +94,14 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "only the first epoch of a request is verified",
-    "server/src/handlers/ProduceTransaction.ts",
+    "server/src/handlers/produce/ProduceTransaction.ts",
     "producer.producerId !== id || producer.producerEpoch !== epoch",
     "producer.producerId !== id",
     "a request with two producer epochs is rejected"
   ),
   mutation(
     "offsets of an aborted transaction count",
-    "core/src/group/offsets/OffsetTable.ts",
+    "core/src/group/state/OffsetTable.ts",
     "if (!committed || order < unstable.countsFrom) continue",
     "if (order < unstable.countsFrom) continue",
     "offsets take effect if their transaction commits, and never if it aborts"

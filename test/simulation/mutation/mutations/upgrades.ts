@@ -80,7 +80,7 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   gated(
     "an upgrade writes the new archive format at once",
-    "server/src/archive/JournalWriter.ts",
+    "server/src/archive/journal/JournalWriter.ts",
     "formatInUse(formats, metadata.image())",
     "formats.at(-1)"
   )

@@ -1,5 +1,5 @@
 /** A scenario on a cluster with an archive. All checks of `ArchiveWatch` apply to it. */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { Context, Effect } from "effect"
 import { BANK } from "../clients/ClientWorld.ts"

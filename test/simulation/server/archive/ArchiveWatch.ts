@@ -1,9 +1,9 @@
 /** Gives a cluster an archive, and checks it after each change to the store (docs/internals/simulation.md). */
 import { isDeepStrictEqual } from "node:util"
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
-import { Archive } from "@chronik-effect/server/archive/Archive.ts"
+import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { Context, Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import type { Kernel } from "../../kernel/Kernel.ts"

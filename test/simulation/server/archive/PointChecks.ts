@@ -1,6 +1,6 @@
 /** Compares a restore point with what the leaders have written. */
 import type { LogChange } from "@chronik-effect/core/archive/Format.ts"
-import type { OffsetRecord } from "@chronik-effect/core/group/GroupRecord.ts"
+import type { OffsetRecord } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { decodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import { Violation } from "../../check/Checker.ts"
 import { BANK } from "../clients/ClientWorld.ts"

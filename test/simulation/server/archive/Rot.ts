@@ -5,7 +5,7 @@
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { packKey } from "@chronik-effect/core/archive/Names.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { Archive } from "@chronik-effect/server/archive/Archive.ts"
+import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { Context, Effect } from "effect"
 import { exponential } from "../../kernel/Draw.ts"
 import type { Faults } from "../../kernel/Faults.ts"

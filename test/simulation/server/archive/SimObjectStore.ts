@@ -4,7 +4,7 @@
  */
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { type ObjectStore, StoreError } from "@chronik-effect/server/client/objects/ObjectStore.ts"
+import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import { exponential } from "../../kernel/Draw.ts"

@@ -2,7 +2,7 @@
  * Every batch that the leaders have written, and when it was committed. Neither retention nor compaction removes
  * anything here. The batches of a log form a tree, because a new leader may continue from an earlier batch.
  */
-import { recordsOf } from "@chronik-effect/client/Fetch.ts"
+import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { here, type SimProcess } from "../SimProcess.ts"

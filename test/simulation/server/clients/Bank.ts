@@ -3,10 +3,10 @@
  * They use both transactions v1, which adds partitions explicitly, and v2 (KIP-890), which adds them implicitly.
  */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import { brokerError, type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

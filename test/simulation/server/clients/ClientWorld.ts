@@ -3,7 +3,7 @@
  * observations.
  */
 
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Options } from "../../kernel/Options.ts"

@@ -3,8 +3,8 @@
  * crash, and new ones join.
  */
 
-import { brokerError, clientError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"

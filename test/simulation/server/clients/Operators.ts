@@ -3,12 +3,12 @@
  * delete topics.
  */
 
-import { createTopic, deleteTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
-import { electPreferred, reassign } from "@chronik-effect/client/ClusterAdmin.ts"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic, deleteTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"

@@ -1,14 +1,14 @@
 /** Producers that report their sends and acknowledgements to the history. */
 
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import {
   type Acks,
   type Appended,
   initProducerId,
   type ProducerIdentity,
   produceLane
-} from "@chronik-effect/client/Produce.ts"
+} from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"

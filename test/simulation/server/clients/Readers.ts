@@ -1,9 +1,9 @@
 /** Consumers that follow one partition as it grows, or read everything. */
 
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import { clientError } from "@chronik-effect/client/ClientError.ts"
-import { fetchOnce, readPartition, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { fetchOnce, readPartition, recordsOf, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"

@@ -1,7 +1,7 @@
 /** One share session at one node, driven request by request. It reports everything to the history, and retries nothing. */
-import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import { recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { recordsOf, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   ShareFetchApi,

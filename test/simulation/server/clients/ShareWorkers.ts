@@ -1,5 +1,5 @@
 /** Share group members that accept, release, reject and renew records. Some hang past their locks, and some vanish. */
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"

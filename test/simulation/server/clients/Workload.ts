@@ -3,8 +3,8 @@
  * topics exist, and are stopped abruptly.
  */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import type { Acks } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { Acks } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect, type Scope } from "effect"
 import { tableWriter } from "../archive/ArchiveClients.ts"
 import type { Client } from "../ServerCluster.ts"

@@ -1,5 +1,5 @@
 /** A consumer with one connection to node 1, which is driven step by step and remembers what it was told. */
-import type { Connection } from "@chronik-effect/client/Connection.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi, type FetchResponse } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { Effect, Exit } from "effect"

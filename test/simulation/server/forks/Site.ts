@@ -8,10 +8,10 @@ import {
   EARLIEST,
   lastStableOffset,
   listOffset
-} from "@chronik-effect/client/Admin.ts"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
-import { choosePoint } from "@chronik-effect/server/client/archive/Points.ts"
-import { committedBatches } from "@chronik-effect/server/client/restore/ArchivedBatches.ts"
+} from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { choosePoint } from "@chronik-effect/transfer/archive/Points.ts"
+import { committedBatches } from "@chronik-effect/transfer/import/ArchivedBatches.ts"
 import { Effect, Stream } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import type { Kernel } from "../../kernel/Kernel.ts"

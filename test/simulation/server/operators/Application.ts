@@ -2,11 +2,11 @@
  * The application of an operator run. It writes with `acks=all`, and remembers each acknowledged record. Like many real
  * applications, it creates its topics if they are missing, so it also writes to a cluster that was formed by mistake.
  */
-import { createTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { produceLane } from "@chronik-effect/client/Produce.ts"
+import { createTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

@@ -5,7 +5,7 @@
  * `cluster recover` on some volume must do. A rejected start must not change what that command finds on its volume.
  */
 import { recover } from "@chronik-effect/server/cluster/Recovery.ts"
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { Effect } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
 import { Violation } from "../../check/Checker.ts"

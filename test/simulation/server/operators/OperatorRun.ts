@@ -2,7 +2,7 @@
  * A run in which the faults are an operator's steps (`Mistakes`), on hosts with wrong clocks and slow disks. Afterward,
  * the operator follows the manual (`Repair`), and every acknowledged record must be served again (`Audit`).
  */
-import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { FOLLOWER_THROTTLED_RATE } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { Violation } from "../../check/Checker.ts"
 import type { Kernel } from "../../kernel/Kernel.ts"

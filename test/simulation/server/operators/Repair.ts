@@ -1,5 +1,5 @@
 /** The documented steps with which the operator brings the first cluster back. None of them accepts a new loss. */
-import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
+import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"

@@ -1,5 +1,5 @@
 /** The cluster of an operator run, with the means to let time pass and to run commands against it. */
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Cause, Effect, Exit, type Scope } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import type { Kernel } from "../../kernel/Kernel.ts"

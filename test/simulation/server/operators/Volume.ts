@@ -2,7 +2,7 @@
 
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { ClusterFile } from "@chronik-effect/server/cluster/ClusterFile.ts"
-import { readWhole } from "@chronik-effect/server/io/Disk.ts"
+import { readWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { NODE_FILE, type NodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
 

@@ -5,12 +5,12 @@ import { formatEntryName, keyOf, packName, TIMELINES } from "@chronik-effect/cor
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { putDocument } from "@chronik-effect/server/client/archive/Documents.ts"
-import { writePage } from "@chronik-effect/server/client/archive/PageStore.ts"
-import type { ObjectStore } from "@chronik-effect/server/client/objects/ObjectStore.ts"
+import { putDocument } from "@chronik-effect/transfer/archive/Documents.ts"
+import { writePage } from "@chronik-effect/transfer/archive/PageStore.ts"
+import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Array as Arrays, Effect } from "effect"
 import { type MixedLog, mixedLog } from "../../../../packages/core/test/archive/MixedLog.ts"
-import { TIMELINE, topicOf } from "../../../../packages/server/test/client/restore/HandMadeArchive.ts"
+import { TIMELINE, topicOf } from "../../../../packages/transfer/test/import/HandMadeArchive.ts"
 
 export const START = 2 ** 33
 export const PARTITIONS = 4

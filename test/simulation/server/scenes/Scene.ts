@@ -4,8 +4,8 @@
  * both use it.
  */
 
-import { connect } from "@chronik-effect/client/Connection.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { connect } from "@chronik-effect/client/connection/Connection.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"

@@ -1,8 +1,8 @@
 /** The setting of the share group scenarios: one partition with a few records, and workers that are driven step by step. */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { electPreferred, reassign } from "@chronik-effect/client/ClusterAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { Cause, Effect, Exit, Scope } from "effect"
 import { auditShares } from "../clients/ShareAudit.ts"

@@ -1,8 +1,8 @@
 /** A transactional producer that is driven step by step, with transactions v1 or v2 (KIP-890). */
 
-import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"

@@ -1,5 +1,5 @@
 /** The archive through failovers and outages of its store. */
-import { deleteRecords } from "@chronik-effect/client/Admin.ts"
+import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { sequenceOfPack } from "@chronik-effect/core/archive/Names.ts"
 import { Effect } from "effect"
 import { commit, put, recordOf, TABLE, TABLE_CONFIGS } from "../archive/ArchiveClients.ts"

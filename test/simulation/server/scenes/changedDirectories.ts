@@ -1,7 +1,7 @@
 /** Scenarios in which a node starts on another data directory than the one that it last used (rule 37). */
-import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
-import { setDesiredMembership } from "@chronik-effect/client/MemberAdmin.ts"
-import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
+import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { Context } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"

@@ -2,10 +2,10 @@
  * Scenarios with full and stalled disks: the node yields to healthy nodes, stays useful if there are none, and rejoins.
  */
 
-import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/Admin.ts"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { diskProblemOf, isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import type { ControllerMessage } from "@chronik-effect/core/peer/PeerMessage.ts"

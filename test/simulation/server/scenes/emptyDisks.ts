@@ -1,7 +1,7 @@
 /** Scenarios in which a node returns with an empty disk under its old id. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ClusterBootstrap } from "@chronik-effect/server/cluster/ClusterBootstrap.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"

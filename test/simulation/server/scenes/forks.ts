@@ -1,6 +1,6 @@
 /** Copies, snapshots and stale survivors of a cluster use the original's archive. */
-import { retireTimeline } from "@chronik-effect/server/client/archive/Retire.ts"
-import { readEnds } from "@chronik-effect/server/client/archive/TimelineFacts.ts"
+import { retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
+import { readEnds } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { FORK_OPTIONS } from "../forks/ForkRun.ts"
 import { LEDGER, Site } from "../forks/Site.ts"
 import type { Play, Scene } from "./Scene.ts"

@@ -1,11 +1,11 @@
 /** Scenarios for groups and their committed offsets while coordinators change. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { brokerError } from "@chronik-effect/client/ClientError.ts"
-import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
-import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
+import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"

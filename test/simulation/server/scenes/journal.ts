@@ -1,7 +1,7 @@
 /** The order in which edits and batches reach the write-ahead log. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Play, Scene } from "./Scene.ts"
 

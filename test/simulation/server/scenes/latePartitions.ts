@@ -3,7 +3,7 @@
  * left.
  */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"

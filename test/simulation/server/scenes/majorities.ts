@@ -1,6 +1,6 @@
 /** Scenarios for writes to a partition that cannot commit them (rule 38). */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

@@ -1,8 +1,8 @@
 /** Scenarios in which a coordinator stalls for longer than the sessions of its members, which keep sending heartbeats. */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"

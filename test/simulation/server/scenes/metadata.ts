@@ -1,6 +1,6 @@
 /** Scenarios for metadata changes: when they are acknowledged, and what survives a failover. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"

@@ -1,5 +1,5 @@
 /** Tiers whose extents are sealed into tiny pages. */
-import { deleteTopic } from "@chronik-effect/client/Admin.ts"
+import { deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { levelOf } from "@chronik-effect/core/archive/Pages.ts"
 import type { OpenedLog } from "../archive/ArchiveReader.ts"
 import { archiveScene } from "../archive/ArchiveScene.ts"

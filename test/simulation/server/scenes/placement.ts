@@ -1,6 +1,6 @@
 /** New partitions that are decided at the same time are spread over the nodes. */
 
-import { addPartitions, createTopic } from "@chronik-effect/client/Admin.ts"
+import { addPartitions, createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { Effect } from "effect"

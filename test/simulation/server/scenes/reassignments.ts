@@ -1,9 +1,9 @@
 /** Scenarios for reassignments: replicas that are added under a throttle, and replicas that are removed. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
-import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"

@@ -1,12 +1,12 @@
 /** Two of three nodes are lost for good, and `cluster recover` turns the third into a cluster of one. */
 
-import { createTopic, lastStableOffset } from "@chronik-effect/client/Admin.ts"
-import { readPartition } from "@chronik-effect/client/Fetch.ts"
-import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { createTopic, lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { readClusterFile } from "@chronik-effect/server/cluster/ClusterFile.ts"
 import { recover } from "@chronik-effect/server/cluster/Recovery.ts"
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { Context, Effect, Exit } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"

@@ -1,6 +1,6 @@
 /** Scenarios for node removal, with commands that were decided before the removal and are applied during it. */
 
-import { setDesiredMembership } from "@chronik-effect/client/MemberAdmin.ts"
+import { setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { desiredMembershipOf, membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"

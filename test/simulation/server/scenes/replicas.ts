@@ -1,10 +1,10 @@
 /** Scenarios for replica logs and their consumers while leaders change. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
-import type { Connection } from "@chronik-effect/client/Connection.ts"
-import { fetchOnce } from "@chronik-effect/client/Fetch.ts"
-import { type Acks, makeProducer, produceLane } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
+import { type Acks, makeProducer, produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"

@@ -1,9 +1,9 @@
 /** A node comes back from a snapshot of its running volume, and has forgotten what it acknowledged since. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { readWhole } from "@chronik-effect/server/io/Disk.ts"
+import { readWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { listSaved } from "@chronik-effect/server/replication/SavedFiles.ts"
 import { Context, Effect } from "effect"

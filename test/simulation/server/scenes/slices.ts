@@ -1,6 +1,6 @@
 /** Scenarios in which a coordinator's state changes between the slices of its work on all groups. */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { Context, Effect } from "effect"
 import { commit, consumerBeat } from "../../../../packages/server/test/coordinator/GroupCommands.ts"

@@ -1,8 +1,8 @@
 /** Scenarios for hosts that are slow but working: disks with fsyncs of seconds, and pauses within the session timeout. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect, Exit } from "effect"

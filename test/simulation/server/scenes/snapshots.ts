@@ -2,8 +2,8 @@
  * Scenarios for metadata snapshots: a leader's snapshot that the disk rejects, and a node's own snapshots, which let
  * the write-ahead log recycle segments.
  */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"

@@ -1,7 +1,7 @@
 /** Scenarios in which a node starts on a directory whose metadata no longer tells the truth about its replicas. */
 
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { readWhole, writeWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"

@@ -1,8 +1,8 @@
 /** Scenarios for what `cluster status` and a node's own responses report while the cluster is degraded. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"

@@ -1,6 +1,6 @@
 /** Scenarios for flow control (rules 43 to 45). Node 3 receives through a thin link, and the other nodes lead. */
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"
 import { imageAt } from "../ServerWiping.ts"
 import { EPOCH_MS } from "../SimProcess.ts"

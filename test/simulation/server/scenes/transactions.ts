@@ -1,9 +1,9 @@
 /** Scenarios for transactions, with coordinator failures, late markers and producers that share a transactional id. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"

@@ -1,7 +1,7 @@
 /** A partition has lost the majority of its replicas, and an operator requests an unclean election. */
 
-import { createTopic } from "@chronik-effect/client/Admin.ts"
-import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"

@@ -1,9 +1,9 @@
 /** Fetches and searches of tiered logs, whose responses are compared with what the leaders have written. */
 import { isDeepStrictEqual } from "node:util"
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { type Fetched, type FetchFrom, fetchOnce, visitBatches } from "@chronik-effect/client/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type Fetched, type FetchFrom, fetchOnce, visitBatches } from "@chronik-effect/client/consume/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionLeaderEpoch, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"

@@ -1,6 +1,6 @@
 /** Producers that write one batch each, and a check that every replica knows how long ago that was. */
-import { brokerError } from "@chronik-effect/client/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { EXPIRED } from "@chronik-effect/core/log/ProducerState.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

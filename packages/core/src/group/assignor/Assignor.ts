@@ -5,7 +5,7 @@
  * regardless of input order. It receives only topics that exist, and assigns each subscribed partition to exactly one
  * subscriber, or to at least one in a share group.
  */
-import type { Partitions } from "../consumer/ConsumerRecord.ts"
+import type { Partitions } from "../model/ConsumerRecord.ts"
 
 export interface AssignorMember {
   readonly memberId: string

@@ -17,7 +17,7 @@
  * partitions and members, not their product: donors are searched only among a topic's owners, and `Subscribers`
  * remembers where it found the last recipient.
  */
-import type { Partitions } from "../consumer/ConsumerRecord.ts"
+import type { Partitions } from "../model/ConsumerRecord.ts"
 import {
   type Assignor,
   type AssignorInput,

@@ -7,8 +7,8 @@
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { type JoinCommand, joinError, syncError } from "../Commands.ts"
-import { MEMBERS_MAX, NEW_MEMBER_JOIN_TIMEOUT_MS, PENDING_MEMBERS_MAX, PROTOCOLS_MAX } from "../GroupConfig.ts"
+import { type JoinCommand, joinError, syncError } from "../model/Commands.ts"
+import { MEMBERS_MAX, NEW_MEMBER_JOIN_TIMEOUT_MS, PENDING_MEMBERS_MAX, PROTOCOLS_MAX } from "../model/GroupConfig.ts"
 import type { ClassicGroup } from "./ClassicGroup.ts"
 import { copyProtocols, hasSameProtocols, type Member, makeMember } from "./Member.ts"
 import { validateMember } from "./Membership.ts"

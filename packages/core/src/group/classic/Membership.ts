@@ -7,7 +7,7 @@
  */
 import { NO_TICKET } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { HeartbeatCommand, LeaveCommand, LeaveResult, LeavingMember } from "../Commands.ts"
+import type { HeartbeatCommand, LeaveCommand, LeaveResult, LeavingMember } from "../model/Commands.ts"
 import type { ClassicGroup } from "./ClassicGroup.ts"
 import {
   type ClassicContext,

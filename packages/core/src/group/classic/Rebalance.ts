@@ -10,9 +10,9 @@
 import type { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import { type DecisionBuilder, NO_TICKET } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { type GroupResult, type JoinResult, joinError, NO_BYTES, type SyncResult, syncError } from "../Commands.ts"
-import type { GroupConfig } from "../GroupConfig.ts"
-import type { GroupRecord } from "../GroupRecord.ts"
+import { type GroupResult, type JoinResult, joinError, NO_BYTES, type SyncResult, syncError } from "../model/Commands.ts"
+import type { GroupConfig } from "../model/GroupConfig.ts"
+import type { GroupRecord } from "../model/GroupRecord.ts"
 import type { ClassicGroup, GroupTimerEvent } from "./ClassicGroup.ts"
 import type { Member } from "./Member.ts"
 

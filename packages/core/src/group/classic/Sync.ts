@@ -6,8 +6,8 @@
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { NO_BYTES, type SyncCommand, type SyncResult, syncError } from "../Commands.ts"
-import type { GroupMetadata } from "../GroupRecord.ts"
+import { NO_BYTES, type SyncCommand, type SyncResult, syncError } from "../model/Commands.ts"
+import type { GroupMetadata } from "../model/GroupRecord.ts"
 import type { ClassicGroup } from "./ClassicGroup.ts"
 import type { Member } from "./Member.ts"
 import { validateMember } from "./Membership.ts"

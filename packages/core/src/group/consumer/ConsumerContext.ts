@@ -3,19 +3,19 @@
  */
 import { assert } from "../../base/Assert.ts"
 import type { ClassicContext, GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import type { GroupMetadataRecord } from "../GroupRecord.ts"
-import type { GroupTable } from "../GroupTable.ts"
-import type { ConsumerEnvironment } from "./ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "./ConsumerGroup.ts"
+import type { GroupMetadataRecord } from "../model/GroupRecord.ts"
+import type { GroupTable } from "../state/GroupTable.ts"
+import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import {
   type ConsumerRecord,
   type CurrentAssignment,
   type MemberMetadata,
   MemberState,
   NO_EPOCH_PARTITIONS
-} from "./ConsumerRecord.ts"
-import type { Journal } from "./Journal.ts"
-import type { MemberTimers } from "./MemberTimers.ts"
+} from "../model/ConsumerRecord.ts"
+import type { Journal } from "../state/Journal.ts"
+import type { MemberTimers } from "../state/MemberTimers.ts"
 
 export interface ConsumerContext {
   readonly environment: ConsumerEnvironment

@@ -23,18 +23,18 @@ import {
   type LeaveCommand,
   type SyncCommand,
   syncError
-} from "../Commands.ts"
+} from "../model/Commands.ts"
 import {
   type ClassicContext,
   type GroupDecisionBuilder,
   prepareRebalance,
   renewSession as renewClassicSession
 } from "../classic/Rebalance.ts"
-import type { GroupConfig } from "../GroupConfig.ts"
-import type { GroupRecord } from "../GroupRecord.ts"
-import { GroupTable } from "../GroupTable.ts"
-import type { OffsetTable } from "../offsets/OffsetTable.ts"
-import { isShareRecord } from "../share/ShareRecord.ts"
+import type { GroupConfig } from "../model/GroupConfig.ts"
+import type { GroupRecord } from "../model/GroupRecord.ts"
+import { GroupTable } from "../state/GroupTable.ts"
+import type { OffsetTable } from "../state/OffsetTable.ts"
+import { isShareRecord } from "../model/ShareRecord.ts"
 import {
   heartbeatInConsumerGroup,
   joinConsumerGroup,
@@ -42,14 +42,14 @@ import {
   syncWithConsumerGroup
 } from "./ClassicMembers.ts"
 import { type ConsumerContext, currentAssignmentOf, renewSession } from "./ConsumerContext.ts"
-import type { ConsumerEnvironment } from "./ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "./ConsumerGroup.ts"
+import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { planConsumerExpiry } from "./ConsumerOffsets.ts"
-import { isConsumerRecord, MemberState } from "./ConsumerRecord.ts"
+import { isConsumerRecord, MemberState } from "../model/ConsumerRecord.ts"
 import { remove } from "./Departure.ts"
 import { consumerHeartbeat } from "./Heartbeat.ts"
-import { Journal } from "./Journal.ts"
-import { type MemberTimerEvent, MemberTimers } from "./MemberTimers.ts"
+import { Journal } from "../state/Journal.ts"
+import { type MemberTimerEvent, MemberTimers } from "../state/MemberTimers.ts"
 import { deleteGroupRecords } from "./Migration.ts"
 
 export class ConsumerGroups {

@@ -6,13 +6,13 @@
  * commit without an epoch.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { CommitCommand, OffsetToCommit } from "../Commands.ts"
-import type { GroupRecord } from "../GroupRecord.ts"
+import type { CommitCommand, OffsetToCommit } from "../model/Commands.ts"
+import type { GroupRecord } from "../model/GroupRecord.ts"
 import { isExpired } from "../offsets/Expiry.ts"
-import type { OffsetTable } from "../offsets/OffsetTable.ts"
+import type { OffsetTable } from "../state/OffsetTable.ts"
 import { currentAssignmentOf } from "./ConsumerContext.ts"
-import type { TopicsView } from "./ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "./ConsumerGroup.ts"
+import type { TopicsView } from "../state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 
 const ALLOW_ALL = (): ErrorCode => ErrorCode.NONE
 

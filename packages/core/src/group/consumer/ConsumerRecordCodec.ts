@@ -28,7 +28,7 @@ import type {
   EpochPartitions,
   MemberMetadata,
   Partitions
-} from "./ConsumerRecord.ts"
+} from "../model/ConsumerRecord.ts"
 
 const GROUP_EPOCH_KEY = 3
 const MEMBER_METADATA_KEY = 5

@@ -3,9 +3,9 @@
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { currentAssignmentOf } from "./ConsumerContext.ts"
-import type { TopicsView } from "./ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "./ConsumerGroup.ts"
-import { listOwned, listPartitions, type TopicPartitions } from "./PartitionSets.ts"
+import type { TopicsView } from "../state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { listOwned, listPartitions, type TopicPartitions } from "../model/PartitionSets.ts"
 
 export interface DescribedPartitions {
   readonly topicId: string

@@ -7,15 +7,15 @@
  */
 
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
+import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../model/Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
-import type { ConsumerGroup } from "./ConsumerGroup.ts"
-import { NO_EPOCH_PARTITIONS } from "./ConsumerRecord.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { NO_EPOCH_PARTITIONS } from "../model/ConsumerRecord.ts"
 import { STATIC_LEAVE_EPOCH } from "./HeartbeatValidation.ts"
 import { rejectNonMember, removeMember } from "./Membership.ts"
 import { downgrade, shouldDowngrade } from "./Migration.ts"
-import { partitionsOf, withAssignmentEpoch } from "./PartitionSets.ts"
+import { partitionsOf, withAssignmentEpoch } from "../model/PartitionSets.ts"
 import { bumpForDeparture } from "./Subscriptions.ts"
 
 export const leave = (

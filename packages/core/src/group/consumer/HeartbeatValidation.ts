@@ -5,14 +5,14 @@
  * at the end are specific to chronik-effect.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
+import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../model/Commands.ts"
 import {
   type ConsumerEnvironment,
   IDENTITY_LENGTH_MAX,
   SUBSCRIBED_CHARACTERS_MAX,
   SUBSCRIBED_TOPICS_MAX,
   TOPIC_NAME_LENGTH_MAX
-} from "./ConsumerEnvironment.ts"
+} from "../state/ConsumerEnvironment.ts"
 
 export const JOIN_EPOCH = 0
 export const LEAVE_EPOCH = -1

@@ -12,14 +12,14 @@
  * `group.consumer.migration.policy` sets which directions are allowed. Groups of other protocol types cannot migrate.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { ProtocolError } from "../../protocol/ProtocolError.ts"
+import { ProtocolError } from "../../protocol/codec/ProtocolError.ts"
 import {
   ConsumerProtocolAssignment,
   type ConsumerProtocolSubscription
 } from "../../protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient } from "../../protocol/records/CoordinatorRecord.ts"
-import { joinError } from "../Commands.ts"
-import { CONSUMER_PROTOCOL_TYPE } from "../ConsumerSubscription.ts"
+import { joinError } from "../model/Commands.ts"
+import { CONSUMER_PROTOCOL_TYPE } from "../classic/ConsumerSubscription.ts"
 import { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { type Member, makeMember, metadataFor } from "../classic/Member.ts"
 import {
@@ -29,14 +29,14 @@ import {
   renewSession as renewClassicSession,
   respondToJoin
 } from "../classic/Rebalance.ts"
-import { MEMBERS_MAX } from "../GroupConfig.ts"
+import { MEMBERS_MAX } from "../model/GroupConfig.ts"
 import { assignmentFor, readSubscription } from "./ClassicProtocol.ts"
 import { type ConsumerContext, consumerGroup, renewSession, write } from "./ConsumerContext.ts"
-import { type ConsumerEnvironment, mayDowngrade, mayUpgrade, type TopicsView } from "./ConsumerEnvironment.ts"
-import { ConsumerGroup } from "./ConsumerGroup.ts"
-import { MemberState, NO_EPOCH_PARTITIONS, type Partitions } from "./ConsumerRecord.ts"
+import { type ConsumerEnvironment, mayDowngrade, mayUpgrade, type TopicsView } from "../state/ConsumerEnvironment.ts"
+import { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { MemberState, NO_EPOCH_PARTITIONS, type Partitions } from "../model/ConsumerRecord.ts"
 import { removeMember, sortedNames } from "./Membership.ts"
-import { withAssignmentEpoch } from "./PartitionSets.ts"
+import { withAssignmentEpoch } from "../model/PartitionSets.ts"
 
 /** Returns why a non-empty classic group cannot be upgraded, or undefined if it can. */
 export const upgradeProblem = (environment: ConsumerEnvironment, group: ClassicGroup): string | undefined => {

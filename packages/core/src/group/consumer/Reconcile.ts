@@ -19,8 +19,8 @@ import {
   MemberState,
   NO_EPOCH_PARTITIONS,
   type Partitions
-} from "./ConsumerRecord.ts"
-import { overlaps, type TopicPartitions } from "./PartitionSets.ts"
+} from "../model/ConsumerRecord.ts"
+import { overlaps, type TopicPartitions } from "../model/PartitionSets.ts"
 
 export interface ReconcileInput {
   readonly current: CurrentAssignment

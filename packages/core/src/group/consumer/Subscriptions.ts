@@ -14,8 +14,8 @@ import type { Requester } from "../../security/Authorizer.ts"
 import { compare } from "../assignor/Assignor.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { type ConsumerContext, write } from "./ConsumerContext.ts"
-import { REGEX_PERMISSIONS_INTERVAL_MS, REGEX_REFRESH_INTERVAL_MS, type TopicsView } from "./ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "./ConsumerGroup.ts"
+import { REGEX_PERMISSIONS_INTERVAL_MS, REGEX_REFRESH_INTERVAL_MS, type TopicsView } from "../state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 
 /** The first group epoch. It is not 0, because member epoch 0 means "join". */
 const FIRST_EPOCH = 1

@@ -9,11 +9,11 @@
  * one, and between join and sync. In these cases, only the outcome of the transaction matters.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { CommitCommand, OffsetToCommit } from "../Commands.ts"
+import type { CommitCommand, OffsetToCommit } from "../model/Commands.ts"
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { validateMember } from "../classic/Membership.ts"
-import type { GroupConfig } from "../GroupConfig.ts"
-import type { GroupRecord } from "../GroupRecord.ts"
+import type { GroupConfig } from "../model/GroupConfig.ts"
+import type { GroupRecord } from "../model/GroupRecord.ts"
 
 export const validateCommit = (group: ClassicGroup | undefined, command: CommitCommand): ErrorCode => {
   const { generationId, memberId, groupInstanceId } = command

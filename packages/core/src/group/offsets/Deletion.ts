@@ -8,11 +8,11 @@
  * that was never committed is not an error.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { DeleteOffsetsCommand, DeleteOffsetsResult } from "../Commands.ts"
-import { CONSUMER_PROTOCOL_TYPE, subscribedTopics } from "../ConsumerSubscription.ts"
-import type { GroupRecord } from "../GroupRecord.ts"
-import type { Group } from "../GroupTable.ts"
-import type { OffsetTable } from "./OffsetTable.ts"
+import type { DeleteOffsetsCommand, DeleteOffsetsResult } from "../model/Commands.ts"
+import { CONSUMER_PROTOCOL_TYPE, subscribedTopics } from "../classic/ConsumerSubscription.ts"
+import type { GroupRecord } from "../model/GroupRecord.ts"
+import type { Group } from "../state/GroupTable.ts"
+import type { OffsetTable } from "../state/OffsetTable.ts"
 
 /**
  * Returns tombstones for all of the group's offsets, followed by the group's own tombstone if it is classic. For a

@@ -6,8 +6,8 @@
  * commit. An offset in an open transaction never expires. An empty group without offsets is deleted too.
  */
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
-import type { CommittedOffset, GroupRecord } from "../GroupRecord.ts"
-import type { OffsetTable } from "./OffsetTable.ts"
+import type { CommittedOffset, GroupRecord } from "../model/GroupRecord.ts"
+import type { OffsetTable } from "../state/OffsetTable.ts"
 
 export interface ExpiryPlan {
   /** Tombstones for the expired offsets, followed by one for the group if nothing remains. */

@@ -4,11 +4,11 @@
  */
 import { mirrorPhase } from "../../config/MirrorSource.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { CommitCommand } from "../Commands.ts"
-import type { TopicsView } from "../consumer/ConsumerEnvironment.ts"
-import type { GroupConfig } from "../GroupConfig.ts"
-import type { GroupRecord } from "../GroupRecord.ts"
-import type { GroupEntry } from "../GroupTable.ts"
+import type { CommitCommand } from "../model/Commands.ts"
+import type { TopicsView } from "../state/ConsumerEnvironment.ts"
+import type { GroupConfig } from "../model/GroupConfig.ts"
+import type { GroupRecord } from "../model/GroupRecord.ts"
+import type { GroupEntry } from "../state/GroupTable.ts"
 import { planCommit } from "./CommitOffsets.ts"
 import { subscribedTo } from "./Deletion.ts"
 

@@ -2,7 +2,7 @@
  * An index of the groups that have offsets in each open transaction, so that ending a transaction does not scan all
  * groups.
  */
-import type { GroupEntry } from "../GroupTable.ts"
+import type { GroupEntry } from "../state/GroupTable.ts"
 
 export class OffsetTransactions {
   readonly #groups = new Map<number, Set<string>>()

@@ -5,14 +5,14 @@ import { ZERO_UUID } from "../../base/Uuid.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { NO_OFFSET } from "../../share/DeliveryState.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import type { TopicView } from "../consumer/ConsumerEnvironment.ts"
+import type { TopicView } from "../state/ConsumerEnvironment.ts"
 import {
   type AlterShareOffsets,
   type DeleteShareOffsets,
   type Problem,
   type ShareResult,
   shareRejection
-} from "./ShareCommands.ts"
+} from "../model/ShareCommands.ts"
 import { FIRST_EPOCH, type ShareGroup } from "./ShareGroup.ts"
 import { removeMember } from "./ShareMembership.ts"
 import type { ShareTable } from "./ShareTable.ts"

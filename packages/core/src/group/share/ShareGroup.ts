@@ -4,7 +4,7 @@
  */
 import type * as Stored from "../../protocol/records/ShareGroupRecords.ts"
 import type { SharePartitionId } from "../../share/StateCommands.ts"
-import type { ShareRecord } from "./ShareRecord.ts"
+import type { ShareRecord } from "../model/ShareRecord.ts"
 
 /** As in Kafka, a new group has epoch 1, because a member sends 0 to join. */
 export const FIRST_EPOCH = 1

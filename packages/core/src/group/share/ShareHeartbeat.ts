@@ -9,11 +9,11 @@ import {
   SUBSCRIBED_CHARACTERS_MAX,
   SUBSCRIBED_TOPICS_MAX,
   TOPIC_NAME_LENGTH_MAX
-} from "../consumer/ConsumerEnvironment.ts"
+} from "../state/ConsumerEnvironment.ts"
 import { isBlank, JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/HeartbeatValidation.ts"
 import { sameNames, sortedNames } from "../consumer/Membership.ts"
-import { SHARE_SUBSCRIPTIONS_MAX } from "../GroupConfig.ts"
-import { type Problem, type ShareHeartbeat, type ShareResult, shareRejection } from "./ShareCommands.ts"
+import { SHARE_SUBSCRIPTIONS_MAX } from "../model/GroupConfig.ts"
+import { type Problem, type ShareHeartbeat, type ShareResult, shareRejection } from "../model/ShareCommands.ts"
 import {
   reconcile,
   refreshEpoch,

@@ -7,9 +7,9 @@
 
 import { simpleAssignor } from "../assignor/SimpleAssignor.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import type { TopicView } from "../consumer/ConsumerEnvironment.ts"
-import { MemberState, type Partitions } from "../consumer/ConsumerRecord.ts"
-import { listPartitions, samePartitions, type TopicPartitions } from "../consumer/PartitionSets.ts"
+import type { TopicView } from "../state/ConsumerEnvironment.ts"
+import { MemberState, type Partitions } from "../model/ConsumerRecord.ts"
+import { listPartitions, samePartitions, type TopicPartitions } from "../model/PartitionSets.ts"
 import { hashOfTexts } from "../consumer/Subscriptions.ts"
 import type { ShareGroup } from "./ShareGroup.ts"
 import type { ShareTable } from "./ShareTable.ts"

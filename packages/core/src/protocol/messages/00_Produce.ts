@@ -13,8 +13,8 @@
  *
  * `records` can be null on the wire; the handler rejects that with INVALID_RECORD. With acks=0 there is no response.
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, records, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, records, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ProduceRequest = message(
   "ProduceRequest",

@@ -13,7 +13,7 @@
  *
  * If there is no data, Kafka returns empty `records`, not null. `abortedTransactions` is null for read_uncommitted.
  */
-import { makeApi } from "../Api.ts"
+import { makeApi } from "../codec/Api.ts"
 import {
   array,
   INT64_MAX,
@@ -27,7 +27,7 @@ import {
   struct,
   type TypeOf,
   uuid
-} from "../Descriptor.ts"
+} from "../codec/Descriptor.ts"
 
 export const FetchRequest = message(
   "FetchRequest",

@@ -8,8 +8,8 @@
  * - v10: a timeout for remote storage lookups (KIP-1075).
  * - v11: -6 for the earliest offset that is pending upload (KIP-1023).
  */
-import { makeApi } from "../Api.ts"
-import { array, int8, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListOffsetsRequest = message(
   "ListOffsetsRequest",

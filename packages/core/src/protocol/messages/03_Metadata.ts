@@ -9,8 +9,8 @@
  * - v9: flexible. v10: topic ids in the response, and from v12 in the request (KIP-516).
  * - v13: a top-level error code that sends clients back to their bootstrap servers (KIP-1102).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const MetadataRequest = message(
   "MetadataRequest",

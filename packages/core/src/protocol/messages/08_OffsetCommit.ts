@@ -8,8 +8,8 @@
  *
  * Generation -1 with an empty member id is a commit from a non-member, which is allowed if the group is empty.
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const OffsetCommitRequest = message(
   "OffsetCommitRequest",

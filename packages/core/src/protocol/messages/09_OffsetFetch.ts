@@ -8,8 +8,8 @@
  *
  * A partition without a commit has offset -1 and no error.
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const OffsetFetchRequest = message(
   "OffsetFetchRequest",

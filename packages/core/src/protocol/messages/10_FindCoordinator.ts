@@ -4,8 +4,8 @@
  * - v1: key type. v3: flexible. v4: multiple keys, each with its own error (KIP-699).
  * - v5: TRANSACTION_ABORTABLE (KIP-890). v6: share groups, with the key "group:topicId:partition" (KIP-932).
  */
-import { makeApi } from "../Api.ts"
-import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const FindCoordinatorRequest = message(
   "FindCoordinatorRequest",

@@ -9,8 +9,8 @@
  *
  * Only the response to the leader lists the members.
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const JoinGroupRequest = message(
   "JoinGroupRequest",

@@ -3,8 +3,8 @@
  *
  * - v3: static membership (KIP-345). v4: flexible.
  */
-import { makeApi } from "../Api.ts"
-import { int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const HeartbeatRequest = message(
   "HeartbeatRequest",

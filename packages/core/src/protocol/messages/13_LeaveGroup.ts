@@ -4,8 +4,8 @@
  * - v0-2: one member. v3: multiple members, by member id or instance id, each with its own error (KIP-345).
  * - v4: flexible. v5: a reason for leaving (KIP-800).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const LeaveGroupRequest = message(
   "LeaveGroupRequest",

@@ -4,8 +4,8 @@
  * - v3: static membership (KIP-345). v4: flexible.
  * - v5: both sides send the protocol type and name, which must match (KIP-559).
  */
-import { makeApi } from "../Api.ts"
-import { array, bytes, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const SyncGroupRequest = message(
   "SyncGroupRequest",

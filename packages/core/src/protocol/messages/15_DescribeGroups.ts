@@ -4,8 +4,8 @@
  * - v3: authorized operations (KIP-430). v4: instance ids (KIP-345). v5: flexible.
  * - v6: an unknown group gets GROUP_ID_NOT_FOUND and a message (KIP-1043). Earlier versions report it as Dead.
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, bytes, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeGroupsRequest = message(
   "DescribeGroupsRequest",

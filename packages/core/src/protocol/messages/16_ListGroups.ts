@@ -3,8 +3,8 @@
  *
  * - v3: flexible. v4: filter by state (KIP-518). v5: filter by type (KIP-848).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListGroupsRequest = message(
   "ListGroupsRequest",

@@ -5,8 +5,8 @@
  *
  * No version is flexible, because the client may not know the broker's versions yet (KAFKA-9577).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const SaslHandshakeRequest = message(
   "SaslHandshakeRequest",

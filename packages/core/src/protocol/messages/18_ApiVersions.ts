@@ -8,8 +8,8 @@
  * The response uses the plain header in every version. For an unknown request version, the broker ignores the body and
  * sends a v0 response with UNSUPPORTED_VERSION and only API key 18.
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ApiVersionsRequest = message(
   "ApiVersionsRequest",

@@ -5,8 +5,8 @@
  * - v5: flexible; the response includes the new topic's configs (KIP-525).
  * - v6: THROTTLING_QUOTA_EXCEEDED (KIP-599). v7: topic ids in the response (KIP-516).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int8, int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int8, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const CreateTopicsRequest = message(
   "CreateTopicsRequest",

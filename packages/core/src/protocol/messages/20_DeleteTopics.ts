@@ -4,8 +4,8 @@
  * - v4: flexible. v5: an error message and THROTTLING_QUOTA_EXCEEDED (KIP-599).
  * - v6: `topics` replaces `topicNames` (KIP-516).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const DeleteTopicsRequest = message(
   "DeleteTopicsRequest",

@@ -4,8 +4,8 @@
  *
  * - v2: flexible.
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DeleteRecordsRequest = message(
   "DeleteRecordsRequest",

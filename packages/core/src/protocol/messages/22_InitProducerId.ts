@@ -4,8 +4,8 @@
  * - v2: flexible. v3: a producer can send its current id to bump the epoch (KIP-360).
  * - v4: PRODUCER_FENCED (KIP-588). v5: TRANSACTION_ABORTABLE (KIP-890). v6: two-phase commit (KIP-939).
  */
-import { makeApi } from "../Api.ts"
-import { bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const InitProducerIdRequest = message(
   "InitProducerIdRequest",

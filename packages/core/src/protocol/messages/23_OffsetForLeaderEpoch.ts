@@ -3,8 +3,8 @@
  *
  * - v2: the client's current leader epoch (KIP-320). v3: replica id, or -2 for a client. v4: flexible.
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const OffsetForLeaderEpochRequest = message(
   "OffsetForLeaderEpochRequest",

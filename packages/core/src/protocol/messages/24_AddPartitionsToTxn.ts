@@ -7,8 +7,8 @@
  *
  * The @platformatic/kafka client also sends v4 and v5.
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 const addPartitionsToTxnTopic = {
   name: string("0+", { mapKey: true }),

@@ -3,8 +3,8 @@
  *
  * - v2: PRODUCER_FENCED (KIP-588). v3: flexible. v4: TRANSACTION_ABORTABLE (KIP-890).
  */
-import { makeApi } from "../Api.ts"
-import { int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AddOffsetsToTxnRequest = message(
   "AddOffsetsToTxnRequest",

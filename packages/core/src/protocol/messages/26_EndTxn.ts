@@ -4,8 +4,8 @@
  * - v2: PRODUCER_FENCED (KIP-588). v3: flexible. v4: TRANSACTION_ABORTABLE (KIP-890).
  * - v5: bumps the epoch, and returns the producer id and epoch to use next (transactions v2, KIP-890).
  */
-import { makeApi } from "../Api.ts"
-import { bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const EndTxnRequest = message(
   "EndTxnRequest",

@@ -4,8 +4,8 @@
  *
  * - v1: flexible. v2: the marker's transaction protocol version (KIP-1228).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int8, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const WriteTxnMarkersRequest = message(
   "WriteTxnMarkersRequest",

@@ -6,8 +6,8 @@
  * - v5: implicitly adds the offsets to the transaction (transactions v2, KIP-890).
  * - v6: topic ids instead of names (KIP-1319).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const TxnOffsetCommitRequest = message(
   "TxnOffsetCommitRequest",

@@ -6,8 +6,8 @@
  *
  * kafka-python 2.0.2 identifies a broker that supports v2 as Kafka 2.5.
  */
-import { makeApi } from "../Api.ts"
-import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeAclsRequest = message(
   "DescribeAclsRequest",

@@ -3,8 +3,8 @@
  *
  * - v1: pattern types (KIP-290). v2: flexible. v3: user resources (KIP-373).
  */
-import { makeApi } from "../Api.ts"
-import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DeleteAclsRequest = message(
   "DeleteAclsRequest",

@@ -3,8 +3,8 @@
  *
  * - v1: source and synonyms of a value (KIP-226). v3: types and documentation (KIP-569). v4: flexible.
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeConfigsRequest = message(
   "DescribeConfigsRequest",

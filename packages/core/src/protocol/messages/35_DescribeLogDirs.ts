@@ -5,8 +5,8 @@
  * - v2: flexible. v3: a top-level error code (KIP-784).
  * - v4: total and free space, or -1 if unknown (KIP-827). v5: cordoned disks (KIP-1066).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeLogDirsRequest = message(
   "DescribeLogDirsRequest",

@@ -4,8 +4,8 @@
  * - v1: the session lifetime. If it is above 0, the client must re-authenticate before it ends (KIP-368).
  * - v2: flexible.
  */
-import { makeApi } from "../Api.ts"
-import { bytes, int16, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { bytes, int16, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const SaslAuthenticateRequest = message(
   "SaslAuthenticateRequest",

@@ -3,8 +3,8 @@
  *
  * - v2: flexible. v3: THROTTLING_QUOTA_EXCEEDED (KIP-599).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const CreatePartitionsRequest = message(
   "CreatePartitionsRequest",

@@ -3,8 +3,8 @@
  *
  * - v2: flexible. v3: tokens for other users, and the requester in the response (KIP-373).
  */
-import { makeApi } from "../Api.ts"
-import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const CreateDelegationTokenRequest = message(
   "CreateDelegationTokenRequest",

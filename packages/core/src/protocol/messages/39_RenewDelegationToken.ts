@@ -3,8 +3,8 @@
  *
  * - v2: flexible.
  */
-import { makeApi } from "../Api.ts"
-import { bytes, int16, int32, int64, message, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { bytes, int16, int32, int64, message, type TypeOf } from "../codec/Descriptor.ts"
 
 export const RenewDelegationTokenRequest = message(
   "RenewDelegationTokenRequest",

@@ -3,8 +3,8 @@
  *
  * - v2: flexible. v3: the token's requester (KIP-373).
  */
-import { makeApi } from "../Api.ts"
-import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bytes, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeDelegationTokenRequest = message(
   "DescribeDelegationTokenRequest",

@@ -3,8 +3,8 @@
  *
  * - v2: flexible. v3: an error message per group.
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DeleteGroupsRequest = message(
   "DeleteGroupsRequest",

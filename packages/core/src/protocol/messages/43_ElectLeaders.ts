@@ -3,8 +3,8 @@
  *
  * - v1: election type and a top-level error (KIP-460). v2: flexible.
  */
-import { makeApi } from "../Api.ts"
-import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ElectLeadersRequest = message(
   "ElectLeadersRequest",

@@ -4,8 +4,8 @@
  *
  * - v1: whether the replication factor is allowed to change (KIP-860).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AlterPartitionReassignmentsRequest = message(
   "AlterPartitionReassignmentsRequest",

@@ -1,8 +1,8 @@
 /**
  * ListPartitionReassignments: lists the reassignments in progress (KIP-455). Null topics means all topics.
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListPartitionReassignmentsRequest = message(
   "ListPartitionReassignmentsRequest",

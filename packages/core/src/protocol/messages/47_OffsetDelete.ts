@@ -2,8 +2,8 @@
  * OffsetDelete: deletes a group's committed offsets for topics that it does not subscribe to (KIP-496). No version is
  * flexible.
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const OffsetDeleteRequest = message(
   "OffsetDeleteRequest",

@@ -2,8 +2,8 @@
  * DescribeUserScramCredentials: returns the SCRAM mechanisms of users, but never their secrets (KIP-554). A null or
  * empty list means all users.
  */
-import { makeApi } from "../Api.ts"
-import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeUserScramCredentialsRequest = message(
   "DescribeUserScramCredentialsRequest",

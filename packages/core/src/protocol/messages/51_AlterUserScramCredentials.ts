@@ -2,8 +2,8 @@
  * AlterUserScramCredentials: adds, replaces or removes SCRAM credentials (KIP-554). The client sends a salted hash,
  * never the password itself.
  */
-import { makeApi } from "../Api.ts"
-import { array, bytes, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bytes, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const AlterUserScramCredentialsRequest = message(
   "AlterUserScramCredentialsRequest",

@@ -4,8 +4,8 @@
  * - v1: each replica's last fetch time and last caught-up time (KIP-836).
  * - v2: directory ids, error messages and addresses (KIP-853).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf, uint16, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf, uint16, uuid } from "../codec/Descriptor.ts"
 
 export const DescribeQuorumRequest = message(
   "DescribeQuorumRequest",

@@ -4,8 +4,8 @@
  * - v1: validate-only mode; upgrade types replace `allowDowngrade` (KIP-778).
  * - v2: one result for the whole request instead of one per feature (KIP-1022).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const UpdateFeaturesRequest = message(
   "UpdateFeaturesRequest",

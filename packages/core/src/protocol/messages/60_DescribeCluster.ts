@@ -3,8 +3,8 @@
  *
  * - v1: endpoint type, 1 for brokers or 2 for controllers (KIP-919). v2: optionally, fenced brokers (KIP-1073).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeClusterRequest = message(
   "DescribeClusterRequest",

@@ -1,8 +1,8 @@
 /**
  * DescribeProducers: returns the active producers of partitions (KIP-664).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeProducersRequest = message(
   "DescribeProducersRequest",

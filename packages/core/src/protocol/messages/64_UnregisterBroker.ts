@@ -1,8 +1,8 @@
 /**
  * UnregisterBroker: unregisters a broker that has been permanently removed (KIP-500).
  */
-import { makeApi } from "../Api.ts"
-import { int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const UnregisterBrokerRequest = message(
   "UnregisterBrokerRequest",

@@ -1,8 +1,8 @@
 /**
  * DescribeTransactions: returns the state and partitions of transactions, by transactional id (KIP-664).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const DescribeTransactionsRequest = message(
   "DescribeTransactionsRequest",

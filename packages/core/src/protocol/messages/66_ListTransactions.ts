@@ -3,8 +3,8 @@
  *
  * - v1: filter by minimum duration, or -1 for all (KIP-994). v2: filter by transactional id pattern (KIP-1152).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListTransactionsRequest = message(
   "ListTransactionsRequest",

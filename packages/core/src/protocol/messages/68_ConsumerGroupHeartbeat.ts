@@ -7,8 +7,8 @@
  * The member epoch is 0 to join, -1 to leave, and -2 for a static member to leave temporarily. Null fields mean
  * "unchanged".
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ConsumerGroupHeartbeatRequest = message(
   "ConsumerGroupHeartbeatRequest",

@@ -3,8 +3,8 @@
  *
  * - v1: whether each member uses the classic protocol (KIP-1099).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int8, int16, int32, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int8, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ConsumerGroupDescribeRequest = message(
   "ConsumerGroupDescribeRequest",

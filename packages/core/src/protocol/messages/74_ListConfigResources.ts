@@ -4,8 +4,8 @@
  * - v0: only client metrics subscriptions (KIP-714).
  * - v1: any resource type (KIP-1142). An empty list means all types.
  */
-import { makeApi } from "../Api.ts"
-import { array, int8, int16, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int8, int16, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ListConfigResourcesRequest = message(
   "ListConfigResourcesRequest",

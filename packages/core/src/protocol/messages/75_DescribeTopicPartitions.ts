@@ -1,8 +1,8 @@
 /**
  * DescribeTopicPartitions: describes topics, paginated with a cursor (KIP-966).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const DescribeTopicPartitionsRequest = message(
   "DescribeTopicPartitionsRequest",

@@ -3,8 +3,8 @@
  *
  * The member epoch is 0 to join and -1 to leave. Null fields mean "unchanged".
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ShareGroupHeartbeatRequest = message(
   "ShareGroupHeartbeatRequest",

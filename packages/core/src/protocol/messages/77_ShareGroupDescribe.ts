@@ -1,6 +1,6 @@
 /** ShareGroupDescribe: describes share groups, with their members and assignments (KIP-932). */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ShareGroupDescribeRequest = message(
   "ShareGroupDescribeRequest",

@@ -6,7 +6,7 @@
  * The session epoch is 0 to open a session and -1 to close it. The response has whole batches, and the member owns only
  * the offsets in `acquiredRecords`.
  */
-import { makeApi } from "../Api.ts"
+import { makeApi } from "../codec/Api.ts"
 import {
   array,
   bool,
@@ -20,7 +20,7 @@ import {
   struct,
   type TypeOf,
   uuid
-} from "../Descriptor.ts"
+} from "../codec/Descriptor.ts"
 
 export const ShareFetchRequest = message(
   "ShareFetchRequest",

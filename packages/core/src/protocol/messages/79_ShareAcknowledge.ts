@@ -5,8 +5,8 @@
  *
  * It shares its session epoch with ShareFetch.
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int8, int16, int32, int64, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int8, int16, int32, int64, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ShareAcknowledgeRequest = message(
   "ShareAcknowledgeRequest",

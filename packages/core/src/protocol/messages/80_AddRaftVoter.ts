@@ -3,8 +3,8 @@
  *
  * - v1: whether the response waits until the new voter set is committed (KIP-1186).
  */
-import { makeApi } from "../Api.ts"
-import { array, bool, int16, int32, message, string, type TypeOf, uint16, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, bool, int16, int32, message, string, type TypeOf, uint16, uuid } from "../codec/Descriptor.ts"
 
 export const AddRaftVoterRequest = message(
   "AddRaftVoterRequest",

@@ -1,8 +1,8 @@
 /**
  * RemoveRaftVoter: removes a voter from the metadata quorum (KIP-853).
  */
-import { makeApi } from "../Api.ts"
-import { int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const RemoveRaftVoterRequest = message(
   "RemoveRaftVoterRequest",

@@ -3,8 +3,8 @@
  *
  * - v1: the lag (KIP-1226).
  */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const DescribeShareGroupOffsetsRequest = message(
   "DescribeShareGroupOffsetsRequest",

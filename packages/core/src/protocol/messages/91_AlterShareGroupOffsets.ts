@@ -1,6 +1,6 @@
 /** AlterShareGroupOffsets: sets the start offsets of an empty share group (KIP-932). */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const AlterShareGroupOffsetsRequest = message(
   "AlterShareGroupOffsetsRequest",

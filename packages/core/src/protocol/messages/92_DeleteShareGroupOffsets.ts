@@ -1,6 +1,6 @@
 /** DeleteShareGroupOffsets: deletes an empty share group's state for some topics (KIP-932). */
-import { makeApi } from "../Api.ts"
-import { array, int16, int32, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { makeApi } from "../codec/Api.ts"
+import { array, int16, int32, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const DeleteShareGroupOffsetsRequest = message(
   "DeleteShareGroupOffsetsRequest",

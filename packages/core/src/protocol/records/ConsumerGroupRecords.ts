@@ -15,7 +15,7 @@
  * a tombstone. `classicMemberMetadata` is a tagged struct whose default in Kafka is an empty struct, so null is written
  * explicitly.
  */
-import { array, bytes, int8, int32, int64, message, string, struct, type TypeOf, uuid } from "../Descriptor.ts"
+import { array, bytes, int8, int32, int64, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const ConsumerGroupMetadataKey = message(
   "ConsumerGroupMetadataKey",

@@ -9,7 +9,7 @@
  * the topics of members and to let classic members join consumer groups. It never computes the assignment for a classic
  * group.
  */
-import { array, bytes, int32, message, string, type TypeOf } from "../Descriptor.ts"
+import { array, bytes, int32, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const ConsumerProtocolSubscription = message(
   "ConsumerProtocolSubscription",

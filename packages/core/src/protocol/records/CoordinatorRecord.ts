@@ -9,11 +9,11 @@
  * consumer group send as opaque bytes. The encoders return small, newly allocated arrays that the caller owns.
  */
 import { assert } from "../../base/Assert.ts"
-import { includes, type Message, type Partially } from "../Descriptor.ts"
-import { codecOf } from "../Message.ts"
-import { ProtocolError } from "../ProtocolError.ts"
-import { Reader } from "../Reader.ts"
-import { Writer } from "../Writer.ts"
+import { includes, type Message, type Partially } from "../codec/Descriptor.ts"
+import { codecOf } from "../codec/Message.ts"
+import { ProtocolError } from "../codec/ProtocolError.ts"
+import { Reader } from "../codec/Reader.ts"
+import { Writer } from "../codec/Writer.ts"
 
 const writer = new Writer(4096)
 

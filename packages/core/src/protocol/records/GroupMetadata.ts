@@ -6,7 +6,7 @@
  *
  * Kafka 4.3.1 writes v3 values. A null value deletes the group.
  */
-import { array, bytes, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { array, bytes, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const GroupMetadataKey = message(
   "GroupMetadataKey",

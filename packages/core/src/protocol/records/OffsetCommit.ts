@@ -8,7 +8,7 @@
  * The key starts with its type and the value with its version, both int16: see `CoordinatorRecord.ts`. Kafka 4.3.1
  * writes v4 values. A null value deletes the offset.
  */
-import { int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 export const OffsetCommitKey = message(
   "OffsetCommitKey",

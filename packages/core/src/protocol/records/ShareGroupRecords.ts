@@ -13,7 +13,7 @@
  * The last type is not Kafka's, and Kafka's formatters skip it. It replaces both the topic `__share_group_state` and
  * type 15, which lists the partitions that have state in that topic.
  */
-import { array, bytes, int8, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+import { array, bytes, int8, int32, int64, message, string, type TypeOf, uuid } from "../codec/Descriptor.ts"
 
 const KEY = { versions: "0", flexible: "none" } as const
 const VALUE = { versions: "0", flexible: "0+" } as const

@@ -5,7 +5,7 @@
  *
  * A null value deletes the transactional id.
  */
-import { array, int8, int16, int32, int64, message, string, type TypeOf } from "../Descriptor.ts"
+import { array, int8, int16, int32, int64, message, string, type TypeOf } from "../codec/Descriptor.ts"
 
 export const TransactionLogKey = message(
   "TransactionLogKey",

@@ -2,7 +2,7 @@
  * Descriptors for transaction data in a partition's log: the key (type) and value of a control record, and an entry in
  * the index of aborted transactions. Each is prefixed with an int16 version.
  */
-import { int16, int32, int64, message, type TypeOf } from "../Descriptor.ts"
+import { int16, int32, int64, message, type TypeOf } from "../codec/Descriptor.ts"
 
 export const EndTxnMarker = message(
   "EndTxnMarker",

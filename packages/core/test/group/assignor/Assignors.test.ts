@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest"
 import type { Assignment, Assignor, AssignorInput, AssignorMember } from "../../../src/group/assignor/Assignor.ts"
 import { rangeAssignor } from "../../../src/group/assignor/RangeAssignor.ts"
 import { uniformAssignor } from "../../../src/group/assignor/UniformAssignor.ts"
-import type { Partitions } from "../../../src/group/consumer/ConsumerRecord.ts"
+import type { Partitions } from "../../../src/group/model/ConsumerRecord.ts"
 
 interface Shape {
   /** The partition count of each topic. */

@@ -1,15 +1,15 @@
 /** Limits on the state that a client can make a consumer group hold, and the errors beyond those limits. */
 import { expect, test } from "vitest"
 import { ZERO_UUID } from "../../../src/base/Uuid.ts"
-import type { ConsumerHeartbeatCommand, GroupResult } from "../../../src/group/Commands.ts"
+import type { ConsumerHeartbeatCommand, GroupResult } from "../../../src/group/model/Commands.ts"
 import {
   defaultConsumerEnvironment,
   IDENTITY_LENGTH_MAX,
   SUBSCRIBED_CHARACTERS_MAX,
   SUBSCRIBED_TOPICS_MAX,
   TOPIC_NAME_LENGTH_MAX
-} from "../../../src/group/consumer/ConsumerEnvironment.ts"
-import { defaultGroupConfig, GROUPS_MAX } from "../../../src/group/GroupConfig.ts"
+} from "../../../src/group/state/ConsumerEnvironment.ts"
+import { defaultGroupConfig, GROUPS_MAX } from "../../../src/group/model/GroupConfig.ts"
 import { GroupMachine } from "../../../src/group/GroupMachine.ts"
 import { ErrorCode } from "../../../src/model/ErrorCode.ts"
 import { anonymous } from "../../../src/security/Principal.ts"

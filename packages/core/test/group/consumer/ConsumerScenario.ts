@@ -7,15 +7,15 @@
  */
 
 import { atOnce } from "../../../src/base/Work.ts"
-import type { ConsumerHeartbeatCommand, GroupResult, JoinCommand } from "../../../src/group/Commands.ts"
+import type { ConsumerHeartbeatCommand, GroupResult, JoinCommand } from "../../../src/group/model/Commands.ts"
 import {
   type AssignorName,
   type ConsumerEnvironment,
   defaultConsumerEnvironment,
   type MigrationPolicy
-} from "../../../src/group/consumer/ConsumerEnvironment.ts"
-import type { TopicPartitions } from "../../../src/group/consumer/PartitionSets.ts"
-import { defaultGroupConfig, type GroupConfig } from "../../../src/group/GroupConfig.ts"
+} from "../../../src/group/state/ConsumerEnvironment.ts"
+import type { TopicPartitions } from "../../../src/group/model/PartitionSets.ts"
+import { defaultGroupConfig, type GroupConfig } from "../../../src/group/model/GroupConfig.ts"
 import { GroupMachine } from "../../../src/group/GroupMachine.ts"
 import {
   describeConsumerGroup,

@@ -1,5 +1,5 @@
 /** Topics as the group state machine sees them, controlled by a test. A recreated topic gets a new id. */
-import type { TopicsView, TopicView } from "../../../src/group/consumer/ConsumerEnvironment.ts"
+import type { TopicsView, TopicView } from "../../../src/group/state/ConsumerEnvironment.ts"
 
 /** Returns a readable UUID: the name padded with zeros. */
 export const topicIdOf = (name: string, life = 0): string => (name + (life === 0 ? "" : `_${life}`)).padEnd(22, "A")

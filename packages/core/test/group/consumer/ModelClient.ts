@@ -2,8 +2,8 @@
  * The model's clients: consumers that use either protocol as real ones do. They own their last assignment, revoke
  * partitions immediately, and lose all partitions when they learn that they are no longer members.
  */
-import type { GroupCommand, GroupResult, JoinedMember } from "../../../src/group/Commands.ts"
-import type { TopicPartitions } from "../../../src/group/consumer/PartitionSets.ts"
+import type { GroupCommand, GroupResult, JoinedMember } from "../../../src/group/model/Commands.ts"
+import type { TopicPartitions } from "../../../src/group/model/PartitionSets.ts"
 import { ErrorCode } from "../../../src/model/ErrorCode.ts"
 import {
   ConsumerProtocolAssignment,

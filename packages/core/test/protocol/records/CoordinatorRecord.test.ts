@@ -1,4 +1,4 @@
-import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
+import { ProtocolError } from "../../../src/protocol/codec/ProtocolError.ts"
 import {
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription

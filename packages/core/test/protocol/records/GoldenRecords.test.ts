@@ -5,7 +5,7 @@
 
 import { readFileSync } from "node:fs"
 import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
-import type { Message } from "@chronik-effect/core/protocol/Descriptor.ts"
+import type { Message } from "../../../src/protocol/codec/Descriptor.ts"
 import * as ConsumerGroup from "@chronik-effect/core/protocol/records/ConsumerGroupRecords.ts"
 import {
   ConsumerProtocolAssignment,

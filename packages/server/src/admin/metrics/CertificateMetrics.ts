@@ -1,9 +1,9 @@
 /** The expiry of the certificates that are in use. A renewed file that the node has rejected does not count. */
-import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { LiveStores } from "../../config/LiveStores.ts"
-import type { Expiry } from "../../io/Pem.ts"
-import { extraAuthorities } from "../../io/TlsServer.ts"
+import type { Expiry } from "../../io/tls/Pem.ts"
+import { extraAuthorities } from "../../io/tls/TlsServer.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 
 /** The stores of each node's last scrape, by their text. A trust store can have hundreds of certificates. */
@@ -22,7 +22,7 @@ export const certificateMetrics: (page: MetricPage, stores: LiveStores) => Effec
     const parsed = new Map<string, ReadonlyArray<Expiry>>()
     for (const pem of new Set(used.flatMap(({ pem }) => pem ?? []))) {
       const { expiriesOf } = yield* Effect.tap(
-        Effect.promise(() => import("../../io/Pem.ts")),
+        Effect.promise(() => import("../../io/tls/Pem.ts")),
         pace
       )
       parsed.set(pem, lastParsed.get(stores)?.get(pem) ?? (yield* inSlices(expiriesOf(pem))))

@@ -5,14 +5,14 @@
  * `observe/Measures`. Everything else is read here from the service that owns it.
  */
 
-import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
-import { Archive } from "../../archive/Archive.ts"
+import { Archive } from "../../archive/service/Archive.ts"
 import { makeHealthReport } from "../../cluster/HealthReport.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
-import { makeArchiveReport } from "../../handlers/ArchiveReport.ts"
-import { limitUsages } from "../../handlers/LimitUsage.ts"
+import { makeArchiveReport } from "../../handlers/configs/ArchiveReport.ts"
+import { limitUsages } from "../../handlers/configs/LimitUsage.ts"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { KafkaListener } from "../../network/KafkaListener.ts"

@@ -1,5 +1,5 @@
 /** Metrics for the process, its event loop and its fibers. */
-import { processUsage } from "../../io/Host.ts"
+import { processUsage } from "@chronik-effect/platform/runtime/Host.ts"
 import type { FiberRegistry } from "../../observe/Fibers.ts"
 import { type LoopWatch, loopWatch } from "../../observe/LoopWatch.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"

@@ -6,14 +6,14 @@
  * the alerts see them. The counts come from the partitions' leaders, and a scrape waits for them only briefly.
  */
 
-import { inSlices, pace } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { ShareGroups } from "../../share/ShareGroups.ts"
-import { knownLag } from "../ShareProgress.ts"
+import { knownLag } from "../caller/ShareProgress.ts"
 import { byLag, type LaggingPair, PAIRS_MAX, ranking } from "./GroupPairs.ts"
 
 const CONCURRENCY = 64

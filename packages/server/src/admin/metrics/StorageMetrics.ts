@@ -1,5 +1,5 @@
 /** Metrics for the write-ahead log, its disk, and the flushing of records to segment files. */
-import type { DiskSpace } from "../../io/Disk.ts"
+import type { DiskSpace } from "../../io/disk/Disk.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { CleanerStats } from "../../storage/cleaning/LogCleaner.ts"

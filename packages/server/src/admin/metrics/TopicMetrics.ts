@@ -7,10 +7,10 @@
  * `chronik_topics_unnamed` counts the omitted topics.
  */
 
-import { pace } from "@chronik-effect/client/io/Slices.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"
-import { monotonicMicros } from "../../io/EventLoopTick.ts"
+import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { Partition } from "../../replication/Partition.ts"

@@ -6,7 +6,7 @@
  * @see https://opentelemetry.io/docs/specs/otlp/#otlphttp-response
  */
 
-import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Clock, Duration, Effect, Result, Stream } from "effect"
 import { Headers, type HttpBody, HttpClient, HttpClientRequest, type HttpClientResponse } from "effect/http"
 import type { OtlpTarget } from "../../config/OtlpSettings.ts"

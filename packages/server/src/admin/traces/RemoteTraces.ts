@@ -4,7 +4,7 @@ import { cannotFilter, ofClient, TRACES_MAX } from "@chronik-effect/core/admin/C
 import type { Trace, TracesOfNodes } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { normalized } from "@chronik-effect/core/admin/TraceTime.ts"
 import { Effect, Stream } from "effect"
-import { monotonicMicros } from "../../io/EventLoopTick.ts"
+import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import type { CallNode } from "./OtherNodes.ts"
 import { FOLLOWER_TIMEOUT_MS } from "./TraceMaker.ts"
 

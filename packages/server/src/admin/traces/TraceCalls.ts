@@ -1,8 +1,8 @@
 /** The server side of `OtherNodes`. The trace handlers are loaded on the first call. */
 import { Effect } from "effect"
-import { monotonicMicros } from "../../io/EventLoopTick.ts"
+import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { PeerRpc } from "../../peer/PeerRpc.ts"
-import { makeOwnTraffic } from "../ThroughputHandlers.ts"
+import { makeOwnTraffic } from "../handlers/ThroughputHandlers.ts"
 import type { peerHandlers } from "./TraceHandlers.ts"
 
 export const serveTraces = Effect.gen(function* () {

@@ -3,7 +3,7 @@
  * they cost nothing until a trace is requested.
  */
 
-import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { parseTraceparent, type TraceContext } from "@chronik-effect/core/base/Traceparent.ts"
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
 import type { Partition } from "../../replication/Partition.ts"

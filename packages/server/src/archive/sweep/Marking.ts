@@ -8,11 +8,11 @@ import { keyOf, sequenceOfPack, spareOf } from "@chronik-effect/core/archive/Nam
 import { mayUse, type ObjectRange } from "@chronik-effect/core/archive/Pages.ts"
 import { isLive } from "@chronik-effect/core/archive/Reach.ts"
 import { Effect } from "effect"
-import type { ArchiveError } from "../../client/archive/Documents.ts"
-import { forEachObject } from "../../client/archive/Journal.ts"
-import { scanLogs } from "../../client/archive/TimelineFacts.ts"
-import { walk } from "../../client/archive/Walk.ts"
-import type { ObjectStore, StoreError } from "../../client/objects/ObjectStore.ts"
+import type { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
+import { forEachObject } from "@chronik-effect/transfer/archive/Journal.ts"
+import { scanLogs } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { walk } from "@chronik-effect/transfer/archive/Walk.ts"
+import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 
 /** Returns the start of `wanted`, with about `objectsMax` per folder. Names that the archive never writes are left out. */
 export const listWindow = Effect.fnUntraced(function* (

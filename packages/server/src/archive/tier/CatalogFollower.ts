@@ -6,13 +6,13 @@ import { type EntryName, parseEntryName } from "@chronik-effect/core/archive/Nam
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { hasRecords, tierOf, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect } from "effect"
-import { type ArchiveError, damaged } from "../../client/archive/Documents.ts"
-import { listEntries, loadCatalog, readEntry } from "../../client/archive/Journal.ts"
-import type { ObjectStore, StoreError } from "../../client/objects/ObjectStore.ts"
-import { loadAdopted, pendingAdoption } from "../AdoptedTimeline.ts"
-import { loadIfExpired } from "../ForkBase.ts"
-import type { JournalWriter } from "../JournalWriter.ts"
-import { ownershipsOf } from "../Ownership.ts"
+import { type ArchiveError, damaged } from "@chronik-effect/transfer/archive/Documents.ts"
+import { listEntries, loadCatalog, readEntry } from "@chronik-effect/transfer/archive/Journal.ts"
+import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { loadAdopted, pendingAdoption } from "../timeline/AdoptedTimeline.ts"
+import { loadIfExpired } from "../timeline/ForkBase.ts"
+import type { JournalWriter } from "../journal/JournalWriter.ts"
+import { ownershipsOf } from "../journal/Ownership.ts"
 
 /** A copy that is further behind starts again from a checkpoint. */
 const FOLLOWED_ENTRIES_MAX = 64

@@ -1,6 +1,6 @@
 /** Keeps chunks in memory. Those that a reader has finished or abandoned are evicted first. */
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
-import { freeBuffer } from "../../io/HeapGarbage.ts"
+import { freeBuffer } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { type Boundary, type Chunk, startOf } from "./Chunk.ts"
 
 const CHUNKS_MAX = 1_024

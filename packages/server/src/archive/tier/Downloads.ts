@@ -3,7 +3,7 @@ import { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Cause, Deferred, Effect, Exit } from "effect"
 import { logAssertion } from "../../actor/Assertions.ts"
 import { TierUnavailable } from "../../replication/TieredLogs.ts"
-import type { TierReads } from "../Archive.ts"
+import type { TierReads } from "../service/Archive.ts"
 
 const RETRY_MS = 1_000
 /** A store that hangs fails a download only after a minute or more. */

@@ -7,7 +7,7 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { CLUSTER_NAME, type Operation, operationBits, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import type { Denial } from "../../access/Audit.ts"
-import type { RequestContext } from "../Handler.ts"
+import type { RequestContext } from "../request/Handler.ts"
 
 /** The maximum number of denials per request that are kept for the audit log. */
 const DENIALS_MAX = 10

@@ -1,6 +1,6 @@
 /** Describes requests that change something, for the audit log. Descriptions contain names but never values. */
 import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"

@@ -4,7 +4,7 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { filtering } from "@chronik-effect/core/base/Work.ts"
 import { isMirrorCommit } from "@chronik-effect/core/group/offsets/MirrorCommit.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import {
   OffsetFetchApi,

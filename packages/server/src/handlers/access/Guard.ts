@@ -5,8 +5,8 @@
  */
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
-import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import type { Access } from "./Access.ts"
 
 /** A guard's decision. Undefined lets both the request and its response pass unchanged. */

@@ -3,17 +3,17 @@
  *
  * Every API must either have a guard or be listed as deliberately unguarded. Otherwise the node does not start.
  */
-import { inSlices } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Api } from "@chronik-effect/core/protocol/Api.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
 import type { Audit } from "../../access/Audit.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import type { AnyHandler } from "../Handler.ts"
-import { firstErrorIn } from "../ResponseErrors.ts"
+import type { AnyHandler } from "../request/Handler.ts"
+import { firstErrorIn } from "../request/ResponseErrors.ts"
 import { Access } from "./Access.ts"
 import { describeChange, isFrequentChange } from "./Changes.ts"
 import { CLUSTER_GUARDS } from "./ClusterGuards.ts"

@@ -14,7 +14,7 @@ import { AccessControl } from "../../access/AccessControl.ts"
 import type { Audit } from "../../access/Audit.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Connection } from "../../network/RequestHandler.ts"
-import { seemsTransactional } from "../IncomingBatch.ts"
+import { seemsTransactional } from "../produce/IncomingBatch.ts"
 
 interface NamedTopic {
   readonly topic: string

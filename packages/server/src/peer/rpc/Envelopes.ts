@@ -6,7 +6,7 @@
 import { Schema } from "effect"
 import { SchemaBinary } from "effect/encoding"
 import { Uint8Array as Bytes, Int, optionalKey, TaggedStruct } from "effect/Schema"
-import { afterCallback } from "../../io/EventLoopTick.ts"
+import { afterCallback } from "../../io/process/EventLoopTick.ts"
 
 /** A frame is sent early once it has this many bytes of payloads. */
 const BATCH_BYTES_MAX = 128 * 1024

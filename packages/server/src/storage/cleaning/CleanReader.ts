@@ -5,12 +5,12 @@
  * The reader yields to the event loop after 0.3 ms of work (`CleanWork`) and obeys
  * `log.cleaner.io.max.bytes.per.second`. If the file is truncated or removed meanwhile, the walk ends.
  */
-import { isSliceOver, nextSlice } from "@chronik-effect/client/io/Slices.ts"
+import { isSliceOver, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
-import type { DiskError } from "../../io/Disk.ts"
+import type { DiskError } from "../../io/disk/Disk.ts"
 import { type CleanWork, SLICE_MICROS, type VisitResult } from "../log/CleanWork.ts"
 import { batchSizeAt, type SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"

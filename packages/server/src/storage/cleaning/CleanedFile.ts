@@ -10,7 +10,7 @@ import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
-import { type DiskError, type DiskFile, diskCallback } from "../../io/Disk.ts"
+import { type DiskError, type DiskFile, diskCallback } from "../../io/disk/Disk.ts"
 import { SegmentBuilder } from "../segment/SegmentBuilder.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"

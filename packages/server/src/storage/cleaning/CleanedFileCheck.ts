@@ -7,7 +7,7 @@
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
-import type { DiskError } from "../../io/Disk.ts"
+import type { DiskError } from "../../io/disk/Disk.ts"
 import type { CleanWork } from "../log/CleanWork.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { StorageError } from "../segment/StorageError.ts"

@@ -5,7 +5,7 @@
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { DiskError, type DiskFile } from "../../io/Disk.ts"
+import { DiskError, type DiskFile } from "../../io/disk/Disk.ts"
 import { batchSizeAt, type SegmentFile } from "../segment/SegmentFile.ts"
 
 const WINDOW_BYTES = 1 << 18

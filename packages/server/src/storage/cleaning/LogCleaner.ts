@@ -14,7 +14,7 @@
  * waits for `log.cleaner.backoff.ms`. Broker configs are read in each round.
  */
 
-import { forEachInSlices } from "@chronik-effect/client/io/Slices.ts"
+import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { type CleanableFile, planCleaning } from "@chronik-effect/core/log/CleanPlan.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
@@ -23,7 +23,7 @@ import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Duration, Effect, Layer, Queue, Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { watchClockJumps } from "../../actor/WallClock.ts"
-import type { DiskError } from "../../io/Disk.ts"
+import type { DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { Flusher } from "../flush/Flusher.ts"
 import { withPartitionSpan } from "../log/PartitionSpan.ts"

@@ -11,7 +11,7 @@
  * which the operator has a moment to undo.
  */
 
-import { pace } from "@chronik-effect/client/io/Slices.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { durationInWords, UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"

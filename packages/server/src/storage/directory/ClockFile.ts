@@ -7,7 +7,7 @@ import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { ClockJumps, type Jump, recentJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import { Clock, Effect, Layer } from "effect"
 import { ClockHistory, monotonicMsOf } from "../../actor/WallClock.ts"
-import { attemptDisk, Disk, DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
+import { attemptDisk, Disk, DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
 import { NodeFileRejected } from "./NodeFile.ts"
 import { NodeIdentity } from "./NodeIdentity.ts"
 

@@ -8,7 +8,7 @@
  * all.
  */
 import { Effect } from "effect"
-import { attemptDisk, Disk, type DiskError, diskCallback } from "../../io/Disk.ts"
+import { attemptDisk, Disk, type DiskError, diskCallback } from "../../io/disk/Disk.ts"
 import { CHECKPOINT_FILE, RECENT_WRITES_FILE, TOPICS_DIRECTORY } from "./Entries.ts"
 import { type NodeFile, writeNodeFile } from "./NodeFile.ts"
 

@@ -6,7 +6,7 @@ import { newestOf } from "@chronik-effect/core/metadata/Formats.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect } from "effect"
 import { Release } from "../../config/Release.ts"
-import { Disk, type DiskError } from "../../io/Disk.ts"
+import { Disk, type DiskError } from "../../io/disk/Disk.ts"
 import { markFormat, type NodeFile } from "./NodeFile.ts"
 
 /** Enough for a new `node.json` on any file system. */

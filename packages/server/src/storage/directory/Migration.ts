@@ -13,7 +13,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect } from "effect"
-import type { Disk, DiskError } from "../../io/Disk.ts"
+import type { Disk, DiskError } from "../../io/disk/Disk.ts"
 import { FORMAT_OLDEST, markFormat, type NodeFile, reachedFormat } from "./NodeFile.ts"
 
 export interface MigrationStep<R> {

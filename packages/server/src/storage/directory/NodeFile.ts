@@ -20,7 +20,7 @@ import { FORMATS, newestOf } from "@chronik-effect/core/metadata/Formats.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Data, Effect, Predicate, Random } from "effect"
 import { Release } from "../../config/Release.ts"
-import { Disk, DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
+import { Disk, DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
 import { SALVAGE_ADVICE } from "./SalvageAdvice.ts"
 
 /** The newest format that this release can open. It writes the one that the cluster uses. */

@@ -6,8 +6,8 @@
  */
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { Context, Effect, Layer } from "effect"
-import { type DirectoryLocked, type LockImpossible, lockDirectory } from "../../io/DirectoryLock.ts"
-import { Disk, DiskError } from "../../io/Disk.ts"
+import { type DirectoryLocked, type LockImpossible, lockDirectory } from "@chronik-effect/platform/files/DirectoryLock.ts"
+import { Disk, DiskError } from "../../io/disk/Disk.ts"
 import { finishMove } from "./DamagedFiles.ts"
 import { type DirectoryFormat, makeDirectoryFormat } from "./DirectoryFormat.ts"
 import { CHECKPOINT_FILE, SALVAGE_MARKER, TOPICS_DIRECTORY } from "./Entries.ts"

@@ -10,7 +10,7 @@
  * A running node draws on the reserve for metadata, and for WAL records that lead to space being freed. It deliberately
  * does not use the reserve for new client records, which are rejected until space is available.
  */
-import type { Disk, DiskFile } from "../../io/Disk.ts"
+import type { Disk, DiskFile } from "../../io/disk/Disk.ts"
 
 const MIB = 1 << 20
 /** The space for a new WAL head segment and the small files that startup writes. The WAL leaves this much free. */

@@ -2,7 +2,7 @@
  * A stray is a file or folder with a name that a broker would use, which this node did not create. It may be the only
  * copy of its records, so it gets the suffix `.stray`. A node never reads, overwrites, renames or deletes such a name.
  */
-import { type Disk, DiskError } from "../../io/Disk.ts"
+import { type Disk, DiskError } from "../../io/disk/Disk.ts"
 
 const STRAY_SUFFIX = ".stray"
 const NAME_BYTES_MAX = 255

@@ -8,7 +8,7 @@
  * disk space.
  */
 import { Effect } from "effect"
-import type { Disk } from "../../io/Disk.ts"
+import type { Disk } from "../../io/disk/Disk.ts"
 import type { Wal, WalSegment } from "../wal/Wal.ts"
 import type { AddressRange } from "./Portions.ts"
 

@@ -16,7 +16,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect"
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
-import type { DiskError } from "../../io/Disk.ts"
+import type { DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { withPartitionSpan } from "../log/PartitionSpan.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"

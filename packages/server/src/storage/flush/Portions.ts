@@ -5,7 +5,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import { Effect, type Semaphore } from "effect"
-import type { DiskError } from "../../io/Disk.ts"
+import type { DiskError } from "../../io/disk/Disk.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { discardWritten } from "../log/Unlisted.ts"
 import { lastOfRun, readWalRun, type WalLog, walBatch } from "../log/WalBatches.ts"

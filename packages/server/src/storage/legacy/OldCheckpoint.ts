@@ -6,7 +6,7 @@
  * their length. A producer state is its length in bytes followed by its bytes, padded to a multiple of 8.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { type Disk, readWhole } from "../../io/Disk.ts"
+import { type Disk, readWhole } from "../../io/disk/Disk.ts"
 import { CHECKPOINT_FILE } from "../directory/Entries.ts"
 import { CHECKPOINT_MAGIC, CheckpointLost } from "../manifest/Checkpoint.ts"
 

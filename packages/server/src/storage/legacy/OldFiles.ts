@@ -5,7 +5,7 @@
 
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import type { Disk, DiskFile } from "../../io/Disk.ts"
+import type { Disk, DiskFile } from "../../io/disk/Disk.ts"
 import type { StoreContext } from "../log/StoreContext.ts"
 import { sizeOnDisk } from "../segment/FileCheck.ts"
 import { baseOffsetIn, LOG_SUFFIX, segmentName } from "../segment/Names.ts"

@@ -12,7 +12,7 @@ import { readInt32, readInt64, readUint32 } from "@chronik-effect/core/base/Byte
 import type { LogState } from "@chronik-effect/core/log/LogManifest.ts"
 import type { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { type Disk, readWhole } from "../../io/Disk.ts"
+import { type Disk, readWhole } from "../../io/disk/Disk.ts"
 import type { SegmentContext } from "../segment/SegmentFile.ts"
 import { scanFile } from "./OldFiles.ts"
 import type { OldLog, WalBatch } from "./OldWal.ts"

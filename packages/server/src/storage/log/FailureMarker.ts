@@ -7,7 +7,7 @@
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
-import { DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
+import { DiskError, readWhole, writeWhole } from "../../io/disk/Disk.ts"
 import { FAILURE_MARKER } from "../segment/Names.ts"
 import type { LogView } from "./StoreContext.ts"
 

@@ -1,6 +1,6 @@
 /** The directories of failed replicas that were dropped. Each is kept until a healthy copy of its log exists. */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { DiskError } from "../../io/Disk.ts"
+import { DiskError } from "../../io/disk/Disk.ts"
 import { sizeOnDisk } from "../segment/FileCheck.ts"
 import { baseOffsetIn, LOG_SUFFIX } from "../segment/Names.ts"
 import { SegmentFile } from "../segment/SegmentFile.ts"

@@ -1,5 +1,5 @@
 /** Removes bytes that were written for an edit that was never recorded. */
-import { DiskError } from "../../io/Disk.ts"
+import { DiskError } from "../../io/disk/Disk.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { LogView } from "./StoreContext.ts"
 

@@ -10,7 +10,7 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { atOnce, type Work } from "@chronik-effect/core/base/Work.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import { Data, Effect } from "effect"
-import { attemptDisk, Disk, type DiskError, readWhole } from "../../io/Disk.ts"
+import { attemptDisk, Disk, type DiskError, readWhole } from "../../io/disk/Disk.ts"
 import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
 import { SALVAGE_ADVICE } from "../directory/SalvageAdvice.ts"
 

@@ -14,7 +14,7 @@
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import { Effect, Queue } from "effect"
-import { DiskError } from "../../io/Disk.ts"
+import { DiskError } from "../../io/disk/Disk.ts"
 import { RECENT_WRITES_FILE } from "../directory/Entries.ts"
 import type { StrayContext } from "../directory/Strays.ts"
 import { isScratchFile, SEGMENT_SUFFIXES, stemOf } from "../segment/Names.ts"

@@ -2,7 +2,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Edit } from "@chronik-effect/core/log/Edit.ts"
 import { HEADER_BYTES, verifyCrc } from "@chronik-effect/core/record/RecordBatch.ts"
-import type { Disk } from "../../io/Disk.ts"
+import type { Disk } from "../../io/disk/Disk.ts"
 import { LOG_SUFFIX, segmentName } from "../segment/Names.ts"
 import { batchSizeAt } from "../segment/SegmentFile.ts"
 

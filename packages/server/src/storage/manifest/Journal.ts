@@ -5,7 +5,7 @@
  * An edit is never rejected. If the WAL has no space, the edit waits in a backlog, and batches and marks are rejected
  * until the backlog is empty. The WAL keeps its last bytes for edits, so that a full disk can record a deletion.
  */
-import { inSlices } from "@chronik-effect/client/io/Slices.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { type Edit, encodeEdit } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
@@ -14,7 +14,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Effect, Queue, type Scope, Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { type Disk, type DiskError, writeWholeLater } from "../../io/Disk.ts"
+import { type Disk, type DiskError, writeWholeLater } from "../../io/disk/Disk.ts"
 import { CHECKPOINT_FILE } from "../directory/Entries.ts"
 import type { ExtraSync, Wal, WalFailed } from "../wal/Wal.ts"
 import { encodingCheckpoint } from "./Checkpoint.ts"

@@ -7,7 +7,7 @@
  * UTF-8 with a newline between them.
  */
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { type Disk, readWhole } from "../../io/Disk.ts"
+import { type Disk, readWhole } from "../../io/disk/Disk.ts"
 
 const HEADER_BYTES = 16
 

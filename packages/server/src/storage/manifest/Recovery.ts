@@ -11,7 +11,7 @@ import { BATCH_CASES, CHECKPOINT_CASES, decide, EDIT_CASES } from "@chronik-effe
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Effect, type Scope } from "effect"
-import type { Disk, DiskError } from "../../io/Disk.ts"
+import type { Disk, DiskError } from "../../io/disk/Disk.ts"
 import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
 import { LOG_SUFFIX, segmentName } from "../segment/Names.ts"
 import { attempt, damageIn, type StorageError } from "../segment/StorageError.ts"

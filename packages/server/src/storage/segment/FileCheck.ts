@@ -3,7 +3,7 @@
  * the scrub, not here.
  */
 import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
-import type { Disk } from "../../io/Disk.ts"
+import type { Disk } from "../../io/disk/Disk.ts"
 import type { SegmentFile } from "./SegmentFile.ts"
 
 /** Opens the file by name, because a cached descriptor outlives a deletion. Throws `DiskError`. */

@@ -9,7 +9,7 @@
  * **Ownership** Nothing keeps the file from changing, so a span is valid only within the callback that found it.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import type { Lease } from "../../io/Slabs.ts"
+import type { Lease } from "../../io/net/Slabs.ts"
 import type { SegmentFile } from "./SegmentFile.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
 

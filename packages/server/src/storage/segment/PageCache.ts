@@ -2,7 +2,7 @@
  * Estimates which bytes are in the page cache. Recently written data is read on the event loop. If it turns out not to
  * be cached, all reads use the thread pool for a while.
  */
-import type { Disk } from "../../io/Disk.ts"
+import type { Disk } from "../../io/disk/Disk.ts"
 
 /** A read that takes longer than this went to the disk, or the process got no CPU time meanwhile. */
 const SLOW_MICROS = 4_000

@@ -7,8 +7,8 @@
  * in-flight response needs at most one such extra buffer, so the number of connections bounds their number.
  */
 import { crcMemory } from "@chronik-effect/core/base/Crc32c.ts"
-import { MEMORY } from "../../io/MemoryBudgets.ts"
-import type { Lease } from "../../io/Slabs.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import type { Lease } from "../../io/net/Slabs.ts"
 
 export const BUFFER_BYTES = 1024 * 1024
 export const BUFFERS_KEPT: number = MEMORY.readBuffers

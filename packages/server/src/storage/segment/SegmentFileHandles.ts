@@ -6,7 +6,7 @@
  */
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { Effect } from "effect"
-import { attemptDisk, type Disk, type DiskError, type DiskFile } from "../../io/Disk.ts"
+import { attemptDisk, type Disk, type DiskError, type DiskFile } from "../../io/disk/Disk.ts"
 
 export const OPEN_FILES_MAX = 512
 

@@ -2,7 +2,7 @@
  * Bounds the memory of loaded indexes, regardless of the number of partitions, by unloading the least recently used
  * ones.
  */
-import { MEMORY } from "../../io/MemoryBudgets.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 
 export interface IndexedFile {
   readonly indexBytes: number

@@ -1,6 +1,6 @@
 /** The error of one partition's storage, and how disk errors are classified. */
 import { Data, Effect } from "effect"
-import { DiskError, type DiskOperation } from "../../io/Disk.ts"
+import { DiskError, type DiskOperation } from "../../io/disk/Disk.ts"
 
 /** One partition's data cannot be read or written. Other partitions are not affected. */
 export class StorageError extends Data.TaggedError("StorageError")<{

@@ -6,7 +6,7 @@
  * producers. Work runs at full speed if it falls behind them, or if they saturate the node.
  */
 import { Effect } from "effect"
-import { afterMillis, monotonicMicros } from "../../io/EventLoopTick.ts"
+import { afterMillis, monotonicMicros } from "../../io/process/EventLoopTick.ts"
 
 /** Work of this size is over too soon to be worth pacing. */
 export const PACED_BYTES_MIN: number = 1024 * 1024

@@ -14,8 +14,8 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { alignUp } from "@chronik-effect/core/wal/Block.ts"
-import { MEMORY } from "../../io/MemoryBudgets.ts"
-import type { Lease } from "../../io/Slabs.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import type { Lease } from "../../io/net/Slabs.ts"
 import { type ChunkMemory, freshChunks } from "./SpareChunks.ts"
 
 /** One more than a segment has, so that a segment that was just sealed can be flushed without a read per batch. */

@@ -10,7 +10,7 @@
  * marginal disk does not move leadership back and forth. No timer runs while the WAL is idle.
  */
 import type { DiskProblem } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
-import type { Problem } from "@chronik-effect/core/node/Problem.ts"
+import type { Problem } from "@chronik-effect/core/model/Problem.ts"
 import { Effect } from "effect"
 import type { ProblemList } from "../../observe/NodeHealth.ts"
 import { Signal } from "./WalSignal.ts"

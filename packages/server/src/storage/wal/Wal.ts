@@ -18,8 +18,8 @@
  */
 import type { DiskProblem } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import { Context, Data, type Effect } from "effect"
-import type { DiskError } from "../../io/Disk.ts"
-import type { Lease } from "../../io/Slabs.ts"
+import type { DiskError } from "../../io/disk/Disk.ts"
+import type { Lease } from "../../io/net/Slabs.ts"
 import { SALVAGE_ADVICE } from "../directory/SalvageAdvice.ts"
 
 export type { Lease }

@@ -1,6 +1,6 @@
 /** One file of the write-ahead log: its names and its state. `WalSegments` manages its lifecycle. */
 import { Effect } from "effect"
-import { type Disk, type DiskError, type DiskFile, diskCallback } from "../../io/Disk.ts"
+import { type Disk, type DiskError, type DiskFile, diskCallback } from "../../io/disk/Disk.ts"
 
 /** The size of one fill step, which is small enough not to affect commit latency. */
 export const SLICE_BYTES = 1 << 20

@@ -7,7 +7,7 @@
 import { assertGeometry, type Geometry, segmentBytesOf, WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Cause, Effect, Layer, Random, type Scope } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { Disk, DiskError } from "../../io/Disk.ts"
+import { Disk, DiskError } from "../../io/disk/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import { Measures } from "../../observe/Measures.ts"
 import { NodeHealth } from "../../observe/NodeHealth.ts"

@@ -19,7 +19,7 @@
  * from the reserve (`Reserve`, a file that sets disk space aside).
  */
 import { Deferred, Effect, Exit } from "effect"
-import { attemptDisk, type DiskError, diskCallback } from "../../io/Disk.ts"
+import { attemptDisk, type DiskError, diskCallback } from "../../io/disk/Disk.ts"
 import { openReserve } from "../directory/Reserve.ts"
 import { BackgroundPace, PACED_BYTES_MIN } from "./BackgroundPace.ts"
 import { SLICE_BYTES, syncOrYield, type WalFolder, type WalSegmentFile } from "./WalFile.ts"

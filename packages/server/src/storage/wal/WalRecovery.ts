@@ -32,7 +32,7 @@ import {
   scanLog,
   visitRecords
 } from "@chronik-effect/core/wal/Scanner.ts"
-import { type Disk, type DiskFile, readWhole, writeWhole } from "../../io/Disk.ts"
+import { type Disk, type DiskFile, readWhole, writeWhole } from "../../io/disk/Disk.ts"
 import { setAside, warnOfUnknown } from "../directory/Strays.ts"
 import { type ChunkMemory, freshChunks } from "./SpareChunks.ts"
 import { type DamageCheck, WalCorrupt, type WalOptions, type WalRecordVisitor } from "./Wal.ts"

@@ -14,7 +14,7 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Effect } from "effect"
-import { attemptDisk, DiskError, type DiskFile, diskCallback } from "../../io/Disk.ts"
+import { attemptDisk, DiskError, type DiskFile, diskCallback } from "../../io/disk/Disk.ts"
 import { drawOnReserve, leavesSpace } from "../directory/Reserve.ts"
 import {
   createSegment,

@@ -4,9 +4,9 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import { codecOf, type Message } from "@chronik-effect/core/protocol/Message.ts"
-import { Reader } from "@chronik-effect/core/protocol/Reader.ts"
-import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
+import { codecOf, type Message } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
+import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { expect, it } from "vitest"
 import { check, image, may } from "./GuardCheck.ts"

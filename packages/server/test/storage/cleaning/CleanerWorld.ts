@@ -1,6 +1,6 @@
 /** A cleaner over a `PartitionStoreWorld`, and readers for a compacted log. Tests only. */
 
-import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"

@@ -1,6 +1,6 @@
 /** Counts the work per slice of retention and deletion in a long log. */
-import { installRuntime, runtime } from "@chronik-effect/client/io/Runtime.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import * as Retention from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"

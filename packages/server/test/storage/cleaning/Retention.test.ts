@@ -1,5 +1,5 @@
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { effect } from "@effect/vitest"
 import { Effect, Logger } from "effect"

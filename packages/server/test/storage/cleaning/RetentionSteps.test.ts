@@ -1,6 +1,6 @@
 /** Retention deletes in steps. Each of them must spare the same records as a single step would. */
 import { monotonicMsOf, PeerClocks } from "@chronik-effect/server/actor/WallClock.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { SEGMENTS_PER_STEP } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
 import { Clock, Effect, Logger } from "effect"

@@ -1,4 +1,4 @@
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { effect } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"

@@ -1,4 +1,4 @@
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import * as ScrubModule from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { expect, it } from "@effect/vitest"

@@ -1,5 +1,5 @@
 /** What a pass of the scrub reads, finds and reports, and when it runs. */
-import { readWhole } from "@chronik-effect/server/io/Disk.ts"
+import { readWhole } from "../../../src/io/disk/Disk.ts"
 import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import * as Scrub from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"

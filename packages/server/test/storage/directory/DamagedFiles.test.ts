@@ -1,5 +1,5 @@
-import { Disk, writeWhole } from "@chronik-effect/server/io/Disk.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { Disk, writeWhole } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { deleteDamaged } from "@chronik-effect/server/storage/directory/DamagedFiles.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"

@@ -1,6 +1,6 @@
 import { isUuid } from "@chronik-effect/core/base/Uuid.ts"
-import { Disk, readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
-import { make } from "@chronik-effect/server/io/DiskMemory.ts"
+import { Disk, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
+import { make } from "../../../src/io/disk/DiskMemory.ts"
 import { FORMAT, openNodeFile, replaceNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"

@@ -1,5 +1,5 @@
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
-import { make } from "@chronik-effect/server/io/DiskMemory.ts"
+import { Disk } from "../../../src/io/disk/Disk.ts"
+import { make } from "../../../src/io/disk/DiskMemory.ts"
 import { NodeIdentity } from "@chronik-effect/server/storage/directory/NodeIdentity.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"

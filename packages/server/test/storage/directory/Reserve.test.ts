@@ -1,5 +1,5 @@
-import type { Disk } from "@chronik-effect/server/io/Disk.ts"
-import { make } from "@chronik-effect/server/io/DiskMemory.ts"
+import type { Disk } from "../../../src/io/disk/Disk.ts"
+import { make } from "../../../src/io/disk/DiskMemory.ts"
 import {
   freeSpaceForStartup,
   leavesSpace,

@@ -1,6 +1,6 @@
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { type Disk, readWhole } from "@chronik-effect/server/io/Disk.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { type Disk, readWhole } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"

@@ -1,4 +1,4 @@
-import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import type { Disk } from "../../../src/io/disk/Disk.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"

@@ -2,7 +2,7 @@
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
-import { writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { writeWhole } from "../../../src/io/disk/Disk.ts"
 import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { segmentName } from "@chronik-effect/server/storage/segment/Names.ts"
 import { Effect } from "effect"

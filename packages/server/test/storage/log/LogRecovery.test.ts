@@ -1,5 +1,5 @@
-import { DiskError } from "@chronik-effect/server/io/Disk.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { DiskError } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"

@@ -3,12 +3,12 @@
  * only.
  */
 
-import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { Disk } from "../../../src/io/disk/Disk.ts"
 import * as RetentionModule from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import * as FlusherModule from "@chronik-effect/server/storage/flush/Flusher.ts"

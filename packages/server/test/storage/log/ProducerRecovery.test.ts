@@ -1,6 +1,6 @@
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
-import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import type { Disk } from "../../../src/io/disk/Disk.ts"
 import * as ScrubModule from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"

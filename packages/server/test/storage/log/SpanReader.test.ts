@@ -1,5 +1,5 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { Lease } from "@chronik-effect/server/io/Slabs.ts"
+import type { Lease } from "../../../src/io/net/Slabs.ts"
 import { readSpan } from "@chronik-effect/server/storage/log/SpanReader.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"

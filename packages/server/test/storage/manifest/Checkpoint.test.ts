@@ -1,6 +1,6 @@
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
-import { Disk, writeWhole } from "@chronik-effect/server/io/Disk.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { Disk, writeWhole } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import { encodeCheckpoint, expectedWalEnd, readCheckpoint } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
 import { Effect } from "effect"

@@ -1,6 +1,6 @@
 /** Orders of events that random crashes rarely reach: background work that finishes late, and faults that combine. */
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { PartitionState } from "@chronik-effect/server/replication/PartitionState.ts"
 import { ReplicaWriter } from "@chronik-effect/server/replication/ReplicaWriter.ts"

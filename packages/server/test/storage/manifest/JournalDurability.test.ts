@@ -1,6 +1,6 @@
 /** What a checkpoint and a proof guarantee, and when the journal writes them. */
 
-import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { Disk } from "../../../src/io/disk/Disk.ts"
 import { expectedWalEnd } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"

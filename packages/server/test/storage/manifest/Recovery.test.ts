@@ -1,5 +1,5 @@
 /** The rows of `core/log/RecoveryCases` that ordinary crashes rarely reach, each on a whole data directory. */
-import { Disk, readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { Disk, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
 import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import {

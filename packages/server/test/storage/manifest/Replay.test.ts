@@ -2,7 +2,7 @@
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import { Disk, readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { Disk, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
 import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import { encodeCheckpoint, readCheckpoint } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
 import { recover } from "@chronik-effect/server/storage/manifest/Recovery.ts"

@@ -1,6 +1,6 @@
 /** How recovery treats a direct write that no later block proves, and the records that follow it. */
 import type { Edit } from "@chronik-effect/core/log/Edit.ts"
-import { readWhole } from "@chronik-effect/server/io/Disk.ts"
+import { readWhole } from "../../../src/io/disk/Disk.ts"
 import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"

@@ -1,5 +1,5 @@
 import { BLANK_LOG, LogManifest } from "@chronik-effect/core/log/LogManifest.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { gapProblem, sizeOnDisk } from "@chronik-effect/server/storage/segment/FileCheck.ts"
 import { expect, it, vi } from "vitest"
 

@@ -1,5 +1,5 @@
-import { DiskError } from "@chronik-effect/server/io/Disk.ts"
-import { make as makeMemory } from "@chronik-effect/server/io/DiskMemory.ts"
+import { DiskError } from "../../../src/io/disk/Disk.ts"
+import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { describe } from "vitest"

@@ -1,7 +1,7 @@
 /** A node with only a WAL. It writes numbered WAL records and compares them with the recovered ones. Tests only. */
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import { Disk, type DiskError } from "@chronik-effect/server/io/Disk.ts"
+import { Disk, type DiskError } from "../../../src/io/disk/Disk.ts"
 import {
   type BatchNotification,
   type Wal,

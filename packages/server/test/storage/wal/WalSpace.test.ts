@@ -1,5 +1,5 @@
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import { make as makeMemory } from "@chronik-effect/server/io/DiskMemory.ts"
+import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"

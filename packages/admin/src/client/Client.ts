@@ -1,0 +1,153 @@
+/**
+ * The admin client: one method per call of `AdminRpcs`, on an `RpcClient`.
+ *
+ * It adds what a plain `RpcClient` lacks: a check of the request that also rejects misspelled fields, a queue, a timeout,
+ * and a typed error for every way in which a call can fail. Each call builds its own `RpcClient` in its own scope. The client
+ * therefore needs no closing, and a protocol error in one call cannot fail another.
+ */
+
+import { InvalidInput, withDenials } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { inputProblem } from "@chronik-effect/core/admin/Inputs.ts"
+import type { RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
+import { withRowScope } from "@chronik-effect/core/admin/RowScope.ts"
+import { withTruncatedAt } from "@chronik-effect/core/admin/TruncatedValues.ts"
+import type * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Predicate from "effect/Predicate"
+import type * as Rpc from "effect/rpc/Rpc"
+import * as RpcClient from "effect/rpc/RpcClient"
+import * as RpcGroup from "effect/rpc/RpcGroup"
+import * as RpcSchema from "effect/rpc/RpcSchema"
+import * as Schema from "effect/Schema"
+import * as SchemaAST from "effect/SchemaAST"
+import type * as Scope from "effect/Scope"
+import * as Stream from "effect/Stream"
+import type { AdminError, AdminMethod, AdminResults } from "../api/AdminApi.ts"
+import { queuedCall, queuedStream } from "./CallQueue.ts"
+import type { Calls } from "../api/Contract.ts"
+import { type CommonError, type ErrorOf, errorOf, named } from "../api/Errors.ts"
+
+/** The node of one call, and the way to reach it. */
+export interface Target {
+  /** How error messages refer to the node. */
+  readonly name: string
+  /** Whether the calls bypass the admin port and its limit of streams. */
+  readonly isInProcess?: boolean
+  readonly protocol: Effect.Effect<RpcClient.Protocol["Service"], never, Scope.Scope>
+}
+
+/** Finds the target. It runs for each call, because the default address can change. */
+export type Transport = Effect.Effect<Target, CommonError>
+
+/** The admin calls as Effects and Streams, each with its own errors. */
+export type AdminEffects = {
+  readonly [Name in keyof Calls]: AdminMethod<
+    Name,
+    unknown,
+    Calls[Name]["isStream"] extends true
+      ? Stream.Stream<AdminResults[Name], ErrorOf<Name>>
+      : Effect.Effect<AdminResults[Name], ErrorOf<Name>>
+  >
+}
+
+/** A method without the types of its call. `AdminEffects` declares them. */
+export type Method = (request?: unknown) => Effect.Effect<unknown, AdminError> | Stream.Stream<unknown, AdminError>
+
+const TIMEOUT_MS = 30_000
+
+const RPCS: ReadonlyArray<Rpc.AnyWithProps> = Array.from(AdminRpcs.requests.values(), withDenials)
+
+const methodName = ({ _tag }: Rpc.AnyWithProps): string => _tag.charAt(0).toLowerCase() + _tag.slice(1)
+
+const isStream = (rpc: Rpc.AnyWithProps): boolean => RpcSchema.isStreamSchema(rpc.successSchema)
+
+/** Whether each call is a stream, by method name. */
+export const STREAMS: Readonly<Record<string, boolean>> = Object.fromEntries(
+  RPCS.map((rpc) => [methodName(rpc), isStream(rpc)])
+)
+
+/** Replaces `limit: Infinity`, which JSON cannot express. */
+const withFiniteLimit = (request: unknown): unknown =>
+  Predicate.hasProperty(request, "limit") && request.limit === Number.POSITIVE_INFINITY
+    ? { ...request, limit: Number.MAX_SAFE_INTEGER }
+    : request
+
+/** A node truncates values unless the request names a size. */
+const withWholeValues = ({ _tag }: Rpc.AnyWithProps, payload: unknown): unknown =>
+  _tag === "Records" && Predicate.isObject(payload)
+    ? { ...payload, valueBytesMax: payload.valueBytesMax ?? 2 ** 31 }
+    : payload
+
+/** Checks a request. `RpcClient` would throw for an invalid field, and would silently drop a misspelled one. */
+const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<unknown, InvalidInput> => {
+  const problem = inputProblem(rpc, request)
+  if (problem !== undefined) return Effect.fail(new InvalidInput({ message: problem }))
+  if (SchemaAST.isVoid(rpc.payloadSchema.ast)) return Effect.void
+  return Effect.mapError(
+    Schema.decodeUnknownEffect(Schema.toType(rpc.payloadSchema))(withRowScope(rpc._tag, withFiniteLimit(request))),
+    ({ message }) => new InvalidInput({ message })
+  )
+}
+
+/** A node adds the likely mistakes of a call to the message that ends it, so that results keep their shape. */
+const emittingWarnings = (protocol: RpcClient.Protocol["Service"]): RpcClient.Protocol["Service"] => ({
+  ...protocol,
+  run: (id, receive) =>
+    protocol.run(id, (response) => {
+      if (Predicate.hasProperty(response, "warning"))
+        globalThis.process?.emitWarning?.(`chronik-effect: ${response.warning}`)
+      return receive(response)
+    })
+})
+
+/** Returns the call on a new `RpcClient`. `Call` is the Effect or the Stream that the call's schema declares. */
+const open = <Call>({ protocol }: Target, rpc: Rpc.AnyWithProps, payload: unknown) =>
+  RpcClient.make(RpcGroup.make(rpc as AdminRpc), { flatten: true, spanPrefix: "AdminClient" }).pipe(
+    Effect.provideServiceEffect(RpcClient.Protocol, Effect.map(protocol, emittingWarnings)),
+    // The tag is known only at run time, so the client's signature for each tag is of no use here.
+    Effect.map((client) => (client as (tag: string, payload: unknown) => Call)(rpc._tag, payload))
+  )
+
+const call = Effect.fnUntraced(function* (transport: Transport, rpc: Rpc.AnyWithProps, request: unknown, ms: number) {
+  const payload = yield* payloadOf(rpc, request)
+  const target = yield* transport
+  return yield* Effect.flatten(open<Effect.Effect<unknown, unknown>>(target, rpc, payload)).pipe(
+    Effect.scoped,
+    Effect.catchCause((cause) => Effect.fail(errorOf(cause, target.name, rpc))),
+    (sent) => queuedCall(target.name, rpc._tag.startsWith("Wait") ? "wait" : "call", ms, sent)
+  )
+}, Effect.mapError(named))
+
+const stream = (
+  transport: Transport,
+  rpc: Rpc.AnyWithProps,
+  request: unknown,
+  ms: number
+): Stream.Stream<unknown, AdminError> =>
+  Effect.gen(function* () {
+    const payload = withWholeValues(rpc, yield* payloadOf(rpc, request))
+    const target = yield* transport
+    return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload)).pipe(
+      Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc))),
+      Stream.map((item) => (rpc._tag === "Records" ? withTruncatedAt(item as typeof RecordView.Type) : item)),
+      (sent) => (target.isInProcess ? sent : queuedStream(target.name, ms, sent))
+    )
+  }).pipe(Stream.unwrap, Stream.mapError(named))
+
+/** Returns the methods by name. */
+export const makeMethods = (
+  transport: Transport,
+  timeoutMs: number | undefined,
+  rpcs: ReadonlyArray<Rpc.AnyWithProps> = RPCS
+): Readonly<Record<string, Method>> =>
+  Object.fromEntries(
+    rpcs.map((rpc) => [
+      methodName(rpc),
+      (request?: unknown) => (isStream(rpc) ? stream : call)(transport, rpc, request, Number(timeoutMs ?? TIMEOUT_MS))
+    ])
+  )
+
+export const makeClient = (transport: Transport, timeoutMs?: number): AdminEffects =>
+  // Both the methods and their type are derived from the group.
+  makeMethods(transport, timeoutMs) as unknown as AdminEffects

@@ -1,0 +1,37 @@
+/** The promise client of the testing calls, for the `testing` commands and `connectBroker`. */
+import { type TestingRpc, TestingRpcs, WAIT_MS_MAX } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import * as Effect from "effect/Effect"
+import type * as Rpc from "effect/rpc/Rpc"
+import { makeMethods, type Transport } from "./Client.ts"
+import { named, Unsupported } from "../api/Errors.ts"
+
+export type TestingApi = {
+  readonly [Call in TestingRpc as Uncapitalize<Call["_tag"]>]: (
+    request: Rpc.Payload<Call>
+  ) => Promise<Rpc.Success<Call>>
+}
+
+/** The broker ends a wait at the wait's own timeout, with a report. */
+const TIMEOUT_MS = WAIT_MS_MAX + 30_000
+
+const notForTesting = Effect.fnUntraced(function* (transport: Transport) {
+  const message =
+    `The broker at ${(yield* transport).name} is not a test broker. Start the broker with --testing, or with ` +
+    "startBroker({ adminPort: 0, remoteControl: true })."
+  return yield* named(new Unsupported({ message }))
+})
+
+export function makeTestingClient(transport: Transport): TestingApi {
+  const methods = Object.entries(makeMethods(transport, TIMEOUT_MS, [...TestingRpcs.requests.values()]))
+  const promised = methods.map(([name, method]) => [
+    name,
+    (request: unknown) =>
+      // No testing call is a stream.
+      (method(request) as Extract<ReturnType<typeof method>, Effect.Effect<unknown, unknown>>).pipe(
+        Effect.catchTag("Unsupported", () => notForTesting(transport)),
+        Effect.runPromise
+      )
+  ])
+  // Both the methods and their type are derived from the group.
+  return Object.fromEntries(promised) as TestingApi
+}

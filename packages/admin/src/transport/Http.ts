@@ -1,0 +1,193 @@
+/**
+ * The HTTP transport of the admin clients: finds a node's admin port and key, and sends each call as `POST /rpc`.
+ *
+ * Each call has its own request, so closing the request is how the node learns that the call was interrupted.
+ */
+
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
+import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
+import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
+import * as Effect from "effect/Effect"
+import * as FetchHttpClient from "effect/http/FetchHttpClient"
+import * as HttpClient from "effect/http/HttpClient"
+import * as HttpClientError from "effect/http/HttpClientError"
+import * as HttpClientRequest from "effect/http/HttpClientRequest"
+import type * as HttpClientResponse from "effect/http/HttpClientResponse"
+import * as Option from "effect/Option"
+import * as RpcClient from "effect/rpc/RpcClient"
+import * as RpcSerialization from "effect/rpc/RpcSerialization"
+import * as Schema from "effect/Schema"
+import type { AdminOptions } from "../api/AdminApi.ts"
+import { hasStartedBrokerWithoutPort } from "./BrokerWithoutPort.ts"
+import type { Transport } from "../client/Client.ts"
+import { CommonError, Unreachable } from "../api/Errors.ts"
+import { localAdminAddress } from "./LocalCluster.ts"
+import { CHALLENGE_HEADER, localKeys, proofOf } from "./LocalKey.ts"
+
+export const DEFAULT_ADDRESS = "127.0.0.1:9094"
+
+const UNDEFINED_ADDRESS =
+  'The option "address" is undefined, and this process has started a broker without an admin port. To reach that ' +
+  "broker, use broker.adminClient. To use the default address, omit the option."
+const ADDRESS_WITH_USER =
+  'The address contains a user name or a password. Remove it, and use the options "user" and "password", or "key".'
+const HALF_LOGIN = `chronik-effect: the admin client got only one of "user" and "password", so no user's ACLs apply. Set both.`
+const INVALID_ADDRESS =
+  "The address must be one HOST:PORT, or an http:// or https:// URL without a query or a fragment."
+const INVALID_KEY = "The admin key contains a line break or another invalid character. It must be one line of text."
+
+/** Reads an environment variable. An empty variable counts as unset, as does every variable outside Node. */
+const variable = (name: string): string | undefined => globalThis.process?.env[name] || undefined
+
+const hasLogin = ({ key, user, password }: AdminOptions): boolean =>
+  key === undefined && (user ?? password) !== undefined
+
+/** One of the two fields alone may be the program's own. An empty or undefined one must not fall back to the key. */
+export const isUser = (options: AdminOptions): boolean =>
+  hasLogin(options) && "user" in options && "password" in options
+
+const keyOf = (options: AdminOptions): string | undefined =>
+  isUser(options) ? undefined : (options.key ?? variable("CHRONIK_ADMIN_KEY"))
+
+/** Encodes the credentials as UTF-8, which `btoa` alone does not. */
+const basicOf = ({ user, password }: AdminOptions): string =>
+  `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))}`
+
+/** Fails rather than send a given key to a dev cluster, because that key may belong to another node. */
+const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {
+  if ("address" in options && options.address === undefined && hasStartedBrokerWithoutPort()) {
+    return yield* new InvalidInput({ message: UNDEFINED_ADDRESS })
+  }
+  const configured = options.address ?? variable("CHRONIK_ADMIN")
+  if (configured !== undefined) return configured
+  const dev = yield* Effect.promise(() => localAdminAddress(DEFAULT_ADDRESS))
+  if (dev === undefined || (keyOf(options) === undefined && !isUser(options))) return dev ?? DEFAULT_ADDRESS
+  if (isUser(options)) {
+    const message = `A user was given without an address while "cluster dev" is running at ${dev}. Give the address.`
+    return yield* new InvalidInput({ message })
+  }
+  return yield* new InvalidInput({
+    message: `An admin key was given without an address while "cluster dev" is running, so the key was not sent. Give the address of the key's node, or omit the key to use the dev cluster at ${dev}.`
+  })
+})
+
+const OPTIONS = ["address", "key", "timeoutMs", "httpClient"]
+
+/** A misspelled `address` would send the calls to the default node. */
+export const optionsProblem = (options: AdminOptions): string | undefined => {
+  if (typeof options !== "object" || options instanceof URL) {
+    return 'The options must be an object, such as { address: "127.0.0.1:9094" }.'
+  }
+  const absent = OPTIONS.filter((name) => !(name in options))
+  for (const [name, value] of Object.entries(options)) {
+    const meant = value === undefined ? undefined : nearMiss(name, absent)
+    if (meant !== undefined) return `There is no option "${name}". Did you mean "${meant}"?`
+  }
+  const notText = (["address", "key"] as const).find((name) => typeof (options[name] ?? "") !== "string")
+  if (notText !== undefined) return `The option "${notText}" must be a string.`
+  if (isUser(options) && [options.user, options.password].some((text) => typeof text !== "string" || text === "")) {
+    return 'To authenticate as a user, set both "user" and "password" to strings that are not empty.'
+  }
+  return Number(options.timeoutMs ?? 1) > 0
+    ? undefined
+    : mismatch('The option "timeoutMs"', "a positive number", options.timeoutMs)
+}
+
+/** Returns the node's URL. Rejects an address or a key that `fetch` would reject with an error that quotes the secret. */
+const urlOf = Effect.fnUntraced(function* (options: AdminOptions) {
+  const problem = optionsProblem(options)
+  if (problem !== undefined) return yield* new InvalidInput({ message: problem })
+  const address = yield* addressOf(options)
+  const url = (/^\w+:\/\//.test(address) ? address : `http://${address}`).replace(/\/$/, "")
+  if (!/^https?:\/\/[^?#]+$/i.test(url) || !URL.canParse(url))
+    return yield* new InvalidInput({ message: INVALID_ADDRESS })
+  if (/^https?:\/\/[^/]*@/i.test(url)) return yield* new InvalidInput({ message: ADDRESS_WITH_USER })
+  if (/[^\t -\xff]/.test(keyOf(options)?.trim() ?? "")) return yield* new InvalidInput({ message: INVALID_KEY })
+  return url
+})
+
+const isProof = Schema.is(Schema.Struct({ proof: Schema.String }))
+
+/** Returns the generated key of a local node, and the URL to send it to, if the process there proves to know the key. */
+const provenKey = Effect.fnUntraced(function* (http: HttpClient.HttpClient, url: string) {
+  const init = Option.getOrUndefined(yield* Effect.serviceOption(FetchHttpClient.RequestInit))
+  for (const local of localKeys(url)) {
+    const challenge = crypto.randomUUID()
+    const body = yield* http.get(`${local.url}/health`, { headers: { [CHALLENGE_HEADER]: challenge } }).pipe(
+      Effect.flatMap((response) => response.json),
+      // With a redirect, another process could let the real node give the proof.
+      Effect.provideService(FetchHttpClient.RequestInit, { ...init, redirect: "error" }),
+      // The call is then sent without a key, and reports the problem with the address.
+      Effect.orElseSucceed(() => undefined)
+    )
+    if (isProof(body) && body.proof === proofOf(local.key, challenge)) return local
+  }
+  return undefined
+})
+
+/** Reads the error from a response that rejects the request before any call runs, for example without the admin key. */
+const rejectionOf = (url: string, response: HttpClientResponse.HttpClientResponse): Effect.Effect<CommonError> => {
+  const message = `${url} is not an admin port: it returned HTTP status ${response.status} without an admin error.`
+  return response.json.pipe(
+    Effect.flatMap(Schema.decodeUnknownEffect(CommonError)),
+    Effect.orElseSucceed(() => new Unreachable({ message }))
+  )
+}
+
+/** The RPC protocol passes on only HTTP errors, so a rejection travels as the `cause` of one. */
+const failIfRejected = (url: string) => (response: HttpClientResponse.HttpClientResponse) =>
+  response.status === 200
+    ? Effect.succeed(response)
+    : Effect.flatMap(rejectionOf(url, response), (cause) => {
+        const reason = new HttpClientError.StatusCodeError({ request: response.request, response, cause })
+        return Effect.fail(new HttpClientError.HttpClientError({ reason }))
+      })
+
+/** One line holds a whole result, or the decompressed records of a fetch, so the default of 16 MiB is too low. */
+const LINE_LENGTH_MAX = 500_000_000
+const lines = RpcSerialization.makeNdjson({ maxBufferSize: LINE_LENGTH_MAX })
+
+/** Gives the parser whole lines. It scans its whole buffer for each chunk, which takes quadratic time for a long line. */
+const ndjson: typeof lines = {
+  ...lines,
+  makeUnsafe: (options) => {
+    const parser = lines.makeUnsafe(options)
+    const decoder = new TextDecoder()
+    let held = ""
+    const decode: typeof parser.decode = (chunk) => {
+      const text = typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true })
+      held += text
+      if (!text.includes("\n") && held.length <= LINE_LENGTH_MAX) return []
+      const complete = held
+      held = ""
+      return parser.decode(complete)
+    }
+    return { ...parser, decode }
+  }
+}
+
+const fetchClient = Effect.provide(Effect.service(HttpClient.HttpClient), FetchHttpClient.layer)
+
+/** Uses `fetch` by default, which keeps connections alive between calls and needs no closing. */
+export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClient): Transport => {
+  if (hasLogin(options) && !isUser(options)) globalThis.process?.emitWarning?.(HALF_LOGIN)
+  return Effect.map(urlOf(options), (url) => {
+    const protocol = Effect.gen(function* () {
+      const http = httpClient ?? (yield* fetchClient)
+      const key = keyOf(options)
+      const target =
+        key !== undefined ? { url, key: key.trim() } : isUser(options) ? undefined : yield* provenKey(http, url)
+      const client = HttpClient.mapRequest(http, (request) => {
+        const located = HttpClientRequest.setUrl(request, `${target?.url ?? url}/rpc`)
+        if (isUser(options))
+          return HttpClientRequest.setHeaders(located, { authorization: basicOf(options), [LOGIN_HEADER]: "1" })
+        return target === undefined ? located : HttpClientRequest.bearerToken(located, target.key)
+      })
+      return yield* RpcClient.makeProtocolHttp(
+        HttpClient.transformResponse(client, Effect.flatMap(failIfRejected(url)))
+      )
+    })
+    return { name: url, protocol: Effect.provideService(protocol, RpcSerialization.RpcSerialization, ndjson) }
+  })
+}

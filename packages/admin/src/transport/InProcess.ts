@@ -1,0 +1,51 @@
+/**
+ * The transport of `broker.adminClient`: calls go straight to a broker in this process. It uses no socket, so it cannot
+ * reach another broker, not even one that takes over a port.
+ */
+import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
+import * as Option from "effect/Option"
+import * as RpcClient from "effect/rpc/RpcClient"
+import { RpcClientDefect, RpcClientError } from "effect/rpc/RpcClientError"
+import type * as RpcMessage from "effect/rpc/RpcMessage"
+import * as RpcSerialization from "effect/rpc/RpcSerialization"
+import * as Stream from "effect/Stream"
+import type { Transport } from "../client/Client.ts"
+import { Unreachable } from "../api/Errors.ts"
+
+export interface Link {
+  /** The broker's bootstrap address, for error messages. */
+  readonly name: string
+  /**
+   * Sends one RPC request to the broker, and returns its responses. They are plain data, because the broker may run on
+   * another copy of `effect`. The responses end early if the broker stops.
+   */
+  readonly exchange: (request: RpcMessage.RequestEncoded) => Promise<AsyncIterable<RpcMessage.FromServerEncoded>>
+}
+
+export const inProcess = ({ name, exchange }: Link): Transport => {
+  const send = Effect.fnUntraced(function* (
+    request: RpcMessage.RequestEncoded,
+    write: (response: RpcMessage.FromServerEncoded) => Effect.Effect<void>
+  ) {
+    const responses = yield* Effect.promise(() => exchange(request))
+    const last = yield* Stream.fromAsyncIterable(responses, identity).pipe(
+      Stream.orDie,
+      Stream.tap(write),
+      Stream.runLast
+    )
+    if (Option.exists(last, ({ _tag }) => _tag !== "Chunk")) return
+    const cause = new Unreachable({ message: `The broker at ${name} has stopped.` })
+    return yield* new RpcClientError({ reason: new RpcClientDefect({ message: cause.message, cause }) })
+  })
+  const protocol = RpcClient.Protocol.make((write) =>
+    Effect.succeed({
+      // An interrupted call closes its iterator, so the broker needs no `Interrupt` message.
+      send: (id, message) => (message._tag === "Request" ? send(message, (one) => write(id, one)) : Effect.void),
+      supportsAck: false,
+      supportsTransferables: false,
+      codecFor: RpcSerialization.ndjson.codecFor
+    })
+  )
+  return Effect.succeed({ name, protocol, isInProcess: true })
+}

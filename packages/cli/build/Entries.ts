@@ -1,0 +1,92 @@
+/** Builds the small entries around the bundle. */
+import { writeFileSync } from "node:fs"
+import { join, posix } from "node:path"
+import { type OutputChunk, rolldown } from "rolldown"
+import { posixId } from "./Checks.ts"
+import { realTime } from "./Timers.ts"
+import type { TypedEntry } from "./Types.ts"
+
+const SOURCE = join(import.meta.dirname, "src")
+const QUEUE_SOURCE = join(import.meta.dirname, "../../queue/src")
+
+/** The modules that `exports` in package.json names. */
+export const TYPED_ENTRIES: ReadonlyArray<TypedEntry> = [
+  { module: "index", peer: "effect" },
+  { module: "testing", isDual: true },
+  { module: "testing/effect", peer: "effect" },
+  { module: "testing/jest", isDual: true },
+  { module: "testing/vitest", peer: "vitest" },
+  { module: "admin/index", peer: "effect" },
+  { module: "admin/promises", isDual: true },
+  { module: "queue/index", isDual: true },
+  { module: "queue/effect", peer: "effect" }
+]
+
+/** Lets `import` load a CommonJS entry, so that both module systems share one copy of it. */
+function wrap(out: string, module: string, { exports }: OutputChunk): void {
+  const text = `import entry from "./${posix.basename(module)}.cjs"\nexport const { ${exports.join(", ")} } = entry\n`
+  writeFileSync(join(out, `${module}.js`), text)
+}
+
+/** Builds an entry that uses the caller's copy of a package, and the other entries. It bundles neither. */
+async function adapter(out: string, module: string, extension: "js" | "cjs"): Promise<OutputChunk> {
+  const build = await rolldown({
+    input: join(SOURCE, `${module}.ts`),
+    external: [/^(effect\/|node:|vitest$|@jest\/globals$)/, /\/(embedded|testing|admin\/index)\.ts$/],
+    makeAbsoluteExternalsRelative: false,
+    // Otherwise the imports of unused modules remain.
+    treeshake: { moduleSideEffects: [{ test: /^effect\//, sideEffects: false }] },
+    logLevel: "warn"
+  })
+  const paths = (id: string): string => {
+    const entry = /(embedded|testing|admin\/index)\.ts$/.exec(posixId(id))?.[1]
+    if (entry === undefined) return id
+    return posix.relative(posix.dirname(module), `${entry}.${extension}`).replace(/^(?!\.)/, "./")
+  }
+  const format = extension === "js" ? "esm" : "cjs"
+  const { output } = await build.write({ file: join(out, `${module}.${extension}`), format, paths, comments: false })
+  await build.close()
+  const kit = output[0].moduleIds
+    .concat(output[0].imports)
+    .find((id) => /\/src\/testing\/|^\.\/testing\.js$/.test(posixId(id)))
+  if (module === "index" && kit !== undefined) throw new Error(`The Effect layers would load the test kit (${kit}).`)
+  const effect = output[0].imports.find((id) => id.startsWith("effect/"))
+  if (effect !== undefined && TYPED_ENTRIES.find((entry) => entry.module === module)?.peer !== "effect")
+    throw new Error(`${module} would import ${effect}, which its users need not install. Remove that import.`)
+  return output[0]
+}
+
+export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChunk>): Promise<void> {
+  for (const chunk of chunks) if (chunk.isEntry && chunk.name !== "main") wrap(out, chunk.name, chunk)
+  for (const module of ["index", "testing/effect", "testing/vitest"]) await adapter(out, module, "js")
+  wrap(out, "testing/jest", await adapter(out, "testing/jest", "cjs"))
+}
+
+/** Builds the queue library apart from the broker. Returns the ids of the bundled modules, for the license notices. */
+export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
+  const options = { platform: "node", treeshake: { propertyReadSideEffects: false }, logLevel: "warn" } as const
+  const promises = await rolldown({ ...options, input: join(QUEUE_SOURCE, "index.ts"), plugins: [realTime] })
+  // Line breaks are kept, because Node prints the source line of an uncaught error.
+  const minify = {
+    compress: true,
+    mangle: { toplevel: false, keepNames: true },
+    codegen: { removeWhitespace: false, asciiOnly: true }
+  }
+  const { output } = await promises.write({
+    file: join(out, "queue/index.cjs"),
+    format: "cjs",
+    minify,
+    comments: false
+  })
+  await promises.close()
+  wrap(out, "queue/index", output[0])
+  const effects = await rolldown({
+    ...options,
+    input: join(QUEUE_SOURCE, "effect.ts"),
+    external: [/^effect\//, "./index.ts"],
+    makeAbsoluteExternalsRelative: false
+  })
+  await effects.write({ file: join(out, "queue/effect.js"), paths: { "./index.ts": "./index.js" }, comments: false })
+  await effects.close()
+  return output[0].moduleIds
+}

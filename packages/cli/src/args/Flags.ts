@@ -1,0 +1,21 @@
+/** Reads the flags of a command. */
+
+import type { Parsed } from "./Command.ts"
+import { warn } from "@chronik-effect/platform/terminal/Output.ts"
+
+export const isSet = (parsed: Parsed, name: string): boolean => parsed.flags.get(name)?.[0] === "true"
+
+/** Returns whether a switch is on, or a flag has a value. */
+export const isGiven = (parsed: Parsed, name: string): boolean =>
+  parsed.command.flags.find((flag) => flag.name === name)?.value === undefined
+    ? isSet(parsed, name)
+    : parsed.flags.has(name)
+
+/** `overridden` lists, by flag, the flags that have no effect beside it. */
+export function warnIfOverridden(parsed: Parsed, overridden: Readonly<Record<string, ReadonlyArray<string>>>): void {
+  for (const [winner, losers] of Object.entries(overridden)) {
+    for (const loser of losers) {
+      if (isGiven(parsed, winner) && isGiven(parsed, loser)) warn(`--${loser} has no effect with --${winner}.`)
+    }
+  }
+}

@@ -1,0 +1,27 @@
+/** The definition of `apply`. */
+import type { Command } from "../../args/Command.ts"
+import { CLUSTER, JSON_OUTPUT } from "../../connect/ClientFlags.ts"
+
+export const apply: Command = {
+  name: "apply",
+  doc: "Bring topics, configs, users, ACLs and quotas to the state in a YAML file",
+  notes: [
+    "Reports all mistakes with their lines before it changes anything. A second run changes nothing, and an interrupted run can be repeated. docs/apply.md describes the file.",
+    "A run that deletes something, including records through a shorter retention, asks first. Without a terminal, it needs --yes."
+  ],
+  arguments: [{ name: "file", doc: "The YAML file", optional: true }],
+  flags: [
+    { name: "dry-run", doc: "Show the changes without making them" },
+    { name: "prune", doc: "Delete what the file does not list, in the sections that it has" },
+    { name: "yes", doc: "Confirm the changes that delete something" },
+    { name: "export", doc: "Print the cluster's present state as such a file" },
+    JSON_OUTPUT,
+    ...CLUSTER
+  ],
+  examples: [
+    ["Print what the cluster has, to start a file", "chronik-effect apply --export"],
+    ["See what would change", "chronik-effect apply kafka.yaml --dry-run"],
+    ["Make the changes", "chronik-effect apply kafka.yaml"]
+  ],
+  run: async (parsed) => (await import("./Apply.ts")).apply(parsed)
+}

@@ -1,0 +1,185 @@
+/** The `archive` commands that read the store, and need no cluster. */
+
+import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { stateOf } from "@chronik-effect/core/archive/Expiry.ts"
+import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
+import { SKIP_FLAG } from "@chronik-effect/transfer/archive/LostEntries.ts"
+import {
+  type ChosenPoint,
+  choosePoint,
+  type PointRequest,
+  readHistories,
+  type TimelineHistory
+} from "@chronik-effect/transfer/archive/Points.ts"
+import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
+import { cancelRetirement, retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
+import { reportDamage, type Verification, verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
+import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
+import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
+import type { Parsed } from "../../args/Command.ts"
+import { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { renderTable } from "../../render/table.ts"
+import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import { readLocation, readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
+import { confirm } from "../../connect/Confirm.ts"
+import { isSet } from "../../args/Flags.ts"
+
+const OLD_TIMELINES =
+  'A replaced timeline expires after archive.retention.ms. A kept one stays until a restored cluster replaces it, or you run "archive retire". ' +
+  "Never delete a timeline's folder, even after it has expired, because other timelines may use its objects."
+
+function withArchive<A>(
+  parsed: Parsed,
+  use: (store: ObjectStore, request: PointRequest) => Effect.Effect<A, { readonly message: string }>
+): Promise<A> {
+  const [at] = parsed.flags.get("at")?.map((text) => readPointTime(text, "--at")) ?? []
+  const [timeline] = parsed.flags.get("timeline")?.map((text) => readTimeline(text, "--timeline")) ?? []
+  return openStore(readLocation(parsed.arguments[0]!, "The location"), process.env).pipe(
+    Effect.flatMap((store) => use(store, { atMs: at, timeline })),
+    Effect.mapError((cause) => new CliFailure(cause.message, EXIT_FAILED, { cause })),
+    Effect.scoped,
+    Effect.runPromise
+  )
+}
+
+const timeOf = (name: EntryName | undefined): string | null => (name ? new Date(name.timeMs).toISOString() : null)
+
+const titled = (...titles: ReadonlyArray<string>) => titles.map((title) => ({ title }))
+
+const describePoint = ({ timeline, name, catalog, warnings }: ChosenPoint) => {
+  const logs = Map.groupBy(catalog.logs, ({ topicId }) => topicId)
+  const topics = catalog.state.topics.map(({ name, topicId, partitions }) => ({
+    name,
+    partitions,
+    bytes: bytesOf(logs.get(topicId)?.flatMap(({ extents }) => extents) ?? [])
+  }))
+  return { timeline, time: timeOf(name), topics, warnings }
+}
+
+const checkPoint = Effect.fnUntraced(function* (store: ObjectStore, request: PointRequest) {
+  const point = yield* choosePoint(store, request)
+  const { problems, warnings } = yield* Effect.catch(quickCheck(store, point), ({ message }) =>
+    Effect.succeed({ problems: [message], warnings: [] })
+  )
+  return { point: describePoint({ ...point, warnings: [...point.warnings, ...warnings] }), problems }
+})
+
+/** Returns whether the cluster will learn of the damage, and what that means. */
+const report = (store: ObjectStore, found: Verification): Effect.Effect<{ reported: boolean; advice?: string }> =>
+  found.report.ranges.length + found.report.documents.length === 0
+    ? Effect.succeed({ reported: false })
+    : Effect.match(reportDamage(store, found), {
+        onSuccess: () => ({
+          reported: true,
+          advice:
+            'The damage is reported in the archive. If the cluster still runs, it repairs what it can within minutes, or at once with "archive sync".'
+        }),
+        onFailure: ({ message }) => ({
+          reported: false,
+          advice: `The damage could not be reported, so the cluster repairs it only when it finds it too. To report it, run this command again when it can write to ${found.timeline}/damage/. ${message}`
+        })
+      })
+
+export async function status(parsed: Parsed): Promise<number> {
+  const unused = parsed.command.flags.find(({ name, connection }) => connection && parsed.flags.has(name))
+  if (unused !== undefined) throw usage(`Pass either a location or --${unused.name}, which is for a running cluster.`)
+  const [histories, chosen] = await withArchive(parsed, (store, request) =>
+    Effect.all([readHistories(store), Effect.result(checkPoint(store, request))])
+  )
+  const timelines = histories.map(({ id, clusterId, parent = null, oldest, newest, head, notices }) => ({
+    id,
+    clusterId,
+    parent,
+    oldest: timeOf(oldest),
+    newest: timeOf(newest),
+    state: stateOf({ head, notices })
+  }))
+  const { point, problems } = Result.getOrElse(chosen, ({ message }) => ({ point: null, problems: [message] }))
+  if (isSet(parsed, "json")) print(JSON.stringify({ timelines, point, problems }))
+  else {
+    const rows = timelines.map((one) => Object.values(one).map((cell) => cell ?? "-"))
+    print([...renderTable(titled("TIMELINE", "CLUSTER", "PARENT", "OLDEST", "NEWEST", "STATE"), rows), ""])
+    if (timelines.length > 1) print([OLD_TIMELINES, ""])
+    if (point === null) throw new CliFailure(problems)
+    const topics = point.topics.map(({ name, partitions, bytes }) => [name, String(partitions), sizeText(bytes)])
+    print(`The point of ${point.time} in timeline ${point.timeline} has ${plural(topics.length, "topic")}.`)
+    if (topics.length > 0) print(renderTable(titled("TOPIC", "PARTITIONS", "SIZE"), topics))
+    for (const message of point.warnings) warn(message)
+    if (problems.length > 0) throw new CliFailure(problems)
+  }
+  return problems.length > 0 ? EXIT_FAILED : 0
+}
+
+export async function verify(parsed: Parsed): Promise<number> {
+  const progress = new Progress(stderr, isSet(parsed, "json"))
+  const found = await withArchive(parsed, (store, request) =>
+    Effect.flatMap(verifyArchive(store, request, progress), (result) =>
+      Effect.map(report(store, result), (told) => ({ ...result, ...told }))
+    )
+  ).finally(() => progress.clear())
+  const { bytes, batches, isPointIntact: pointIntact, problems, reported, advice } = found
+  const point = describePoint(found)
+  const intact = problems.length === 0
+  if (isSet(parsed, "json"))
+    print(JSON.stringify({ intact, pointIntact, point, bytes, batches, problems, ...(!intact && { reported }) }))
+  else {
+    for (const message of point.warnings) warn(message)
+    const verdict = pointIntact
+      ? `is intact: ${sizeText(bytes)} in ${plural(point.topics.length, "topic")}. ${intact ? "The journal is whole." : "Other points may be unusable."}`
+      : `is damaged. Put intact copies of the objects back, try an earlier time with --at, or restore the rest with ${SKIP_FLAG}.`
+    print([...problems, `The point of ${point.time} ${verdict}`, ...(advice === undefined ? [] : [advice])])
+  }
+  return intact ? 0 : EXIT_FAILED
+}
+
+/** Points out what a cluster in production looks like, because its id is easily mixed up with a rehearsal's. */
+const retirementWarnings = (all: ReadonlyArray<TimelineHistory>, id: string): ReadonlyArray<string> => {
+  const { newest } = all.find((one) => one.id === id) ?? {}
+  if (newest === undefined) return []
+  const check = 'Check that "archive status --json" shows another timeline for each cluster that you keep.'
+  const copy = all.find(({ parent, origin }) => parent === id && origin === "copy")
+  if (copy !== undefined) return [`Timeline ${id} is the original, and ${copy.id} is its copy. ${check}`]
+  const isNewest = all.every((one) => (one.newest?.timeMs ?? 0) <= newest.timeMs)
+  return isNewest ? [`Timeline ${id} has the archive's newest point (${timeOf(newest)}). ${check}`] : []
+}
+
+export async function retire(parsed: Parsed): Promise<number> {
+  if (!parsed.flags.has("timeline")) throw usage('Pass --timeline. "archive status LOCATION" lists the timelines.')
+  if (isSet(parsed, "cancel")) return keep(parsed)
+  const { timeline, state } = await withArchive(
+    parsed,
+    Effect.fnUntraced(function* (store, { timeline = "" }) {
+      const before = yield* retireTimeline(store, timeline, true)
+      const text = `Timeline ${timeline} will lose its restore points, and all records that no other timeline shares.`
+      const effects = before === "retired" || before === "expired" ? [] : [{ kind: "records", text }]
+      const warnings = retirementWarnings(yield* readHistories(store), timeline)
+      const step = yield* confirm(parsed, [{ effects, warnings, unknowns: [] }])
+      return { timeline, state: step && (yield* retireTimeline(store, timeline)) }
+    })
+  )
+  if (state === undefined) return 0
+  if (isSet(parsed, "json")) print(JSON.stringify({ timeline, state }))
+  else if (state === "expired") print(`Timeline ${timeline} has already expired.`)
+  else
+    print([
+      `Timeline ${timeline} is retired. Another cluster of this archive will delete its points, by default in 2 to 4 hours.`,
+      "To undo that, repeat this command with --cancel."
+    ])
+  return 0
+}
+
+async function keep(parsed: Parsed): Promise<number> {
+  if (isSet(parsed, "dry-run")) throw usage("--cancel deletes no records, and has no dry run. Remove --dry-run.")
+  const { timeline, state } = await withArchive(parsed, (store, { timeline = "" }) =>
+    Effect.map(cancelRetirement(store, timeline), (state) => ({ timeline, state }))
+  )
+  if (state === "replaced")
+    warn("A restored cluster has replaced the timeline, so it still expires after archive.retention.ms.")
+  print(isSet(parsed, "json") ? JSON.stringify({ timeline, state }) : `Timeline ${timeline} is ${state}.`)
+  return 0
+}

@@ -1,0 +1,51 @@
+/** The `archive` commands that ask a running node. */
+
+import { warningsOf } from "@chronik-effect/client/health/ArchiveHealth.ts"
+import { isAdminError } from "@chronik-effect/admin/NodeClient.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { lagText, pointText } from "../../render/archive.ts"
+import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { readInt } from "../../settings/Setting.ts"
+import { isSet } from "../../args/Flags.ts"
+import { withAdmin } from "../../connect/WithAdmin.ts"
+
+export async function status(parsed: Parsed): Promise<number> {
+  const misplaced = ["at", "timeline"].find((name) => parsed.flags.has(name))
+  if (misplaced !== undefined) throw usage(`--${misplaced} needs the archive's location: "archive status LOCATION".`)
+  let current = false
+  await withAdmin(parsed, async ({ admin }) => {
+    const { archive, unchecked } = await admin.cluster()
+    if (archive === undefined) {
+      throw new CliFailure(
+        unchecked === undefined
+          ? "This cluster has no archive. Start all nodes with --archive, or pass the location of an archive."
+          : 'To see the archive, you need the permission "describe-configs" on the cluster.'
+      )
+    }
+    const { status, problems } = archive
+    current = problems.length === 0 && typeof status?.lagMs === "number"
+    if (isSet(parsed, "json")) print(JSON.stringify({ current, ...status, problems }))
+    else print(status === null ? problems : [lagText(status), ...problems, ...warningsOf(status)])
+  })
+  return current ? 0 : EXIT_FAILED
+}
+
+export function sync(parsed: Parsed): Promise<number> {
+  const seconds = readInt(parsed.flags.get("timeout")?.[0] ?? "3600", "--timeout", 1, 10 ** 6, "a number of seconds")
+  return withAdmin(
+    parsed,
+    async ({ admin }) => {
+      const status = await admin.syncArchive().catch((cause: unknown) => {
+        if (!isAdminError(cause, "Unavailable") || !/^The node at .* did not respond in time/.test(cause.message))
+          throw cause
+        const message = `The node has not confirmed the upload within ${seconds} s. Check "archive status", or raise --timeout.`
+        throw new CliFailure(message, EXIT_FAILED, { cause })
+      })
+      if (isSet(parsed, "json")) print(JSON.stringify(status))
+      else print(`The archive ${status.location} is up to date.${pointText(status)}`)
+      for (const { kind, message } of status.warnings ?? []) if (kind === "skipped") warn(message)
+    },
+    seconds * 1_000
+  )
+}

@@ -1,0 +1,109 @@
+/** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `../backup`. */
+
+import type { Parsed } from "../../args/Command.ts"
+import { backupPath } from "@chronik-effect/platform/input/LocalPath.ts"
+import { backUp } from "@chronik-effect/transfer/backup/Backup.ts"
+import { readManifest } from "@chronik-effect/transfer/backup/Manifest.ts"
+import { Progress, type Summary } from "@chronik-effect/transfer/backup/Progress.ts"
+import { checkReplace } from "@chronik-effect/transfer/backup/ReplaceCheck.ts"
+import { countRecords, restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
+import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
+import { completeManifest, verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
+import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { isSet } from "../../args/Flags.ts"
+import { isArchive, restoreArchive } from "./RestoreArchive.ts"
+import { optionalInt, pairs } from "../topic/Topic.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+/** Runs a command with a progress line, and prints its summary. */
+async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
+  const progress = new Progress(stderr, isSet(parsed, "quiet"))
+  const { sentence: message, fields } = await run(progress)
+    .catch((error: unknown) => {
+      if (!(error instanceof CliFailure) || !progress.isResumable) throw error
+      const advice = `The ${parsed.command.name} is incomplete (${progress.percent}% of the records). Run the same command again to resume it.`
+      throw new CliFailure([...error.lines, advice], error.exitCode, { cause: error })
+    })
+    .finally(() => progress.clear())
+  if (isSet(parsed, "json")) print(JSON.stringify({ ...fields, warnings: progress.warnings }))
+  else if (!isSet(parsed, "quiet")) print(message)
+  return 0
+}
+
+const directoryOf = (parsed: Parsed): string => backupPath(parsed.arguments[0]!)
+
+export function backup(parsed: Parsed): Promise<number> {
+  const directory = directoryOf(parsed)
+  const options = { directory, topics: parsed.flags.get("topic") ?? [], withGroups: !isSet(parsed, "skip-groups") }
+  return runWithProgress(parsed, async (progress) => {
+    const manifest = await withClient(parsed, (client) => withFiles(backUp(client, options, progress)))
+    const topics = manifest.topics.map(({ name }) => name)
+    const bytes = manifest.topics.flatMap(({ partitions }) => partitions).reduce((sum, { bytes = 0 }) => sum + bytes, 0)
+    const groups = new Set(manifest.offsets.map(({ group }) => group)).size
+    const size = `${(bytes / 1e6).toFixed(1)} MB`
+    return {
+      sentence: `Backed up ${plural(topics.length, "topic")} (${size}) and the offsets of ${plural(groups, "group")} to ${directory}.`,
+      fields: { topics, bytes, groups }
+    }
+  })
+}
+
+function restoreOptionsOf(parsed: Parsed): RestoreOptions {
+  const topics = new Map<string, string>()
+  for (const text of parsed.flags.get("topic") ?? []) {
+    const [, name, newName = name] = /^([^=]+)(?:=([^=]+))?$/.exec(text) ?? []
+    if (name === undefined || newName === undefined)
+      throw usage(`--topic is "${text}", but it must be TOPIC or TOPIC=NEW_NAME.`)
+    if (topics.has(name) || [...topics.values()].includes(newName))
+      throw usage(`--topic ${text} names a topic a second time.`)
+    topics.set(name, newName)
+  }
+  return {
+    topics,
+    withGroups: !isSet(parsed, "skip-groups"),
+    replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
+    configs: Object.fromEntries(pairs(parsed, "config")),
+    unset: parsed.flags.get("unset") ?? [],
+    allowExpired: isSet(parsed, "allow-expired")
+  }
+}
+
+export function restore(parsed: Parsed): Promise<number> {
+  const directory = directoryOf(parsed)
+  const options = restoreOptionsOf(parsed)
+  return runWithProgress(parsed, async (progress) => {
+    if ((await runWithFiles(readManifest(directory))) === undefined && (await isArchive(directory))) {
+      if (isSet(parsed, "check-replace")) throw usage(`--check-replace needs a backup, but ${directory} is an archive.`)
+      return restoreArchive(parsed, directory, options, progress)
+    }
+    const manifest = await runWithFiles(completeManifest(directory))
+    if (parsed.flags.has("at") || parsed.flags.has("timeline"))
+      throw usage(`--at and --timeline need an archive, but ${directory} is a backup from ${manifest.startedAt}.`)
+    if (isSet(parsed, "skip-damaged"))
+      throw usage(
+        `--skip-damaged needs an archive, but ${directory} is a backup. Choose its intact topics with --topic.`
+      )
+    const verified = await runWithFiles(verifyTopics(directory, manifest, [...options.topics.keys()], progress))
+    const topics = verified.map(({ name }) => options.topics.get(name) ?? name)
+    const records = countRecords(verified)
+    const content = `${plural(records, "record")} in ${plural(topics.length, "topic")}`
+    if (isSet(parsed, "check-replace")) {
+      await withClient(parsed, (client) => checkReplace(client, topics))
+      return { sentence: `The backup has ${content}, which this user may replace.`, fields: { topics, records } }
+    }
+    if (isSet(parsed, "verify-only")) {
+      return { sentence: `The backup from ${manifest.startedAt} is intact: ${content}.`, fields: { topics, records } }
+    }
+    const { alreadyRestored, groups } = await withClient(parsed, (client) =>
+      restoreTopics(client, verified, options, progress, manifest.shareGroups)
+    )
+    const earlier = alreadyRestored === 0 ? "" : ` The cluster already had ${alreadyRestored} of these records.`
+    return {
+      sentence: `Restored ${content} and the offsets of ${plural(groups, "group")}.${earlier}`,
+      fields: { topics, records, alreadyRestored, groups }
+    }
+  })
+}

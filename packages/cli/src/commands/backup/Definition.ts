@@ -1,0 +1,94 @@
+/**
+ * Definitions of `backup` and `restore`, which copy topics and group offsets to a directory and back to a cluster, and
+ * of `salvage`, which reads a damaged data directory.
+ */
+import type { Command, Flag } from "../../args/Command.ts"
+import { CLUSTER, JSON_OUTPUT } from "../../connect/ClientFlags.ts"
+
+const LOCATION = [{ name: "location", doc: "A directory, or s3://BUCKET/PREFIX" }] as const
+
+const COMMON: ReadonlyArray<Flag> = [
+  { name: "skip-groups", doc: "Skip the offsets of all groups, and the configs of share groups" },
+  { name: "quiet", alias: "q", doc: "Print only warnings and errors" },
+  JSON_OUTPUT,
+  ...CLUSTER
+]
+const RESUME = "After an interruption, run the same command again to resume."
+
+export const backup: Command = {
+  name: "backup",
+  doc: "Back up topics, their configs and group offsets to a directory or bucket",
+  notes: [`The backup is taken from a running cluster. ${RESUME}`],
+  arguments: LOCATION,
+  flags: [
+    { name: "topic", value: "TOPIC", doc: "Back up this topic", fallback: "all topics", repeated: true },
+    ...COMMON
+  ],
+  examples: [["Back up one topic", "chronik-effect backup backups/monday --topic orders"]],
+  run: async (parsed) => (await import("./Backup.ts")).backup(parsed)
+}
+
+export const restore: Command = {
+  name: "restore",
+  doc: "Restore topics from a backup or an archive to a running cluster",
+  notes: [`Each target topic must be empty or not exist yet. Records from an archive keep their offsets. ${RESUME}`],
+  arguments: LOCATION,
+  flags: [
+    {
+      name: "topic",
+      value: "TOPIC[=NEW_NAME]",
+      doc: "Restore this topic, optionally under a new name",
+      fallback: "all topics",
+      repeated: true
+    },
+    { name: "at", value: "TIME", doc: "Restore from an archive as of this time", fallback: "the newest point" },
+    { name: "timeline", value: "ID", doc: "Timeline to restore from, if the archive has several" },
+    {
+      name: "skip-damaged",
+      doc: "Restore without the batches that are damaged or missing in an archive, and list their offsets"
+    },
+    { name: "verify-only", doc: "Only verify the backup or archive; needs no cluster" },
+    { name: "check-replace", doc: "Only verify the backup, and that this user may delete and restore its topics" },
+    {
+      name: "replication-factor",
+      alias: "r",
+      value: "N",
+      doc: "Replication factor of the created topics",
+      fallback: "the saved value or the cluster's own default, whichever is higher, limited to the number of brokers"
+    },
+    {
+      name: "config",
+      synonym: "set",
+      value: "NAME=VALUE",
+      doc: "Set a config on every restored topic, such as retention.ms=30d",
+      repeated: true
+    },
+    { name: "unset", value: "NAME", doc: "Do not restore this topic config", repeated: true },
+    { name: "allow-expired", doc: "Restore even if retention will delete some records right away" },
+    ...COMMON
+  ],
+  examples: [
+    ["Restore one topic under a new name", "chronik-effect restore backups/monday --topic orders=orders-restored"],
+    [
+      "Restore a deleted topic from an archive",
+      "chronik-effect restore s3://backups --topic orders --at 2026-01-31T14:05:00Z"
+    ]
+  ],
+  run: async (parsed) => (await import("./Backup.ts")).restore(parsed)
+}
+
+export const salvage: Command = {
+  name: "salvage",
+  doc: "Copy everything that is intact in a damaged data directory to a new one",
+  notes: [
+    "Stop the node first. The damaged directory is only read. The new directory starts as a single node, even if the damaged one belonged to a cluster.",
+    "The exit code is 0 if nothing is lost, and 3 if the new directory starts but something is or may be lost."
+  ],
+  flags: [
+    { name: "data-dir", value: "DIR", doc: "Damaged data directory (required)" },
+    { name: "to", value: "DIR", doc: "New or empty directory for the result (required)" },
+    JSON_OUTPUT
+  ],
+  examples: [["Salvage a directory", "chronik-effect salvage --data-dir /var/lib/chronik --to /var/lib/chronik-new"]],
+  run: async (parsed) => (await import("../salvage/Salvage.ts")).salvage(parsed)
+}

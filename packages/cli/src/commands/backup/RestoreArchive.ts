@@ -1,0 +1,78 @@
+/** `restore` from an archive: its flags and its summary. */
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
+import { listTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
+import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
+import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
+import { lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
+import { type ArchiveOptions, type Choice, chooseTopics, timeOf } from "@chronik-effect/transfer/backup/ArchiveChoice.ts"
+import { archivedBytes, restoreFromArchive } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
+import type { Progress, Summary } from "@chronik-effect/transfer/backup/Progress.ts"
+import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
+import { isSet } from "../../args/Flags.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+const withStore = <A>(
+  location: string,
+  use: (store: ObjectStore) => Effect.Effect<A, ArchiveError | StoreError | ClientError | CliFailure>
+): Effect.Effect<A, ClientError | CliFailure> =>
+  Effect.mapError(Effect.scoped(Effect.flatMap(openStore(location, process.env), use)), (error) =>
+    error instanceof ArchiveError || error instanceof StoreError ? new CliFailure(error.message) : error
+  )
+
+export const isArchive = (location: string): Promise<boolean> =>
+  Effect.runPromise(withStore(location, (store) => Effect.map(listTimelines(store), (ids) => ids.length > 0)))
+
+const verify = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  options: ArchiveOptions,
+  progress: Progress
+): Effect.fn.Return<Choice, ArchiveError | StoreError | CliFailure> {
+  const choice = yield* chooseTopics(store, options, new Map(), progress)
+  const { timeline, name } = choice.point
+  const { isPointIntact, problems } = yield* verifyArchive(store, { timeline, atMs: name.timeMs }, progress)
+  if (!isPointIntact) return yield* Effect.fail(new CliFailure(problems))
+  for (const problem of problems) progress.warn(problem)
+  return choice
+})
+
+const contentOf = (choice: Choice): { readonly text: string; readonly fields: object } => {
+  const [topics, bytes, time] = [choice.targets.map(({ name }) => name), archivedBytes(choice), timeOf(choice.point)]
+  return {
+    text: `${plural(topics.length, "topic")} (${(bytes / 1e6).toFixed(1)} MB) as of ${time}`,
+    fields: { topics, bytes, time, timeline: choice.point.timeline }
+  }
+}
+
+export async function restoreArchive(
+  parsed: Parsed,
+  location: string,
+  common: RestoreOptions,
+  progress: Progress
+): Promise<Summary> {
+  if (IMPORT_SOURCE in common.configs) throw usage(`--config cannot set ${IMPORT_SOURCE}, which the restore uses.`)
+  const [atMs] = parsed.flags.get("at")?.map((text) => readPointTime(text, "--at")) ?? []
+  const [timeline] = parsed.flags.get("timeline")?.map((text) => readTimeline(text, "--timeline")) ?? []
+  const options = { ...common, atMs, timeline, skipsDamaged: isSet(parsed, "skip-damaged") }
+  if (isSet(parsed, "verify-only")) {
+    if (options.skipsDamaged) throw usage("--verify-only restores nothing, so remove --skip-damaged.")
+    const verified = await Effect.runPromise(withStore(location, (store) => verify(store, options, progress)))
+    const { text, fields } = contentOf(verified)
+    return { sentence: `The restore point is intact: ${text}.`, fields }
+  }
+  const { groups, lost, ...choice } = await withClient(parsed, (client) =>
+    withStore(location, (store) => restoreFromArchive(client, store, options, progress))
+  )
+  const { text, fields } = contentOf(choice)
+  return {
+    sentence: `Restored ${text}, and the offsets of ${plural(groups, "group")}.${lossSummary(lost)}`,
+    fields: { ...fields, groups, lost }
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Reads back everything that a benchmark run has written. Each record's checksum result and position go to the
+ * `Ledger`, which detects lost, duplicated and reordered records.
+ */
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
+import * as Effect from "effect/Effect"
+import { fetchBatches } from "@chronik-effect/client/consume/FetchBatches.ts"
+import { type RecordHeader, readHeader } from "./Content.ts"
+import type { Ledger } from "./Ledger.ts"
+import type { Setup } from "./Setup.ts"
+
+const READERS = 4
+/** How long to wait for the end offsets to include records that were sent with acks=0. */
+const ARRIVAL_TIMEOUT_MS = 10_000
+const ARRIVAL_POLL_MS = 50
+
+/** Reads [start, end) of every partition. Calls `progress` with the record count of each response. */
+export const readBack = (
+  setup: Setup,
+  ledger: Ledger,
+  pending: boolean,
+  progress: (records: number) => void
+): Effect.Effect<void, ClientError> =>
+  Effect.gen(function* () {
+    const { client, topic, startOffsets } = setup
+    const partitions = startOffsets.map((_, partition) => partition)
+    const ends = Effect.forEach(partitions, (p) => Admin.listOffset(client, topic, p, Admin.LATEST), {
+      concurrency: 16
+    })
+    let endOffsets = yield* ends
+    const arrived = () => endOffsets.reduce((sum, end, p) => sum + end - startOffsets[p]!, 0)
+    // Acknowledged records must be there already. With acks=0, the last records may still be in transit.
+    for (
+      let waited = 0;
+      pending && arrived() < ledger.confirmedTotal && waited < ARRIVAL_TIMEOUT_MS;
+      waited += ARRIVAL_POLL_MS
+    ) {
+      yield* Effect.sleep(ARRIVAL_POLL_MS)
+      endOffsets = yield* ends
+    }
+    const read = (partition: number) =>
+      readPartition(setup, ledger, partition, startOffsets[partition]!, endOffsets[partition]!, progress)
+    yield* Effect.forEach(partitions, read, { concurrency: READERS, discard: true })
+  })
+
+const readPartition = (
+  setup: Setup,
+  ledger: Ledger,
+  partition: number,
+  start: number,
+  end: number,
+  progress: (records: number) => void
+): Effect.Effect<void, ClientError> =>
+  Effect.gen(function* () {
+    const { client, topic, topicId } = setup
+    const seen: RecordHeader = { tag: 0, lane: 0, sequence: 0, intact: false }
+    let offset = start
+    let count = 0
+    const take = (bytes: Uint8Array, pos: number): ClientError | undefined => {
+      const reader = recordsOf(bytes, pos)
+      if (reader instanceof ClientError) return reader
+      while (reader.next()) {
+        if (reader.offset < start || reader.offset >= end) continue
+        count++
+        const ours = readHeader(
+          reader.bytes,
+          reader.valueStart,
+          reader.valueStart + Math.max(reader.valueLength, 0),
+          seen
+        )
+        if (ours) ledger.readBack(partition, seen.tag, seen.lane, seen.sequence, seen.intact)
+        else ledger.countForeign()
+      }
+      return reader.malformed ? clientError("protocol", `${topic}-${partition}: ${reader.problem}.`) : undefined
+    }
+    while (offset < end) {
+      const { batches, nextOffset } = yield* fetchBatches(client, { topic, topicId, partition }, offset, end)
+      for (const batch of batches) yield* take(batch, 0) ?? Effect.void
+      offset = nextOffset
+      progress(count)
+      count = 0
+    }
+  })

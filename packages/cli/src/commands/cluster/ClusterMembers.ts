@@ -1,0 +1,129 @@
+/**
+ * `cluster add-node | remove-node | transfer-leadership`: cluster membership and the choice of controller.
+ *
+ * The cluster metadata stores each requested change, so the cluster completes it even if this program or its broker
+ * exits early.
+ */
+
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { clusterStatus } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import {
+  describeQuorum,
+  leavingProblem,
+  setDesiredMembership,
+  transferController
+} from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { nodeRemoval } from "@chronik-effect/plans/kinds/Nodes.ts"
+import { spreadReplicas } from "@chronik-effect/plans/kinds/Replicas.ts"
+import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
+import * as Effect from "effect/Effect"
+import * as Schedule from "effect/Schedule"
+import type { Parsed } from "../../args/Command.ts"
+import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { readInt } from "../../settings/Setting.ts"
+import { describeSpread } from "./ClusterMoves.ts"
+import { runChange } from "../../connect/Confirm.ts"
+import { isSet } from "../../args/Flags.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+const NODE_MAX = 2_147_483_647
+const POLL_MS = 200
+
+const nodeOf = (parsed: Parsed): number => readInt(parsed.arguments[0]!, "The node", 0, NODE_MAX, "a node ID")
+
+/** Polls until the condition holds or --timeout expires. Returns whether the condition holds. */
+const until = <A>(
+  client: KafkaClient,
+  poll: Effect.Effect<A, ClientError>,
+  isDone: (found: A) => boolean
+): Effect.Effect<boolean, ClientError> =>
+  poll.pipe(
+    Effect.repeat({ until: isDone, schedule: Schedule.spaced(POLL_MS) }),
+    Effect.as(true),
+    Effect.timeoutOrElse({ duration: client.timeoutMs, orElse: () => Effect.succeed(false) })
+  )
+
+function report(parsed: Parsed, node: number, done: boolean, messages: readonly [done: string, open: string]): number {
+  const message = messages[done ? 0 : 1]
+  print(isSet(parsed, "json") ? JSON.stringify({ node, done, message }) : message)
+  return done ? 0 : EXIT_FAILED
+}
+
+export async function addNode(parsed: Parsed): Promise<number> {
+  const node = nodeOf(parsed)
+  const hasJoined = await withClient(parsed, (client) =>
+    Effect.gen(function* () {
+      yield* setDesiredMembership(client, node, isSet(parsed, "observer") ? "observer" : "member")
+      const poll = Effect.all([clusterStatus(client), describeQuorum(client)])
+      return yield* until(client, poll, ([{ nodes }, { voters, observers }]) => {
+        const takesPart = [...voters, ...observers].includes(node)
+        return takesPart && nodes.some((one) => one.node === node && one.alive)
+      })
+    })
+  )
+  const shared =
+    hasJoined && isSet(parsed, "spread") ? await withClient(parsed, (client) => spread(parsed, client)) : undefined
+  return report(parsed, node, hasJoined, [
+    `Node ${node} has joined the cluster. ${shared ?? SPREAD_HINT}`,
+    `Node ${node} will join the cluster once it is running. Start it with --node-id ${node} and two --peer ` +
+      "flags: its own address and the address of an existing node. If it is already running, check that it has the same " +
+      "release as the other nodes."
+  ])
+}
+
+const SPREAD_HINT =
+  'New topics will use it. To move existing replicas to it, run "cluster rebalance --spread". To also give every ' +
+  `topic ${SAFE_REPLICAS} replicas, run "cluster rebalance --replication-factor ${SAFE_REPLICAS}".`
+
+const spread = (parsed: Parsed, client: KafkaClient) =>
+  Effect.gen(function* () {
+    const done = yield* runChange(parsed, spreadReplicas, client, { call: "spreadReplicas" })
+    const first = done?.result.refused[0]
+    if (first === undefined) return done && describeSpread(done.result.moves)
+    const reason = `${first.topic}-${first.partition}: ${first.reason}`
+    return yield* Effect.fail(new CliFailure(`Some partitions could not be reassigned. ${reason}`, EXIT_FAILED))
+  })
+
+export async function removeNode(parsed: Parsed): Promise<number> {
+  const node = nodeOf(parsed)
+  const change = { call: "removeNode", node, fewerReplicas: isSet(parsed, "fewer-replicas") } as const
+  const outcome = await withClient(parsed, (client) =>
+    Effect.gen(function* () {
+      if (!(yield* runChange(parsed, nodeRemoval("--fewer-replicas"), client, change))) return undefined
+      const poll = Effect.all([clusterStatus(client), describeQuorum(client)])
+      const hasLeft = yield* until(client, poll, ([{ nodes }, { voters, observers }]) => {
+        const takesPart = [...voters, ...observers].includes(node)
+        return !takesPart && nodes.every((one) => one.node !== node)
+      })
+      return { hasLeft, stuck: hasLeft ? undefined : leavingProblem(yield* clusterStatus(client), node) }
+    })
+  )
+  if (outcome === undefined) return 0
+  const { hasLeft, stuck } = outcome
+  return report(parsed, node, hasLeft, [
+    `Node ${node} has left the cluster, and its process will exit.`,
+    stuck ??
+      `Node ${node} is leaving: its replicas are still being reassigned to other nodes. "cluster status" shows the progress.`
+  ])
+}
+
+export async function transferLeadership(parsed: Parsed): Promise<number> {
+  const node = nodeOf(parsed)
+  const outcome = await withClient(parsed, (client) =>
+    Effect.gen(function* () {
+      const { nodes } = yield* clusterStatus(client)
+      if (nodes.some((one) => one.node === node && !one.alive)) return "gone"
+      const [rejected] = yield* transferController(client, node)
+      if (rejected !== undefined) return yield* Effect.fail(new CliFailure(rejected.reason, EXIT_FAILED))
+      return (yield* until(client, describeQuorum(client), ({ leader }) => leader === node)) ? "leads" : "follows"
+    })
+  )
+  return report(parsed, node, outcome === "leads", [
+    `Node ${node} is the controller.`,
+    outcome === "gone"
+      ? `Node ${node} is down and cannot become the controller. Start it, or choose another node.`
+      : `Node ${node} did not become the controller; another node may have won the election. Try again.`
+  ])
+}

@@ -1,0 +1,67 @@
+/** `cluster reset-partition`: makes a partition usable again if its replicas are all lost, or its only one is damaged. */
+
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
+import { LOSS, ResetRejected, resetPartition } from "@chronik-effect/plans/kinds/ResetPartition.ts"
+import { REPAIR_PREFIX } from "@chronik-effect/core/protocol/ResetElection.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
+import { type CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { readInt } from "../../settings/Setting.ts"
+import { confirm, planOf, warnAbout } from "../../connect/Confirm.ts"
+import { isSet } from "../../args/Flags.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+const PARTITION_MAX = 1_000_000
+
+type Reset = ChangeOf<"resetPartition">
+
+interface Outcome {
+  readonly possible: boolean
+  readonly done: boolean
+  readonly message: string
+  readonly text: Text
+}
+
+const run = Effect.fnUntraced(function* (
+  parsed: Parsed,
+  client: KafkaClient,
+  change: Reset
+): Effect.fn.Return<Outcome, ClientError | CliFailure> {
+  const prepared = yield* planOf(resetPartition, client, change)
+  const { plan } = prepared
+  const loss = plan.basis[LOSS]!
+  const isRepair = loss.startsWith(REPAIR_PREFIX)
+  const step = isSet(parsed, "execute") ? yield* confirm(parsed, [plan]) : undefined
+  if (step === undefined) {
+    warnAbout([plan])
+    const next = isRepair
+      ? "Restore the damaged files if you have a copy, or add --execute to give up these records."
+      : "Add --execute to reset the partition."
+    const text = [...plan.effects.map((effect) => effect.text), `Nothing has changed. ${next}`]
+    return { possible: true, done: false, message: loss, text }
+  }
+  const { message, warnings } = yield* prepared[step]
+  for (const warning of warnings) warn(warning)
+  const name = `${change.topic}-${change.partition}`
+  const result = isRepair ? "repaired. The node keeps the damaged files with the suffix .stray" : "reset"
+  return { possible: true, done: true, message, text: [`${name}: ${message}`, `${name} has been ${result}.`] }
+})
+
+export async function reset(parsed: Parsed): Promise<number> {
+  const topic = parsed.arguments[0]!
+  const text = parsed.flags.get("partition")?.[0]
+  if (text === undefined) throw usage("Specify the partition to reset with --partition.")
+  const partition = readInt(text, "--partition", 0, PARTITION_MAX, "a partition")
+  const { text: lines, ...outcome } = await withClient(parsed, (client) =>
+    Effect.catch(run(parsed, client, { call: "resetPartition", topic, partition }), (error) =>
+      error instanceof ResetRejected
+        ? Effect.succeed({ possible: false, done: false, message: error.reason, text: error.message })
+        : Effect.fail(error)
+    )
+  )
+  print(isSet(parsed, "json") ? JSON.stringify({ topic, partition, ...outcome }) : lines)
+  return outcome.possible ? 0 : EXIT_FAILED
+}

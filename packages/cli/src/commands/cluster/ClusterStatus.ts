@@ -1,0 +1,201 @@
+/**
+ * `cluster status`: shows the nodes, the controller and any problems of a Kafka-compatible cluster.
+ */
+
+import { openListeners, type Reassignment } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import {
+  type ClusterHealth,
+  clusterHealth,
+  type NodeProblem,
+  type PartitionTrouble
+} from "@chronik-effect/client/health/ClusterHealth.ts"
+import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
+import { EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { fewReplicasRemedy, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { nodeList } from "@chronik-effect/core/text/Plural.ts"
+import { renderTable } from "../../render/table.ts"
+import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import { releaseText, renderUpgrade } from "../../render/upgrade.ts"
+import { isSet } from "../../args/Flags.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+export const NO_CONTROLLER =
+  "There is no controller: a majority of the voting nodes cannot reach each other. This status is the last " +
+  "known state."
+/** The number of lines shown per kind of problem. The rest are only counted. */
+const SHOWN_MAX = 20
+
+const nameOf = ({ topic, partition }: Pick<NodeProblem, "topic" | "partition">): string => `${topic}-${partition}`
+
+export const describeProblem = (problem: NodeProblem): string =>
+  `Node ${problem.node}, ${problem.kind}${problem.topic === undefined ? "" : ` on ${nameOf(problem)}`}: ${problem.message}`
+
+/**
+ * Returns the partitions that have one or two replicas in a cluster. Their `replicas` leave out an unfinished copy,
+ * which would not save the records.
+ */
+export const withFewReplicas = ({ nodes, partitions, moves }: ClusterHealth): ClusterHealth["partitions"] => {
+  const adding = new Map(moves?.map((move) => [nameOf(move), move.adding]))
+  return partitions
+    .filter(({ replicas }) => hasFewReplicas(replicas.length, nodes.length))
+    .map((one) => ({
+      ...one,
+      replicas: one.replicas.filter((node) => one.inSync.includes(node) || !adding.get(nameOf(one))?.includes(node))
+    }))
+}
+
+export async function status(parsed: Parsed): Promise<number> {
+  const { found, open } = await withClient(parsed, (client) =>
+    Effect.flatMap(clusterHealth(client), (found) =>
+      Effect.map(openListeners(client, found.nodes), (open) => ({ found, open }))
+    )
+  )
+  if (isSet(parsed, "json")) {
+    const { healthy, partitions, trouble, ...rest } = found
+    const leaderless = partitions.filter(({ leader }) => leader < 0)
+    const rejectingWrites = trouble.filter(({ rejectsWrites }) => rejectsWrites)
+    const behind = trouble.filter(({ behind }) => behind.length > 0)
+    print(
+      JSON.stringify({
+        healthy,
+        ...rest,
+        open,
+        partitions: partitions.length,
+        leaderless,
+        rejectingWrites,
+        behind,
+        fewReplicas: withFewReplicas(found)
+      })
+    )
+  } else {
+    const lines = open.map(({ node, listener }) => `Node ${node} accepts unauthenticated clients on ${listener}.`)
+    print([...renderNodes(found), "", ...renderFindings(found), ...renderUpgrade(found), ...lines])
+  }
+  return found.healthy ? 0 : EXIT_FAILED
+}
+
+function renderNodes({ clusterId, controller, nodes, problems, upgrade }: ClusterHealth): ReadonlyArray<string> {
+  const rows = nodes.map(({ node, host, port, alive, leads, replicas, disk, release }) => {
+    const kinds = new Set(problems.filter((one) => one.node === node && one.kind !== "down").map(({ kind }) => kind))
+    const presence = alive ? "up" : kinds.size > 0 ? "fenced" : "down"
+    const state = [presence, ...(node === controller ? ["controller"] : []), ...kinds].join(", ")
+    const sizes = [disk?.usedBytes, disk?.freeBytes, disk?.totalBytes].map((bytes) =>
+      typeof bytes === "number" ? sizeText(bytes) : "-"
+    )
+    return [
+      `${node}`,
+      `${host}:${port}`,
+      state,
+      `${leads}`,
+      `${replicas}`,
+      ...sizes,
+      ...(upgrade ? [releaseText(release)] : [])
+    ]
+  })
+  const columns = [{ title: "NODE" }, { title: "ADDRESS" }, { title: "STATE" }] as const
+  const counts = ["LEADS", "REPLICAS", "DISK-USED", "FREE", "TOTAL"].map((title) => ({
+    title,
+    align: "right" as const
+  }))
+  return [
+    `Cluster ${clusterId}`,
+    ...renderTable([...columns, ...counts, ...(upgrade ? [{ title: "VERSION" }] : [])], rows)
+  ]
+}
+
+const NO_COPY =
+  "If a partition stays without a leader although all nodes are up, its last copy may be in a previous data directory. " +
+  'Start its node on that directory, or see "A partition that lost all replicas" in docs/failures.md.'
+
+function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
+  const { controller, nodes, topics, partitions, moves, problems, trouble, unchecked, warnings = [] } = health
+  const leaderless = trouble.filter(({ leader }) => leader < 0)
+  const rejecting = trouble.filter(({ rejectsWrites }) => rejectsWrites)
+  const behind = trouble.filter(({ behind }) => behind.length > 0)
+  const fragile = withFewReplicas(health)
+  return [
+    ...(controller < 0 ? [NO_CONTROLLER] : []),
+    `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ` +
+      `${behind.length} under-replicated, ${rejecting.length} rejecting writes`,
+    ...firstLines(problems, describeProblem),
+    ...firstLines(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
+    ...(leaderless.length > 0 && controller >= 0 && nodes.every(({ alive }) => alive) ? [NO_COPY] : []),
+    ...firstLines(behind, (partition) => `${nameOf(partition)}  out of sync on ${nodeList(partition.behind)}`),
+    ...firstLines(
+      moves ?? [],
+      (move) => `${nameOf(move)}  ${changeOf(move)}; waiting for ${findObstacle(move, health)}`
+    ),
+    ...(fragile.length === 0
+      ? []
+      : [
+          `Partitions with fewer than ${SAFE_REPLICAS} replicas: ${fragile.length}. They reject writes while one of their nodes is down.`,
+          ...firstLines(fragile, (partition) => `${nameOf(partition)}  only on ${nodeList(partition.replicas)}`),
+          fewReplicasRemedy(nodes.length)
+        ]),
+    ...warnings,
+    ...(unchecked.length === 0
+      ? []
+      : [
+          `The disks and replicas of ${nodeList(unchecked)} were not checked, because that needs the ` +
+            "DescribeConfigs permission on the cluster."
+        ])
+  ]
+}
+
+const rejectionOf = ({ leader, replicas, inSync }: PartitionTrouble): string =>
+  leader < 0
+    ? `no leader; replicas on ${nodeList(replicas)}`
+    : `rejects writes; leader ${leader}, in sync: ${inSync.join(", ")}`
+
+/**
+ * Describes the replicas that a reassignment adds and removes. Both lists are empty while a failed replica has been
+ * removed and is not yet added again.
+ */
+const changeOf = ({ adding, removing }: Reassignment): string =>
+  [
+    ...(adding.length === 0 ? [] : [`adding ${nodeList(adding)}`]),
+    ...(removing.length === 0 ? [] : [`removing ${nodeList(removing)}`])
+  ].join(", ") || "being reassigned"
+
+/** Returns whether the problem keeps its node from taking part in the reassignment. */
+const blocks = (problem: NodeProblem, move: Reassignment): boolean =>
+  problem.kind === "replica-failed"
+    ? nameOf(problem) === nameOf(move) && !move.adding.includes(problem.node)
+    : ["down", "no-controller", "disk-full", "disk-stalled"].includes(problem.kind)
+
+/**
+ * Returns what a reassignment is waiting for. The controller does not publish that, so this function infers the first
+ * obstacle from the metadata and the health reports.
+ */
+function findObstacle(move: Reassignment, { controller, nodes, partitions, problems, trouble }: ClusterHealth): string {
+  const isMoved = (one: Pick<Reassignment, "topic" | "partition">) =>
+    one.topic === move.topic && one.partition === move.partition
+  const { leader = -1, replicas = [] } = partitions.find(isMoved) ?? {}
+  if (controller < 0) return "a controller"
+  if (leader < 0) return "a leader"
+  const staying = [...new Set([...replicas, ...move.adding])].filter((node) => !move.removing.includes(node))
+  const obstacleOn = (node: number): ReadonlyArray<string> => {
+    const kind = nodes.some((one) => one.node === node)
+      ? problems.find((one) => one.node === node && blocks(one, move))?.kind
+      : "not registered"
+    return kind === undefined ? [] : [`node ${node} (${kind})`]
+  }
+  const newReplicaObstacles = move.adding.flatMap(obstacleOn)
+  if (newReplicaObstacles.length > 0) return newReplicaObstacles.join(", ")
+  const behind = trouble.find(isMoved)?.behind ?? []
+  const others = staying.flatMap(obstacleOn)
+  const copying = move.adding.filter((node) => behind.includes(node) || !replicas.includes(node))
+  if (copying.length > 0) return [`the copy on ${nodeList(copying)}`, ...others].join(", ")
+  if (others.length > 0) return others.join(", ")
+  const lagging = staying.filter((node) => behind.includes(node))
+  if (lagging.length > 0) return `${nodeList(lagging)} to catch up`
+  return "the controller's next step (in a rolling upgrade, a removal waits for the last node)"
+}
+
+const firstLines = <A>(all: ReadonlyArray<A>, line: (one: A) => string): ReadonlyArray<string> => [
+  ...all.slice(0, SHOWN_MAX).map((one) => `  ${line(one)}`),
+  ...(all.length > SHOWN_MAX ? [`  and ${all.length - SHOWN_MAX} more`] : [])
+]

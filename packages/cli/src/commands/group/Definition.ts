@@ -1,0 +1,209 @@
+/** Definitions of the `group` and `transaction` commands. */
+import type { Argument, Command } from "../../args/Command.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS, YES } from "../../connect/ClientFlags.ts"
+
+const GROUP: Argument = { name: "group", doc: "Group ID" }
+const DEAD_LETTER = {
+  name: "dead-letter",
+  value: "TOPIC",
+  doc: "Read the dead jobs from this topic",
+  fallback: "the group's dead-letter topic"
+}
+const ANY_CLUSTER = "These commands work with any Kafka-compatible cluster."
+
+export const group: Command = {
+  name: "group",
+  doc: "Manage consumer groups, share groups and their offsets",
+  notes: [ANY_CLUSTER, 'To change the configs of a group, use "config alter group".'],
+  flags: [],
+  examples: [["Show a group's consumer lag", "chronik-effect group describe billing"]],
+  subcommands: [
+    {
+      name: "list",
+      synonym: "ls",
+      doc: "List groups with their type and state",
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["List all groups", "chronik-effect group list"]],
+      run: async (parsed) => (await import("./Group.ts")).list(parsed)
+    },
+    {
+      name: "describe",
+      doc: "Show a group's members, offsets and lag",
+      notes: [
+        "LAG counts offsets. LAG-TIME is the age of the first unread record, by its timestamp, and needs the Read permission on the topic."
+      ],
+      arguments: [GROUP],
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["Show a group's consumer lag", "chronik-effect group describe billing"]],
+      run: async (parsed) => (await import("./Group.ts")).describe(parsed)
+    },
+    {
+      name: "jobs",
+      doc: "List a share group's waiting jobs and dead jobs, with their errors",
+      arguments: [GROUP],
+      flags: [
+        { name: "limit", value: "N", doc: "List at most this many jobs of each kind", fallback: "100" },
+        DEAD_LETTER,
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [["Show why jobs have failed", "chronik-effect group jobs mailer"]],
+      run: async (parsed) => (await import("./GroupJobs.ts")).jobs(parsed)
+    },
+    {
+      name: "redrive",
+      doc: "Run a share group's dead jobs again",
+      notes: [
+        "The jobs get fresh attempts from the group's queue workers, and no other group repeats them. If the command is interrupted, run it again."
+      ],
+      arguments: [GROUP],
+      flags: [
+        {
+          name: "id",
+          value: "ID",
+          doc: 'Redrive only the job with this ID or JOB ID in "group jobs"',
+          fallback: "all dead jobs"
+        },
+        DEAD_LETTER,
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [
+        ["Redrive all dead jobs", "chronik-effect group redrive mailer"],
+        ["Redrive one job", "chronik-effect group redrive mailer --id 0:12"]
+      ],
+      run: async (parsed) => (await import("./GroupJobs.ts")).redrive(parsed)
+    },
+    {
+      name: "discard",
+      doc: "Discard a share group's dead jobs",
+      notes: [
+        "A discarded job is no longer listed, and cannot be redriven. Its dead letter stays in the topic until retention deletes it."
+      ],
+      arguments: [GROUP],
+      flags: [
+        { name: "id", value: "ID", doc: 'Discard the job with this ID or JOB ID in "group jobs"' },
+        { name: "all", doc: "Discard all dead jobs" },
+        DEAD_LETTER,
+        JSON_OUTPUT,
+        ...PLAN_FLAGS,
+        ...CLUSTER
+      ],
+      examples: [["Discard one job", "chronik-effect group discard mailer --id 0:12"]],
+      run: async (parsed) => (await import("./GroupJobs.ts")).discard(parsed)
+    },
+    {
+      name: "reset",
+      doc: "Reset a group's offsets",
+      notes: [
+        "Stop the group's consumers first. Specify the new offsets with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by. To set offsets for a group that does not exist yet, specify --topic.",
+        "For a share group, the command sets the start offsets. All records from there on are delivered again, including those that were accepted. The retry topics of a job queue are reset only if --topic names them."
+      ],
+      arguments: [GROUP],
+      flags: [
+        {
+          name: "topic",
+          value: "TOPIC[:P,P]",
+          doc: "Reset only this topic, or only some of its partitions, such as orders:0,2",
+          fallback: "all partitions with committed offsets",
+          repeated: true
+        },
+        { name: "to-earliest", doc: "Reset to the start of each partition" },
+        { name: "to-latest", doc: "Reset to the end of each partition" },
+        { name: "to-offset", value: "OFFSET", doc: "Reset to this offset, or to the nearest offset that exists" },
+        { name: "shift-by", value: "N", doc: "Move forward by N offsets, or backward if N is negative" },
+        {
+          name: "to-datetime",
+          value: "TIME",
+          doc: "Reset to the first record at or after this time, such as 2026-11-27T20:00:00Z"
+        },
+        { name: "share", doc: "If the group does not exist yet, create it as a share group" },
+        { name: "execute", doc: "Apply the reset. Without this flag, the command only shows the new offsets" },
+        YES,
+        ...CLUSTER
+      ],
+      examples: [
+        ["Preview a reset to the start", "chronik-effect group reset billing --to-earliest"],
+        [
+          "Rewind each partition of one topic by 10 offsets",
+          "chronik-effect group reset billing --topic orders --shift-by -10 --execute"
+        ]
+      ],
+      run: async (parsed) => (await import("./Group.ts")).reset(parsed)
+    },
+    {
+      name: "delete",
+      doc: "Delete a group and its offsets",
+      notes: ["The group must have no members."],
+      arguments: [GROUP],
+      flags: [...PLAN_FLAGS, ...CLUSTER],
+      examples: [["Delete a group", "chronik-effect group delete billing"]],
+      run: async (parsed) => (await import("./Group.ts")).remove(parsed)
+    }
+  ]
+}
+
+export const transaction: Command = {
+  name: "transaction",
+  doc: "Inspect transactions and abort hanging transactions",
+  notes: [ANY_CLUSTER],
+  flags: [],
+  examples: [["Find transactions that block read_committed consumers", "chronik-effect transaction find-hanging"]],
+  subcommands: [
+    {
+      name: "list",
+      synonym: "ls",
+      doc: "List transactional IDs with their state",
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["List all transactional IDs", "chronik-effect transaction list"]],
+      run: async (parsed) => (await import("../transaction/Transaction.ts")).list(parsed)
+    },
+    {
+      name: "describe",
+      doc: "Show the state and partitions of a transaction",
+      arguments: [{ name: "id", doc: "Transactional ID" }],
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["Describe a producer's current transaction", "chronik-effect transaction describe payments-1"]],
+      run: async (parsed) => (await import("../transaction/Transaction.ts")).describe(parsed)
+    },
+    {
+      name: "find-hanging",
+      doc: "Find open transactions that no coordinator will complete",
+      flags: [
+        {
+          name: "older-than",
+          value: "MINUTES",
+          doc: "Check only transactions that have been idle for this long",
+          fallback: "15"
+        },
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [
+        [
+          "Check transactions that have been idle for an hour",
+          "chronik-effect transaction find-hanging --older-than 60"
+        ]
+      ],
+      run: async (parsed) => (await import("../transaction/Transaction.ts")).findHanging(parsed)
+    },
+    {
+      name: "abort",
+      doc: "Abort a hanging transaction in one partition",
+      notes: ['"transaction find-hanging" prints the arguments for this command.'],
+      arguments: [
+        { name: "topic", doc: "Topic name" },
+        { name: "partition", doc: "Partition number" },
+        { name: "offset", doc: "First offset of the transaction" }
+      ],
+      flags: [...PLAN_FLAGS, ...CLUSTER],
+      examples: [
+        [
+          "Abort the transaction that starts at offset 1200 of partition 0",
+          "chronik-effect transaction abort orders 0 1200"
+        ]
+      ],
+      run: async (parsed) => (await import("../transaction/Transaction.ts")).abort(parsed)
+    }
+  ]
+}

@@ -1,0 +1,261 @@
+/**
+ * `group list | describe | reset | delete`, for consumer groups and share groups of any Kafka-compatible cluster.
+ */
+
+import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { withLagTimes } from "@chronik-effect/client/consume/GroupLagTimes.ts"
+import { groupPositions, type Position } from "@chronik-effect/client/admin/GroupPositions.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { LagTimes } from "@chronik-effect/client/consume/LagTimes.ts"
+import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { countWaiting, jobGroupOf } from "@chronik-effect/queue/topics/GroupTopics.ts"
+import { retryTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import { deleteGroup } from "@chronik-effect/plans/kinds/GroupKinds.ts"
+import { resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { renderTable } from "../../render/table.ts"
+import { ageText } from "@chronik-effect/core/text/Units.ts"
+import { confirm, planOf, runChange, warnAbout } from "../../connect/Confirm.ts"
+import { isSet } from "../../args/Flags.ts"
+import { resetTargetOf } from "./ResetTarget.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+const COUNT_MS_MAX = 5_000
+const LAG_LIMITS = { readsPerLeader: 10_000, timeoutMs: 5_000 }
+const UNKNOWN_LAG_TIME =
+  "LAG-TIME is unknown without the Read permission on the topic, if the record's timestamp is missing or in the " +
+  "future, or if reading takes too long."
+
+type TimedPosition = Position & { readonly lagMs: number | null }
+
+export async function list(parsed: Parsed): Promise<number> {
+  const { groups, isComplete } = await withClient(parsed, GroupAdmin.listReadableGroups)
+  if (isSet(parsed, "json")) {
+    print(JSON.stringify(groups.map(({ groupId, groupType, groupState }) => ({ groupId, groupType, groupState }))))
+  } else if (groups.length > 0) printGroups(groups)
+  else if (isComplete) print("There are no groups.")
+  if (!isComplete) throw new CliFailure(GroupAdmin.GROUPS_MISSING)
+  return 0
+}
+
+function printGroups(groups: ReadonlyArray<GroupAdmin.GroupListing>): void {
+  const rows = groups.map(({ groupId, groupType, groupState, protocolType }) => [
+    groupId,
+    groupType,
+    groupState,
+    protocolType
+  ])
+  print(renderTable([{ title: "GROUP" }, { title: "TYPE" }, { title: "STATE" }, { title: "PROTOCOL" }], rows))
+}
+
+/** Describes the queue's jobs that are in none of the group's partitions yet. A failure must not stop the command. */
+const waitingJobs = (client: KafkaClient, groupId: string): Effect.Effect<string | undefined> =>
+  Effect.gen(function* () {
+    const group = yield* GroupAdmin.lookUpGroup(client, groupId)
+    if (group?.type !== "share") return undefined
+    const { topics } = yield* jobGroupOf(client, group)
+    const count = yield* countWaiting(
+      client,
+      topics.flatMap((topic) => [topic, retryTopicOf(groupId, topic)])
+    )
+    return count === 0 ? undefined : plural(count, "delayed or retrying job")
+  }).pipe(
+    (counted) => ifAllowed(counted, undefined),
+    Effect.timeoutOrElse({
+      duration: COUNT_MS_MAX,
+      orElse: () => Effect.fail({ message: "A broker did not respond." })
+    }),
+    Effect.catch(({ message }) => Effect.sync(() => void warn(`Cannot check for waiting jobs. ${message}`)))
+  )
+
+const timedPositions = Effect.fnUntraced(function* (client: KafkaClient, groupId: string) {
+  const { group, positions } = yield* groupPositions(client, groupId)
+  return { group, positions: yield* withLagTimes(client, groupId, positions, new LagTimes(), LAG_LIMITS) }
+})
+
+export async function describe(parsed: Parsed): Promise<number> {
+  const groupId = parsed.arguments[0]!
+  const [{ group, positions }, waiting] = await withClient(parsed, (client) =>
+    Effect.all([
+      timedPositions(client, groupId),
+      isSet(parsed, "json") ? Effect.undefined : waitingJobs(client, groupId)
+    ])
+  )
+  if (isSet(parsed, "json")) {
+    const shown = positions.map((position) => ({
+      topic: position.topic,
+      partition: position.partition,
+      committed: position.committed ?? null,
+      end: position.end ?? null,
+      lag: position.lag ?? null,
+      ...(position.deleted ? { deleted: position.deleted } : {}),
+      member: position.member?.memberId ?? null,
+      ...(group.type === "share" ? { members: position.members.map(({ memberId }) => memberId) } : {}),
+      lagMs: position.lagMs
+    }))
+    const { subscribed: _, ...described } = group
+    print(JSON.stringify({ ...described, positions: shown }))
+    return 0
+  }
+  const { type, state, assignor, members } = group
+  const by = assignor === "" ? "" : `  assignor ${printable(assignor)}`
+  print(`Group ${groupId}  ${type}  ${state}  ${plural(members.length, "member")}${by}`)
+  if (positions.length === 0) {
+    print(`The group has no ${type === "share" ? "start" : "committed"} offsets and no assigned partitions.`)
+  } else print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
+  for (const [topic, own] of Map.groupBy(positions, ({ topic }) => topic)) {
+    const count = own.reduce((sum, { deleted = 0 }) => sum + deleted, 0)
+    if (count > 0)
+      print([
+        "",
+        `Retention or DeleteRecords removed ${plural(count, "record")} of ${topic} that the group had not finished.`
+      ])
+  }
+  if (positions.some(({ lag, lagMs }) => lag !== undefined && lagMs === null)) warn(UNKNOWN_LAG_TIME)
+  if (waiting) print(["", `The lag does not include ${waiting}. See "group jobs".`])
+  return 0
+}
+
+const numberColumns = (...titles: ReadonlyArray<string>) => titles.map((title) => ({ title, align: "right" as const }))
+
+const offsetCells = ({ topic, partition, committed, end, lag }: Position): ReadonlyArray<string> =>
+  [topic, partition, committed, end, lag].map((cell) => String(cell ?? "-"))
+
+const lagTimeCell = ({ lagMs }: TimedPosition): string => (lagMs === null ? "-" : ageText(lagMs))
+
+const clientOf = ({ clientId, clientHost }: GroupAdmin.GroupMember): string => `${clientId} ${clientHost}`
+
+const offsetsTable = (positions: ReadonlyArray<TimedPosition>): ReadonlyArray<string> =>
+  renderTable(
+    [
+      { title: "TOPIC" },
+      ...numberColumns("PARTITION", "COMMITTED", "END", "LAG"),
+      { title: "MEMBER" },
+      { title: "CLIENT" },
+      ...numberColumns("LAG-TIME")
+    ],
+    positions.map((one) => [
+      ...offsetCells(one),
+      one.member?.memberId ?? "-",
+      one.member ? clientOf(one.member) : "-",
+      lagTimeCell(one)
+    ])
+  )
+
+/** Lists the members separately, because many can share a partition. */
+function shareTables(
+  { members }: GroupAdmin.DescribedGroup,
+  positions: ReadonlyArray<TimedPosition>
+): ReadonlyArray<string> {
+  const offsets = renderTable(
+    [{ title: "TOPIC" }, ...numberColumns("PARTITION", "START", "END", "LAG", "MEMBERS", "LAG-TIME")],
+    positions.map((one) => [...offsetCells(one), String(one.members.length), lagTimeCell(one)])
+  )
+  if (members.length === 0) return offsets
+  const rows = members.map((member) => [member.memberId, clientOf(member), String(member.assignment.length)])
+  return [
+    ...offsets,
+    "",
+    ...renderTable([{ title: "MEMBER" }, { title: "CLIENT" }, ...numberColumns("PARTITIONS")], rows)
+  ]
+}
+
+/** Parses `orders` or `orders:0,2`. */
+function topicsOf(parsed: Parsed): ChangeOf<"resetGroup">["topics"] {
+  return parsed.flags.get("topic")?.map((text) => {
+    const [, name, numbers = ""] = /^([^:]+)(?::( *\d{1,9} *(?:, *\d{1,9} *)*),?)?$/.exec(text) ?? []
+    if (name === undefined) {
+      throw usage(`--topic must be a topic with optional partitions, such as orders or orders:0,2, but is "${text}".`)
+    }
+    return { topic: name, partitions: numbers ? [...new Set(numbers.match(/\d+/g)?.map(Number))] : undefined }
+  })
+}
+
+const requireGroup = (client: KafkaClient, groupId: string) =>
+  Effect.gen(function* () {
+    if ((yield* GroupAdmin.lookUpGroup(client, groupId)) !== undefined) return
+    const known = (yield* GroupAdmin.listReadableGroups(client)).groups.map((group) => group.groupId)
+    return yield* Effect.fail(
+      new CliFailure(
+        `Group ${groupId} does not exist.${didYouMean(groupId, known)} To set offsets for a new group, specify --topic.`
+      )
+    )
+  })
+
+/** Fails before any question if the group has members, and names their clients. */
+const rejectLiveGroup = (client: KafkaClient, groupId: string) =>
+  Effect.gen(function* () {
+    const group = yield* GroupAdmin.lookUpGroup(client, groupId)
+    const members = group?.members ?? []
+    if (members.length === 0) return
+    const who = [
+      ...new Set(members.map(({ clientId, clientHost }) => `${clientId} (${clientHost.replace(/^\//, "")})`))
+    ]
+    return yield* Effect.fail(
+      new CliFailure(
+        `Group ${groupId} has ${plural(members.length, "member")}: ${who.slice(0, 5).join(", ")}. Stop all ` +
+          "consumers before you reset offsets. A killed consumer remains a member until its session times out."
+      )
+    )
+  })
+
+export async function reset(parsed: Parsed): Promise<number> {
+  const groupId = parsed.arguments[0]!
+  const to = resetTargetOf(parsed)
+  const topics = topicsOf(parsed)
+  const execute = isSet(parsed, "execute")
+  const moves = await withClient(
+    parsed,
+    (client) =>
+      Effect.gen(function* () {
+        const change = { call: "resetGroup", group: groupId, to, topics, share: isSet(parsed, "share") } as const
+        const prepared = yield* planOf(resetGroup, client, change)
+        const { plan } = prepared
+        if (plan.effects.length === 0) return yield* Effect.as(requireGroup(client, groupId), [])
+        if (!execute) {
+          warnAbout([plan])
+          return plan.effects
+        }
+        yield* rejectLiveGroup(client, groupId)
+        const step = yield* confirm(parsed, [plan])
+        return step ? yield* prepared[step] : []
+      }),
+    topics?.map(({ topic }) => topic)
+  )
+  if (moves.length === 0) {
+    const message = `Group ${groupId} has no committed offsets. Specify the topics with --topic.`
+    if (execute) throw new CliFailure(message)
+    print(message)
+    return 0
+  }
+  print(
+    renderTable(
+      [{ title: "TOPIC" }, ...numberColumns("PARTITION", "FROM", "TO")],
+      moves.map((move) => [move.topic, move.partition, move.from ?? "-", move.to].map(String))
+    )
+  )
+  print(
+    execute
+      ? `The offsets of group ${groupId} have been reset.`
+      : "Nothing has changed. Add --execute to reset the offsets."
+  )
+  return 0
+}
+
+export async function remove(parsed: Parsed): Promise<number> {
+  const groupId = parsed.arguments[0]!
+  const done = await withClient(parsed, (client) =>
+    runChange(parsed, deleteGroup, client, { call: "deleteGroup", group: groupId })
+  )
+  if (done === undefined) return 0
+  if (done.result.warning) warn(done.result.warning)
+  print(`Group ${groupId} deleted.`)
+  return 0
+}

@@ -1,0 +1,86 @@
+/** `group jobs | redrive | discard`, for share groups of any Kafka-compatible cluster. */
+
+import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
+import { redrive as redriveJobs, selectsOneOrAll } from "@chronik-effect/queue/letters/Redrive.ts"
+import { discard as discardJobs } from "@chronik-effect/plans/kinds/GroupKinds.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { renderTable } from "../../render/table.ts"
+import { readInt } from "../../settings/Setting.ts"
+import { runChange } from "../../connect/Confirm.ts"
+import { isSet } from "../../args/Flags.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+const VALUE_WIDTH = 40
+const ERROR_WIDTH = 100
+
+const cut = (text: string, width: number): string =>
+  text.length > width ? `${text.slice(0, width - 1).replace(/\p{Cs}$/u, "")}…` : text
+const timeOf = (ms: number): string => new Date(ms).toJSON()?.replace(/\.\d+/, "") ?? `${ms}`
+
+function printJobs<A extends ListedJob>(
+  { count, jobs }: { readonly count: number; readonly jobs: ReadonlyArray<A> },
+  titles: ReadonlyArray<string>,
+  cellsOf: (job: A) => ReadonlyArray<string>
+): void {
+  const columns = [...titles, "TOPIC", "ATTEMPTS", "VALUE", "LAST ERROR"].map((title) => ({ title }))
+  const rows = jobs.map((job) => [
+    ...cellsOf(job),
+    job.topic,
+    `${job.attempts}`,
+    cut(job.value ?? "-", VALUE_WIDTH),
+    cut(job.error?.split("\n")[0] ?? "-", ERROR_WIDTH)
+  ])
+  if (rows.length > 0) print(renderTable(columns, rows))
+  if (count > rows.length) print(`${count - rows.length} more. Raise --limit to list them.`)
+}
+
+export async function jobs(parsed: Parsed): Promise<number> {
+  const limit = readInt(parsed.flags.get("limit")?.[0] ?? "100", "--limit", 0, LIMIT_MAX, "a number of jobs")
+  const options = { limit, deadLetter: parsed.flags.get("dead-letter")?.[0] }
+  const { waiting, dead } = await withClient(parsed, (client) => listJobs(client, parsed.arguments[0]!, options))
+  if (isSet(parsed, "json")) {
+    print(JSON.stringify({ waiting, dead }))
+    return 0
+  }
+  print(plural(waiting.count, "waiting job"))
+  printJobs(waiting, ["DUE"], ({ dueAtMs }) => [timeOf(dueAtMs)])
+  const where = dead.isComplete ? dead.topic : `the oldest part of ${dead.topic}. A higher --limit reads more of it.`
+  print(["", where === null ? "The group has no dead-letter topic." : `${plural(dead.count, "dead job")} in ${where}`])
+  printJobs(dead, ["ID", "JOB ID", "FAILED"], ({ id, jobId, failedAtMs }) => [id, jobId ?? "-", timeOf(failedAtMs)])
+  return 0
+}
+
+const nothingLeft = (group: string, id: string | undefined): string =>
+  id === undefined ? `Group ${group} has no dead jobs.` : `Job ${id} is already redriven or discarded.`
+
+export async function redrive(parsed: Parsed): Promise<number> {
+  const group = parsed.arguments[0]!
+  const options = { id: parsed.flags.get("id")?.[0], deadLetter: parsed.flags.get("dead-letter")?.[0] }
+  const result = await withClient(parsed, (client) => redriveJobs(client, group, options))
+  const { redriven, failed, failures } = result
+  if (isSet(parsed, "json")) print(JSON.stringify(result))
+  else if (redriven + failed > 0) {
+    print(`${plural(redriven, "job")} redriven to the queue workers of group ${group}.`)
+    for (const { id, reason } of failures) print(`Job ${id}: ${reason}`)
+  } else print(nothingLeft(group, options.id))
+  if (failed > 0) throw new CliFailure(`${plural(failed, "job")} could not be redriven.`)
+  return 0
+}
+
+export async function discard(parsed: Parsed): Promise<number> {
+  const group = parsed.arguments[0]!
+  const id = parsed.flags.get("id")?.[0]
+  const options = { id, all: isSet(parsed, "all"), deadLetter: parsed.flags.get("dead-letter")?.[0] }
+  if (!selectsOneOrAll(options)) throw usage("Specify either --id for one dead job, or --all.")
+  const done = await withClient(parsed, (client) =>
+    runChange(parsed, discardJobs, client, { call: "discard", group, ...options })
+  )
+  if (done === undefined) return 0
+  const { discarded } = done.result
+  if (isSet(parsed, "json")) print(JSON.stringify({ discarded }))
+  else print(discarded > 0 ? `${plural(discarded, "dead job")} of group ${group} discarded.` : nothingLeft(group, id))
+  return 0
+}

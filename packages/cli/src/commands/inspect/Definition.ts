@@ -1,0 +1,138 @@
+/** Definitions of the commands that inspect a node through its admin port. */
+import type { Command, Flag } from "../../args/Command.ts"
+import { JSON_OUTPUT, PASSWORD_FILE, TOKEN_FLAGS, USER } from "../../connect/ClientFlags.ts"
+
+export const ADMIN: ReadonlyArray<Flag> = [
+  JSON_OUTPUT,
+  {
+    name: "admin",
+    value: "HOST:PORT",
+    doc: "Address of a node's admin port",
+    fallback: '127.0.0.1:9094, or a node of the running "cluster dev"',
+    variable: "CHRONIK_ADMIN",
+    connection: true
+  },
+  {
+    name: "admin-key-file",
+    value: "FILE",
+    doc: "File with the admin key, if the node requires one",
+    variable: "CHRONIK_ADMIN_KEY_FILE",
+    connection: true
+  },
+  {
+    ...USER,
+    doc: "Authenticate as this user, whose ACLs then apply. The variable applies only if no admin key is found"
+  },
+  PASSWORD_FILE,
+  ...TOKEN_FLAGS,
+  {
+    name: "tls-ca",
+    value: "FILE",
+    doc: "PEM file with the CAs to trust if --admin starts with https://",
+    variable: "CHRONIK_TLS_CA",
+    connection: true
+  }
+]
+
+const search = (what: string): Flag => ({
+  name: "search",
+  value: "TEXT",
+  doc: `Show only ${what} whose name contains this text`
+})
+
+export const insight: ReadonlyArray<Command> = [
+  {
+    name: "trace",
+    doc: "Show where requests spent their time, or what they are waiting for right now",
+    arguments: [
+      {
+        name: "count",
+        doc: "Number of requests to show (default: 10, 1 with --last, 20 with --in-flight)",
+        optional: true
+      }
+    ],
+    flags: [
+      { name: "slowest", doc: "Show the slowest requests of the last hour (the default)" },
+      { name: "last", doc: "Show the most recent requests" },
+      { name: "failed", doc: "Show requests that returned an error" },
+      { name: "follow", alias: "f", doc: "Show each request as it completes" },
+      { name: "in-flight", doc: "Show the requests that are waiting right now, and what each waits for" },
+      { name: "api", value: "NAME", doc: "Show only this Kafka API, such as Produce, Fetch or JoinGroup" },
+      { name: "topic", value: "TOPIC", doc: "Show only requests for this topic" },
+      { name: "client", synonym: "client-id", value: "ID", doc: "Show only requests with exactly this client ID" },
+      { name: "since", value: "DURATION", doc: "Show only requests newer than this, such as 30s, 5m or 1h" },
+      { name: "slower-than", value: "DURATION", doc: "Show only requests that took at least this long" },
+      {
+        name: "node-timeout",
+        value: "DURATION",
+        doc: "With --in-flight, how long another node has to respond (default: 1s)"
+      },
+      { name: "one-node", doc: "Query only the node at --admin, not the whole cluster" },
+      ...ADMIN
+    ],
+    examples: [
+      ["Show the most recent produce request", "chronik-effect trace --last --api Produce"],
+      ["Find out what a hanging request is waiting for", "chronik-effect trace --in-flight"],
+      ["Watch for requests that take 100 ms or longer", "chronik-effect trace --follow --slower-than 100ms"]
+    ],
+    run: async (parsed) => (await import("./Trace.ts")).trace(parsed)
+  },
+  {
+    name: "top",
+    doc: "Watch a node's throughput, latency, lag and resource usage",
+    flags: [
+      { name: "interval", value: "DURATION", doc: "Time between refreshes", fallback: "1s" },
+      { name: "count", alias: "n", value: "N", doc: "Exit after N refreshes" },
+      ...ADMIN
+    ],
+    examples: [["Refresh every five seconds", "chronik-effect top --interval 5s"]],
+    run: async (parsed) => (await import("./Top.ts")).top(parsed)
+  },
+  {
+    name: "fibers",
+    doc: "List a node's fibers (internal tasks) and their states",
+    notes: [
+      "Shows the supervision tree, with failed, stuck and busy fibers first.",
+      "An idle fiber has no work. A fiber is stuck if its work has waited for 2 seconds.",
+      "OLDEST is the age of the oldest message in the mailbox. BUSY is the total time spent handling messages."
+    ],
+    flags: [
+      search("fibers"),
+      { name: "limit", value: "N", doc: "Maximum number of fibers to show", fallback: "40" },
+      ...ADMIN
+    ],
+    examples: [
+      ["Show the partitions of a topic", "chronik-effect fibers --search orders"],
+      ["Show the fibers that replicate to other nodes", "chronik-effect fibers --search replicator"]
+    ],
+    run: async (parsed) => (await import("./Inspect.ts")).fibers(parsed)
+  },
+  {
+    name: "metrics",
+    doc: "Print a node's metrics",
+    flags: [search("metrics"), ...ADMIN],
+    examples: [["Show the request metrics", "chronik-effect metrics --search request"]],
+    run: async (parsed) => (await import("./Inspect.ts")).metrics(parsed)
+  },
+  {
+    name: "events",
+    doc: "Follow events such as leader changes and group rebalances",
+    flags: [
+      { name: "last", value: "N", doc: "Start with the N most recent events", fallback: "20" },
+      {
+        name: "follow",
+        alias: "f",
+        doc: "Keep printing new events (the default). Use --no-follow to exit after the recent events"
+      },
+      {
+        name: "kind",
+        value: "KIND",
+        doc: "Show only this kind of event, such as leader-changed, rebalanced or slow-request",
+        repeated: true
+      },
+      ...ADMIN
+    ],
+    examples: [["Print recent leader changes and exit", "chronik-effect events --kind leader-changed --no-follow"]],
+    run: async (parsed) => (await import("./Inspect.ts")).events(parsed)
+  }
+]

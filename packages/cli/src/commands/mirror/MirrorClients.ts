@@ -1,0 +1,107 @@
+/** The two clients of `mirror`, whose errors name their cluster and its flags. */
+
+import { ClientError, type ClientErrorKind, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { KafkaClient, type KafkaClientOptions, parseBootstrap } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import type { Parsed } from "../../args/Command.ts"
+import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { BrokenApis } from "@chronik-effect/transfer/mirror/source/BrokenApis.ts"
+import { LOCKED_OUT } from "@chronik-effect/transfer/mirror/fence/Fence.ts"
+import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
+import { bootstrapOf, clientOptionsOf, readBootstrap, runUntilSignal, timeoutOf } from "../../connect/WithClient.ts"
+
+/** After this time without a response, nothing waits for a broker of the source except its own partitions. */
+const SILENCE = { partOfTimeout: 1 / 6, msMin: 2_000 }
+const SOURCE = "Source cluster: "
+const TARGET = "Target cluster: "
+
+/** Earlier versions hide open transactions, or create the topics that they are asked about. */
+const REQUIRED = [
+  [MetadataApi, 4],
+  [ListOffsetsApi, 2],
+  [FetchApi, 4]
+] as const
+
+function requireVersions({ address, offered }: Connection): Effect.Effect<void, ClientError> {
+  const lacked = REQUIRED.filter(([{ key }, version]) => (offered.get(key)?.maxVersion ?? -1) < version)
+  if (lacked.length === 0) return Effect.void
+  const names = lacked.map(([{ name }, version]) => `${name} version ${version}`).join(" and ")
+  return clientError("unsupported", `The broker ${address} lacks ${names}. Upgrade it to Kafka 2.1 or later.`)
+}
+
+function named(name: string, error: ClientError): ClientError {
+  const { kind, code, retriable, message } = error
+  if (message.includes(SOURCE) || message.includes(TARGET)) return error
+  const text =
+    name === TARGET
+      ? message
+      : message.replace("--command-config", "--from-command-config").replace("--advertised-addr", "advertised listener")
+  const cause = code === ErrorCode.KAFKA_STORAGE_ERROR ? ". Check whether a disk is full or has failed." : ""
+  return new ClientError({ kind, code, retriable, message: name + text + cause })
+}
+
+/** Adds `name` to `reached` when the cluster has responded. */
+function namedClient(name: string, options: KafkaClientOptions, scope: Scope.Scope, reached: Set<string>): KafkaClient {
+  const withName = Effect.mapError((error: ClientError) => named(name, error))
+  const brokenApis = new BrokenApis()
+  class NamedClient extends KafkaClient {
+    override retry: KafkaClient["retry"] = (attempt) => super.retry((tries) => withName(attempt(tries)))
+    override metadata: KafkaClient["metadata"] = (...all) =>
+      Effect.tap(withName(super.metadata(...all)), () => Effect.sync(() => reached.add(name)))
+    override leaderAddress: KafkaClient["leaderAddress"] = (...all) => withName(super.leaderAddress(...all))
+    override dedicated: KafkaClient["dedicated"] = (...all) => {
+      const open = withName(Effect.tap(super.dedicated(...all), requireVersions))
+      return name === SOURCE ? Effect.map(open, (connection) => brokenApis.watch(connection, open)) : open
+    }
+  }
+  return new NamedClient(options, parseBootstrap(options.bootstrap)!, scope)
+}
+
+function withAdvice({ kind, code, message }: ClientError, reached: ReadonlySet<string>): string {
+  const sentence = message.replace(/\.?$/, ".")
+  if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED && !message.includes(TARGET)) return `${sentence} ${LOCKED_OUT}`
+  if (!message.includes(SOURCE) && !message.includes(TARGET)) return sentence
+  // A cluster that has responded needs no other address or protocol.
+  if ((kind === "closed" || kind === "connect") && reached.has(message.includes(SOURCE) ? SOURCE : TARGET))
+    return sentence
+  const [address, prefix] = message.includes(SOURCE) ? ["--from", "--from-"] : ["--bootstrap-server", "--"]
+  const security = ` If the listener needs TLS or a login, pass ${prefix}tls-ca, ${prefix}user, ${prefix}token-file, ${prefix}token-command or ${prefix}command-config.`
+  const advice: Partial<Record<ClientErrorKind, string>> = {
+    connect: ` Check ${address}, and that the cluster is running.`,
+    certificate: ` Check ${prefix}tls-ca or ${prefix}command-config.`,
+    login: /\btoken\b/i.test(message)
+      ? ""
+      : ` Check ${prefix}user and ${prefix}password-file, or ${prefix}command-config.`,
+    closed: security
+  }
+  return sentence + (advice[kind] ?? "")
+}
+
+export async function withClusters<A>(
+  parsed: Parsed,
+  inform: (line: string) => void,
+  program: (source: KafkaClient, target: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>
+): Promise<A> {
+  const address = parsed.flags.get("from")?.[0]
+  if (address === undefined) throw usage("Pass the address of the source cluster with --from HOST:PORT.")
+  const from = await clientOptionsOf(parsed, readBootstrap(address, "--from"), "from-")
+  const to = await clientOptionsOf(parsed, bootstrapOf(parsed))
+  // A closed pipe must not end a cutover halfway.
+  stderr.onError(() => {})
+  const silentAfterMs = Math.max(SILENCE.msMin, SILENCE.partOfTimeout * timeoutOf(parsed))
+  const reached = new Set<string>()
+  const onWaiting = (error: ClientError): void => inform(`Retrying. ${withAdvice(error, reached)}`)
+  const run = Effect.flatMap(Effect.scope, (scope) =>
+    program(
+      namedClient(SOURCE, { ...from, onWaiting, silentAfterMs }, scope, reached),
+      namedClient(TARGET, { ...to, onWaiting }, scope, reached)
+    )
+  )
+  return runUntilSignal(run, (error) => withAdvice(error, reached))
+}

@@ -1,0 +1,298 @@
+/**
+ * `produce`: writes lines, files or JSON to one topic as records, in order. Every record is acknowledged before the
+ * command exits.
+ */
+
+import { createReadStream, existsSync, statSync } from "node:fs"
+import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Acks, makeProducer, type Producer } from "@chronik-effect/client/produce/Produce.ts"
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
+import * as NodeStream from "@effect/platform-node/NodeStream"
+import * as Effect from "effect/Effect"
+import * as Stream from "effect/Stream"
+import type { Parsed } from "../../args/Command.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
+import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { readChoice, readInt } from "../../settings/Setting.ts"
+import { isSet, warnIfOverridden } from "../../args/Flags.ts"
+import { encodingOf } from "../../records/ProduceEncoding.ts"
+import { type InputFormat, isSkipped, Lines, lineCleaner, recordOf, recordOfLine } from "../../records/RecordInput.ts"
+import type { PartitionedRecord } from "../../records/RecordJson.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+const LINE_BYTES_MAX = 64 * 1024 * 1024
+/** The batch size limit: below the brokers' default maximum, with space for record overhead. */
+const BATCH_BYTES_MAX = 512 * 1024
+const STDIN = "-"
+
+const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
+const bytesOf = (text: string | undefined): Uint8Array | undefined =>
+  text === undefined ? undefined : new TextEncoder().encode(text.replaceAll("\\t", "\t"))
+
+function inputFormatOf(parsed: Parsed): InputFormat {
+  const headers: Array<RecordHeader> = (parsed.flags.get("header") ?? []).map((pair) => {
+    const equals = pair.indexOf("=")
+    if (equals <= 0) throw usage(`--header must be NAME=VALUE, such as source=shop, but is "${pair}".`)
+    return { key: pair.slice(0, equals), value: new TextEncoder().encode(pair.slice(equals + 1)) }
+  })
+  const keySeparator = bytesOf(textOf(parsed, "key-separator"))
+  if (keySeparator?.length === 0)
+    throw usage('--key-separator is empty. Give the text between key and value, such as ":".')
+  warnIfOverridden(
+    parsed,
+    isSet(parsed, "whole")
+      ? { whole: ["json", "key-separator"] }
+      : isSet(parsed, "json")
+        ? { json: ["key-separator", "tombstones"] }
+        : { "key-separator": ["key"] }
+  )
+  const key = textOf(parsed, "key")
+  return {
+    json: isSet(parsed, "json"),
+    keySeparator,
+    key: key === undefined ? null : new TextEncoder().encode(key),
+    headers,
+    tombstones: isSet(parsed, "tombstones")
+  }
+}
+
+interface Chunk {
+  readonly records: ReadonlyArray<PartitionedRecord>
+  /** The end of the chunk, for messages: "line 7 of FILE". */
+  readonly end: string
+}
+
+/**
+ * Reads the records of one source in chunks, so that input of any length needs little memory. It uses Node's streams,
+ * because `FileSystem` cannot read standard input.
+ */
+function chunksOf(path: string, whole: boolean, form: InputFormat, onWarning = warn): Stream.Stream<Chunk, CliFailure> {
+  const name = path === STDIN ? "standard input" : path
+  const bytes = NodeStream.fromReadable({
+    evaluate: () => (path === STDIN ? process.stdin : createReadStream(path)),
+    onError: (error) => fileFailure("read", name, error)
+  })
+  const encode = form.encoding?.encode ?? ((record: PartitionedRecord) => record)
+  if (whole) {
+    const chunkOf = (pieces: Array<Uint8Array>) =>
+      Effect.try({
+        try: () => ({ records: [encode(recordOf(form.key, Buffer.concat(pieces), form), name)], end: name }),
+        catch: asFailure
+      })
+    return Stream.fromEffect(Effect.flatMap(Stream.runCollect(bytes), chunkOf))
+  }
+  const lines = new Lines(LINE_BYTES_MAX)
+  const clean = lineCleaner(name, form, onWarning)
+  const parse = (found: Iterable<Uint8Array>): Chunk => {
+    const records: Array<PartitionedRecord> = []
+    for (const given of found) {
+      const line = clean(given, lines.count)
+      if (isSkipped(line, form)) continue
+      const place = `${lines.count} of ${name}`
+      records.push(encode(recordOfLine(line, form, `Line ${place}`), `line ${place}`))
+    }
+    return { records, end: `line ${lines.count} of ${name}` }
+  }
+  const read = (found: Iterable<Uint8Array>) => Effect.try({ try: () => parse(found), catch: asFailure })
+  return Stream.concat(
+    Stream.mapEffect(bytes, (piece) => read(lines.push(piece))),
+    Stream.fromEffect(read(lines.end()))
+  )
+}
+
+const highestPartition = (records: ReadonlyArray<PartitionedRecord>): number =>
+  records.reduce((highest, { partition = 0 }) => Math.max(highest, partition), 0)
+
+/**
+ * Parses and encodes JSON files before anything is written, and returns the highest partition that they name. Pipes are skipped,
+ * because they cannot be read twice.
+ */
+const checkFiles = (paths: ReadonlyArray<string>, form: InputFormat): Effect.Effect<number, CliFailure> =>
+  Stream.fromIterable(paths.filter((path) => path !== STDIN && !path.startsWith("/dev/") && isFile(path))).pipe(
+    Stream.flatMap((path) => chunksOf(path, false, form, () => {})),
+    Stream.runFold(
+      () => 0,
+      (highest, { records }) => Math.max(highest, highestPartition(records))
+    )
+  )
+
+const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile()
+
+/** The progress of a run. */
+interface Progress {
+  written: number
+  /** The end of the last chunk that was acknowledged completely. */
+  upTo: string
+  /** Records that were sent, but whose chunk is not acknowledged completely. */
+  inFlight: number
+}
+
+const describeProgress = ({ written, upTo, inFlight }: Progress, topic: string): string =>
+  `${plural(written, "record")} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
+  (inFlight === 0 ? "" : ` The next ${plural(inFlight, "record")} may have been written, in part or in full.`)
+
+interface SendTarget {
+  readonly producer: Producer
+  readonly topic: string
+  readonly partitions: number
+  readonly partition: number | undefined
+}
+
+/** Sends one batch per partition. The records of a chunk that have no key all go to the same random partition. */
+const send = (target: SendTarget, records: ReadonlyArray<PartitionedRecord>): Effect.Effect<void, ClientError> =>
+  Effect.suspend(() => {
+    const byPartition = new Map<number, Array<PartitionedRecord>>()
+    const randomPartition = Math.floor(Math.random() * target.partitions)
+    for (const record of records) {
+      const { key } = record
+      const hashed = key === null || key === undefined ? randomPartition : partitionOfKey(key, target.partitions)
+      const partition = record.partition ?? target.partition ?? hashed
+      const known = byPartition.get(partition)
+      if (known === undefined) byPartition.set(partition, [record])
+      else known.push(record)
+    }
+    return Effect.forEach(
+      byPartition,
+      ([partition, batch]) =>
+        Effect.forEach(batchesOf(batch), (part) => target.producer.send(target.topic, partition, part)),
+      { concurrency: 8, discard: true }
+    )
+  })
+
+function* batchesOf(records: ReadonlyArray<PartitionedRecord>): Generator<ReadonlyArray<PartitionedRecord>> {
+  let from = 0
+  let bytes = 0
+  const timestamp = Date.now()
+  const timed = records.map((record) => (record.timestamp === undefined ? { ...record, timestamp } : record))
+  for (let i = 0; i < timed.length; i++) {
+    const { key, value, headers = [] } = timed[i]!
+    const size = [{ key, value }, ...headers].reduce(
+      (sum, one) => sum + (one.key?.length ?? 0) + (one.value?.length ?? 0),
+      0
+    )
+    // A batch stores each timestamp as its distance from the first.
+    const isNear = Number.isSafeInteger(timed[i]!.timestamp! - timed[from]!.timestamp!)
+    if (i > from && (bytes + size > BATCH_BYTES_MAX || !isNear)) {
+      yield timed.slice(from, i)
+      from = i
+      bytes = 0
+    }
+    bytes += size
+  }
+  if (from < timed.length) yield timed.slice(from)
+}
+
+const ACKS: Readonly<Record<string, Acks>> = { all: -1, "-1": -1, "1": 1, "0": 0 }
+const CODECS = { none: Codec.NONE, gzip: Codec.GZIP, snappy: Codec.SNAPPY, lz4: Codec.LZ4, zstd: Codec.ZSTD } as const
+
+/** Returns the topic's partition count. The broker may auto-create the topic, as it does for other producers. */
+const partitionsOf = (client: KafkaClient, topic: string): Effect.Effect<number, ClientError> =>
+  client.atAny(() =>
+    Effect.gen(function* () {
+      const response = yield* client.metadata([topic], true)
+      const found = response.topics[0]
+      const code = found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      if (found === undefined || code !== ErrorCode.NONE) return yield* brokerError(code, `Topic ${topic}`)
+      return found.partitions.length
+    })
+  )
+
+/** Like `partitionsOf`, but warns if that creates the topic, because its name may be misspelled. */
+const openTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string
+): Effect.fn.Return<number, ClientError> {
+  const [before] = (yield* client.atAny(() => client.metadata([topic]))).topics
+  if (before?.errorCode === ErrorCode.NONE) return before.partitions.length
+  const partitions = yield* partitionsOf(client, topic)
+  if (before?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return partitions
+  const others = (yield* listTopics(client)).flatMap(({ name }) => (name === null || name === topic ? [] : [name]))
+  warn(
+    `Topic ${topic} did not exist, so it was created with ${plural(partitions, "partition")}.${didYouMean(topic, others)}`
+  )
+  return partitions
+})
+
+export async function produce(parsed: Parsed): Promise<number> {
+  const topic = parsed.arguments[0]!
+  const format = inputFormatOf(parsed)
+  const acks = ACKS[textOf(parsed, "acks") ?? "all"]
+  if (typeof acks !== "number") throw usage(`--acks must be all, 1 or 0, but is "${textOf(parsed, "acks")}".`)
+  const codec =
+    CODECS[
+      readChoice(
+        textOf(parsed, "compression") ?? "none",
+        "--compression",
+        Object.keys(CODECS) as Array<keyof typeof CODECS>
+      )
+    ]
+  const partitionText = textOf(parsed, "partition")
+  const partition =
+    partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
+  const sources = parsed.flags.get("file") ?? [STDIN]
+  const whole = isSet(parsed, "whole")
+  const form = { ...format, encoding: await encodingOf(parsed) }
+  const isChecked = (form.json || form.encoding !== undefined) && !whole
+  const highest = isChecked ? await Effect.runPromise(checkFiles(sources, form)) : 0
+  const progress: Progress = { written: 0, upTo: "", inFlight: 0 }
+  await withClient(
+    parsed,
+    (client) =>
+      Effect.gen(function* () {
+        const partitions = yield* openTopic(client, topic)
+        if (partition !== undefined && partition >= partitions) {
+          return yield* Effect.fail(
+            usage(
+              `Topic ${topic} has no partition ${partition}: it has ${plural(partitions, "partition")}, numbered from 0.`
+            )
+          )
+        }
+        if (highest >= partitions) yield* requirePartition(client, topic, highest)
+        const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
+        const target: SendTarget = { producer, topic, partitions, partition }
+        const sendChunk = Effect.fnUntraced(function* ({ records, end }: Chunk) {
+          const needed = highestPartition(records)
+          if (needed >= partitions) yield* requirePartition(client, topic, needed)
+          progress.inFlight = records.length
+          yield* send(target, records)
+          Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0 })
+        })
+        for (const source of sources) yield* Stream.runForEach(chunksOf(source, whole, form), sendChunk)
+      }),
+    [topic]
+  ).catch((error: unknown) => {
+    if (!(error instanceof CliFailure) || progress.written + progress.inFlight === 0) throw error
+    throw new CliFailure([...error.lines, describeProgress(progress, topic)], error.exitCode, { cause: error })
+  })
+  if (!isSet(parsed, "quiet")) stderr.print(`${plural(progress.written, "record")} written to ${topic}.`)
+  return 0
+}
+
+/** Fetches the metadata again, because the topic may have gained partitions since the command started. */
+const requirePartition = (
+  client: KafkaClient,
+  topic: string,
+  partition: number
+): Effect.Effect<void, ClientError | CliFailure> =>
+  Effect.flatMap(partitionsOf(client, topic), (partitions) =>
+    partition < partitions
+      ? Effect.void
+      : Effect.fail(
+          new CliFailure(
+            `The input names partition ${partition}, but topic ${topic} has only ` +
+              `${plural(partitions, "partition")}. Add partitions with "chronik-effect topic alter ${topic} ` +
+              `--partitions ${partition + 1}".`
+          )
+        )
+  )
+
+const asFailure = (error: unknown): CliFailure =>
+  error instanceof CliFailure ? error : new CliFailure(error instanceof Error ? error.message : String(error))

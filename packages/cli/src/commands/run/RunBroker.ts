@@ -1,0 +1,52 @@
+/** Starts the test broker of `run`, or a test cluster if a Compose file has several brokers. */
+import { randomBytes } from "node:crypto"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { Harness } from "@chronik-effect/testkit/harness/Harness.ts"
+import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { Plan } from "./Plan.ts"
+import type { Addresses } from "./Variables.ts"
+import { LOOPBACK } from "../../settings/PeerChecks.ts"
+import { restrictsClients } from "../../settings/Protection.ts"
+import { startNode } from "@chronik-effect/testkit/api/Broker.ts"
+
+export interface RunBroker extends Addresses {
+  /** Resolves with the reason if a node cannot continue. */
+  readonly failed: Promise<string>
+  readonly hadClients: () => boolean
+  readonly close: () => Promise<void>
+}
+
+async function startHarness(first: NodeConfigValues, plan: Plan): Promise<Harness> {
+  if (plan.nodes.length === 1) return (await startNode(first, plan.options)).harness
+  return (await import("./RunCluster.ts")).startRunCluster(first, plan)
+}
+
+/** Protects the admin port of a broker that restricts its clients, or that other hosts can reach. */
+function withAdminKey(values: NodeConfigValues): NodeConfigValues {
+  const { admin } = values
+  if (typeof admin !== "object" || admin.key !== undefined) return values
+  if (LOOPBACK.test(admin.host) && !restrictsClients(values)) return values
+  return { ...values, admin: { ...admin, key: Buffer.from(randomBytes(32).toString("base64url")) } }
+}
+
+export async function startRunBroker(plan: Plan): Promise<RunBroker> {
+  const first = withAdminKey(plan.nodes[0]!)
+  const harness = await startHarness(first, plan).catch((cause: unknown) => {
+    if (!(cause instanceof Error) || cause instanceof CliFailure) throw cause
+    // The listeners of a Compose file do not come from that flag.
+    throw new CliFailure(cause.message.replace(" with --listener", ""), EXIT_FAILED, { cause })
+  })
+  const running = await Promise.all(harness.nodes.map((node) => node.start()))
+  const { admin, schemaRegistryUrl } = running[0]!.report
+  const key = typeof first.admin === "object" ? first.admin.key : undefined
+  const { nextConnectionId } = harness
+  return {
+    brokers: running.map(({ bootstrap }) => bootstrap),
+    admin: `${admin!.host}:${admin!.port}`,
+    adminKey: key && Buffer.from(key).toString(),
+    registry: schemaRegistryUrl,
+    failed: Promise.race(harness.nodes.map(({ failed }) => failed)),
+    hadClients: () => harness.nextConnectionId > nextConnectionId,
+    close: () => harness.close({ crash: true })
+  }
+}

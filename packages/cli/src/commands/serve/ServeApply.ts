@@ -1,0 +1,59 @@
+/** `serve --apply`: the node admits clients and is ready only after it has applied the file. */
+import { setTimeout as pause } from "node:timers/promises"
+import type { StartGate } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { Mode } from "./Serve.ts"
+import { loadForStart } from "@chronik-effect/plans/apply/Startup.ts"
+
+/** After this time, a cluster node serves the partitions that it has, although it is not ready. */
+const CLOSED_MS_MAX = 10_000
+const RETRY_MS_MAX = 10_000
+
+export interface ApplyLog {
+  readonly warn: (message: string) => void
+  readonly info: (message: string) => void
+}
+
+/** A cluster node retries instead of failing, because the file may need nodes that start later, and they need its vote. */
+export function withFile({ values, startNode }: Mode, path: string, log: ApplyLog): Mode {
+  const isStandalone = values.peers === undefined
+  const apply = loadForStart(
+    { path, env: process.env },
+    { nodesMax: isStandalone ? 1 : undefined, skipsAcls: false, warn: log.warn }
+  )
+  const gate: StartGate = { isClosed: true, isReady: false }
+  const untilApplied = async (node: RunningNode): Promise<ReadonlyArray<string>> => {
+    const failed = node.failed.then((reason) => new CliFailure(`The node has to stop: ${reason}`))
+    for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {
+      const result = await Promise.race([
+        failed,
+        node.withClient((client, image) => Effect.result(apply(client, image)))
+      ])
+      if (result instanceof CliFailure) throw result
+      if (result._tag === "Success") return result.success
+      const { failure } = result
+      if (isStandalone)
+        throw failure instanceof CliFailure ? failure : new CliFailure(`Cannot apply ${path}. ${failure.message}`)
+      const reason = failure instanceof CliFailure ? failure.lines[1] : failure.message
+      log.warn(`The node is not ready until it has applied its file, and tries again. ${reason}`)
+      await pause(pauseMs)
+    }
+  }
+  const startAndApply: Mode["startNode"] = async (config) => {
+    const node = await startNode({ ...config, gate })
+    const timer = isStandalone ? undefined : setTimeout(() => Object.assign(gate, { isClosed: false }), CLOSED_MS_MAX)
+    try {
+      for (const change of await untilApplied(node)) log.info(`Applied from ${path}: ${change}.`)
+    } catch (error) {
+      await node.close()
+      throw error
+    } finally {
+      clearTimeout(timer)
+    }
+    Object.assign(gate, { isClosed: false, isReady: true })
+    return node
+  }
+  return { values, startNode: startAndApply }
+}

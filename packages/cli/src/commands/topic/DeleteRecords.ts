@@ -1,0 +1,69 @@
+/** `topic delete-records`, for any Kafka-compatible cluster. */
+import { findTopic, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { deleteRecords } from "@chronik-effect/plans/kinds/TopicKinds.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
+import { readTime } from "../../args/Time.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { readInt } from "../../settings/Setting.ts"
+import { runChange } from "../../connect/Confirm.ts"
+import { isGiven, isSet } from "../../args/Flags.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+/** Returns the first offset to keep. */
+type Bound = (client: KafkaClient, topic: string, partition: number) => Effect.Effect<number, ClientError>
+
+function timeBound(text: string): Bound {
+  const ms = /^\d{4}-\d\d-\d\d/.test(text) ? readTime(text, "--before-time") : undefined
+  if (ms === undefined)
+    throw usage(`--before-time must be an ISO 8601 time, such as 2026-11-27T20:00:00Z, but is "${text}".`)
+  if (ms > Date.now()) throw usage(`--before-time ${text} is in the future. To delete every record, use --all.`)
+  return Effect.fnUntraced(function* (client, topic, partition) {
+    // The end comes first, so that a record that arrives during the search stays.
+    const end = yield* listOffset(client, topic, partition, LATEST)
+    const found = yield* listOffset(client, topic, partition, ms)
+    return found < 0 ? end : found
+  })
+}
+
+function boundOf(parsed: Parsed): Bound {
+  if (["before-offset", "before-time", "all"].filter((name) => isGiven(parsed, name)).length !== 1)
+    throw usage("Specify exactly one of --before-offset, --before-time and --all.")
+  const [text, time] = [parsed.flags.get("before-offset")?.[0], parsed.flags.get("before-time")?.[0]]
+  if (time !== undefined) return timeBound(time)
+  const offset = text === undefined ? LATEST : readInt(text, "--before-offset", 0, Number.MAX_SAFE_INTEGER, "an offset")
+  return () => Effect.succeed(offset)
+}
+
+export async function remove(parsed: Parsed): Promise<number> {
+  const topic = parsed.arguments[0]!
+  const bound = boundOf(parsed)
+  const wanted = parsed.flags.get("partition")?.map((one) => readInt(one, "--partition", 0, 2 ** 31 - 1, "a partition"))
+  const program = Effect.fnUntraced(function* (client: KafkaClient) {
+    const all = Array.from((yield* findTopic(client, topic)).partitions.keys())
+    const missing = wanted?.find((partition) => partition >= all.length)
+    if (missing !== undefined)
+      return yield* Effect.fail(
+        usage(`Topic ${topic} has no partition ${missing}. Its partitions are 0 to ${all.length - 1}.`)
+      )
+    if (wanted === undefined && all.length > 1 && parsed.flags.has("before-offset"))
+      return yield* Effect.fail(
+        usage(`Each partition of ${topic} has its own offsets, so --before-offset needs --partition.`)
+      )
+    const offsets = yield* Effect.forEach(
+      new Set(wanted ?? all),
+      (partition) => Effect.map(bound(client, topic, partition), (offset) => ({ partition, offset })),
+      { concurrency: 16 }
+    )
+    return yield* runChange(parsed, deleteRecords, client, { call: "deleteRecords", topic, offsets })
+  })
+  const done = await withClient(parsed, program, [topic])
+  if (done === undefined) return 0
+  const { startOffsets } = done.result
+  if (isSet(parsed, "json")) print(JSON.stringify({ topic, startOffsets }))
+  else print(startOffsets.map(({ partition, offset }) => `${topic}-${partition} now starts at offset ${offset}.`))
+  return 0
+}

@@ -1,0 +1,302 @@
+/**
+ * `topic create | list | describe | alter | delete`, for any Kafka-compatible cluster.
+ */
+
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { nodeCount } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { Prepared } from "@chronik-effect/plans/engine/Engine.ts"
+import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
+import { type EffectiveConfigs, TIERED, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
+import { addPartitions, deleteTopic } from "@chronik-effect/plans/kinds/TopicKinds.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
+import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { fewReplicasWarning, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
+import { print, stderr, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { type Column, renderTable } from "../../render/table.ts"
+import { readInt } from "../../settings/Setting.ts"
+import { confirm, planOf } from "../../connect/Confirm.ts"
+import { isSet } from "../../args/Flags.ts"
+import { checkSizes } from "@chronik-effect/transfer/backup/SizeWarning.ts"
+import { explainUnknownTopic } from "../../connect/UnknownTopic.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+export function optionalInt(parsed: Parsed, name: string, max: number, what: string): number | undefined {
+  const text = parsed.flags.get(name)?.[0]
+  return text === undefined ? undefined : readInt(text, `--${name}`, 1, max, what)
+}
+
+/** Returns the values as they were typed, with their units. */
+function typedPairs(parsed: Parsed, name: string): ReadonlyMap<string, string> {
+  const found = new Map<string, string>()
+  for (const text of parsed.flags.get(name) ?? []) {
+    const equals = text.indexOf("=")
+    if (equals <= 0) throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
+    const config = text.slice(0, equals).trim()
+    if (found.has(config)) warn(`--${name} sets ${config} more than once. The last value is used.`)
+    found.set(config, text.slice(equals + 1).trim())
+  }
+  return found
+}
+
+const inConfigUnits = (typed: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
+  new Map(Array.from(typed, ([config, text]) => [config, toConfigUnit(config, text)]))
+
+export const pairs = (parsed: Parsed, name: string): ReadonlyMap<string, string> =>
+  inConfigUnits(typedPairs(parsed, name))
+
+const effectiveOf = (configs: ReadonlyArray<Admin.CreatedConfig>): EffectiveConfigs => ({
+  text: (key) => configs.find(({ name }) => name === key)?.value ?? "",
+  isOwn: (key) => configs.some(({ name, configSource }) => name === key && configSource === ConfigSource.TOPIC)
+})
+
+/** Runs `action` for each topic argument in order, and prints its result. Stops at the first failure. */
+async function forEachTopic(
+  parsed: Parsed,
+  action: (client: KafkaClient, name: string) => Effect.Effect<Text, ClientError | CliFailure>
+): Promise<number> {
+  await withClient(parsed, (client) =>
+    Effect.forEach(new Set(parsed.arguments), (name) =>
+      action(client, name).pipe(
+        Effect.map((text) => print(text)),
+        Effect.catch((error) => explainUnknownTopic(client, [name], error))
+      )
+    )
+  )
+  return 0
+}
+
+export function create(parsed: Parsed): Promise<number> {
+  const typed = typedPairs(parsed, "config")
+  for (const text of unitWarnings(typed)) warn(text)
+  const settings = {
+    partitions: optionalInt(parsed, "partitions", 100_000, "a partition count"),
+    replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
+    configs: inConfigUnits(typed)
+  }
+  return forEachTopic(parsed, (client, name) =>
+    Effect.gen(function* () {
+      // Ask first, so that nothing can fail once the topic exists.
+      const nodes = yield* nodeCount(client)
+      yield* checkSizes(
+        client,
+        Array.from(settings.configs, ([name, value]) => ({ name, value })),
+        warn
+      )
+      const created = yield* Admin.createTopic(client, { name, ...settings })
+      for (const text of tierWarnings(effectiveOf(created.configs))) warn(`Topic ${name} ${text}`)
+      if (hasFewReplicas(created.replicationFactor, nodes))
+        warn(fewReplicasWarning([name], created.replicationFactor, nodes))
+      return `Topic ${name} created${sizeOf(created)}.`
+    }).pipe(
+      Effect.catch((error) =>
+        error.code === ErrorCode.TOPIC_ALREADY_EXISTS && isSet(parsed, "if-not-exists")
+          ? Effect.succeed(`Topic ${name} already exists.`)
+          : Effect.fail(error)
+      )
+    )
+  )
+}
+
+const sizeOf = (made: Admin.CreatedTopic): string =>
+  made.partitions < 0
+    ? ""
+    : ` with ${plural(made.partitions, "partition")} and replication factor ${made.replicationFactor}`
+
+export async function list(parsed: Parsed): Promise<number> {
+  const all = await withClient(parsed, Admin.listTopics)
+  const topics = all.filter((topic) => isSet(parsed, "internal") || !topic.isInternal)
+  if (isSet(parsed, "json")) {
+    print(JSON.stringify(topics.map((topic) => ({ name: topic.name, partitions: topic.partitions.length }))))
+    return 0
+  }
+  if (topics.length === 0) {
+    print("There are no topics.")
+    return 0
+  }
+  const columns: ReadonlyArray<Column> = [
+    { title: "TOPIC" },
+    { title: "PARTITIONS", align: "right" },
+    { title: "REPLICAS", align: "right" }
+  ]
+  const rows = topics.map((topic) => [
+    topic.name ?? "",
+    String(topic.partitions.length),
+    String(topic.partitions[0]?.replicaNodes.length ?? 0)
+  ])
+  print(renderTable(columns, rows))
+  return 0
+}
+
+interface Described {
+  readonly topic: TopicMetadata
+  /** Undefined for a partition without a leader. */
+  readonly offsets: ReadonlyArray<
+    { readonly start: number; readonly local: number | undefined; readonly end: number } | undefined
+  >
+  readonly isTiered: boolean
+  readonly configs: ReadonlyArray<Admin.ConfigEntry>
+}
+
+const describeTopic = (client: KafkaClient, name: string): Effect.Effect<Described, ClientError> =>
+  Effect.gen(function* () {
+    const topic = yield* Admin.findTopic(client, name)
+    const partitions = [...topic.partitions].sort((a, b) => a.partitionIndex - b.partitionIndex)
+    const configs = yield* Admin.topicConfigs(client, name)
+    const isTiered = configs.some((config) => config.name === TIERED && booleanOf(config.value ?? ""))
+    const offsets = yield* Effect.forEach(
+      partitions,
+      ({ partitionIndex, leaderId }) =>
+        leaderId < 0
+          ? Effect.succeed(undefined)
+          : Effect.all({
+              start: Admin.listOffset(client, name, partitionIndex, Admin.EARLIEST),
+              local: isTiered ? Admin.listOffset(client, name, partitionIndex, Admin.EARLIEST_LOCAL) : Effect.undefined,
+              end: Admin.listOffset(client, name, partitionIndex, Admin.LATEST)
+            }),
+      { concurrency: 16 }
+    )
+    return { topic: { ...topic, partitions }, offsets, isTiered, configs }
+  })
+
+const TOPIC_SOURCE = 1
+
+export const describe = (parsed: Parsed): Promise<number> =>
+  forEachTopic(parsed, (client, name) =>
+    Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, isSet(parsed, "json")))
+  )
+
+function renderTopic(name: string, { topic, offsets, isTiered, configs }: Described, json: boolean): Text {
+  const own = configs.filter((config) => config.source === TOPIC_SOURCE)
+  if (json) {
+    const partitions = topic.partitions.map((partition, i) => ({
+      partition: partition.partitionIndex,
+      leader: partition.leaderId,
+      leaderEpoch: partition.leaderEpoch,
+      replicas: partition.replicaNodes,
+      isr: partition.isrNodes,
+      startOffset: offsets[i]?.start ?? null,
+      ...(isTiered && { localStartOffset: offsets[i]?.local ?? null }),
+      endOffset: offsets[i]?.end ?? null
+    }))
+    const set = Object.fromEntries(own.map((config) => [config.name, config.value]))
+    return JSON.stringify({ name, topicId: topic.topicId, internal: topic.isInternal, partitions, configs: set })
+  }
+  const titles = [
+    "PARTITION",
+    "LEADER",
+    "EPOCH",
+    "REPLICAS",
+    "ISR",
+    "START",
+    "END",
+    "RECORDS",
+    ...(isTiered ? ["LOCAL START"] : [])
+  ]
+  const rows = topic.partitions.map((partition, i) => [
+    String(partition.partitionIndex),
+    partition.leaderId < 0 ? "none" : String(partition.leaderId),
+    String(partition.leaderEpoch),
+    partition.replicaNodes.join(","),
+    partition.isrNodes.join(",") || "-",
+    String(offsets[i]?.start ?? "-"),
+    String(offsets[i]?.end ?? "-"),
+    offsets[i] === undefined ? "-" : String(offsets[i].end - offsets[i].start),
+    ...(isTiered ? [String(offsets[i]?.local ?? "-")] : [])
+  ])
+  const columns = titles.map((title): Column => ({ title, align: "right" }))
+  return [
+    `Topic ${name}  id ${topic.topicId}${topic.isInternal ? "  internal" : ""}`,
+    ...own.map((config) => `  ${config.name} = ${config.value ?? ""}`),
+    ...own.flatMap(({ name, value }) => (name === IMPORT_SOURCE && value ? importingMessage(value) : [])),
+    ...renderTable(columns, rows)
+  ]
+}
+
+interface TopicChange {
+  readonly parts: ReadonlyArray<Prepared>
+  /** The line to print afterward. */
+  readonly done: string
+}
+
+/** Like `forEachTopic`, but plans for all topics first, so that no topic has changed if the answer is no. */
+async function changeTopics(
+  parsed: Parsed,
+  planFor: (client: KafkaClient, name: string) => Effect.Effect<TopicChange, ClientError>
+): Promise<number> {
+  const program = Effect.fnUntraced(function* (client: KafkaClient) {
+    const changes = new Map<string, TopicChange>()
+    const planning = yield* Effect.forEach(new Set(parsed.arguments), (name) =>
+      planFor(client, name).pipe(
+        Effect.map((change) => changes.set(name, change)),
+        Effect.catch((error) => explainUnknownTopic(client, [name], error))
+      )
+    ).pipe(Effect.exit)
+    const plans = [...changes.values()].flatMap(({ parts }) => parts.map(({ plan }) => plan))
+    const step = plans.length === 0 ? "perform" : yield* confirm(parsed, plans)
+    if (step === undefined) return yield* planning
+    for (const [name, { parts, done }] of changes) {
+      for (const part of parts) {
+        if (part !== parts[0]) stderr.print(`The configs of ${name} have changed. Adding the partitions.`)
+        yield* Effect.catch(part[step], (error) =>
+          isExcused(parsed, error) ? Effect.void : explainUnknownTopic(client, [name], error)
+        )
+      }
+      print(done)
+    }
+    return yield* planning
+  })
+  await withClient(parsed, program)
+  return 0
+}
+
+const isExcused = (parsed: Parsed, { code }: ClientError): boolean =>
+  code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && isSet(parsed, "if-exists")
+
+export const remove = (parsed: Parsed): Promise<number> =>
+  changeTopics(parsed, (client, name) =>
+    planOf(deleteTopic, client, { call: "deleteTopic", topic: name }).pipe(
+      Effect.map((part) => ({ parts: [part], done: `Topic ${name} deleted.` })),
+      Effect.catch((error) =>
+        isExcused(parsed, error)
+          ? Effect.succeed({ parts: [], done: `Topic ${name} does not exist.` })
+          : Effect.fail(error)
+      )
+    )
+  )
+
+/** Adds partitions, changes configs, or both. */
+export function alter(parsed: Parsed): Promise<number> {
+  const partitions = optionalInt(parsed, "partitions", 100_000, "a partition count")
+  const set = Object.fromEntries(typedPairs(parsed, "config"))
+  const reset = (parsed.flags.get("unset") ?? []).map((config) => config.trim())
+  const hasConfigs = Object.keys(set).length + reset.length > 0
+  if (partitions === undefined && !hasConfigs) {
+    throw usage("Specify a change with --partitions N, --config NAME=VALUE or --unset NAME.")
+  }
+  return changeTopics(parsed, (client, name) =>
+    Effect.gen(function* () {
+      const change = { call: "alterConfigs", kind: "topic", name, set, reset } as const
+      const configs = hasConfigs ? [yield* planOf(alterConfigs, client, change)] : []
+      const growth = partitions
+        ? [yield* planOf(addPartitions, client, { call: "addPartitions", topic: name, partitions })]
+        : []
+      const changed = [
+        ...(partitions === undefined ? [] : [plural(partitions, "partition")]),
+        ...Object.entries(configs[0]?.plan.change.set ?? {}).map(([config, value]) => `${config} = ${value}`),
+        ...reset.map((config) => `the default ${config}`)
+      ]
+      return { parts: [...configs, ...growth], done: `Topic ${name} now has ${changed.join(", ")}.` }
+    })
+  )
+}

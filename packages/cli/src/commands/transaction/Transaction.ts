@@ -1,0 +1,77 @@
+/**
+ * `transaction list | describe | find-hanging | abort`, for any Kafka-compatible cluster.
+ *
+ * A transaction hangs in a partition if its coordinator does not know about that partition. read_committed consumers
+ * then wait for it forever. Brokers that verify the partition at the first batch, as chronik-effect does, have no
+ * hanging transactions; older Kafka clusters may.
+ */
+
+import { abortTransaction } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
+import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { renderTable } from "../../render/table.ts"
+import { readInt } from "../../settings/Setting.ts"
+import { runChange } from "../../connect/Confirm.ts"
+import { isSet } from "../../args/Flags.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+const MINUTE_MS = 60_000
+const RIGHT = "right" as const
+
+export async function list(parsed: Parsed): Promise<number> {
+  const found = await withClient(parsed, (client) => TransactionAdmin.listTransactions(client))
+  if (isSet(parsed, "json")) print(JSON.stringify(found))
+  else if (found.length === 0) print("There are no transactional IDs.")
+  else {
+    const rows = found.map((one) => [one.transactionalId, one.transactionState, String(one.producerId)])
+    print(renderTable([{ title: "TRANSACTIONAL ID" }, { title: "STATE" }, { title: "PRODUCER", align: RIGHT }], rows))
+  }
+  return 0
+}
+
+export async function describe(parsed: Parsed): Promise<number> {
+  const id = parsed.arguments[0]!
+  const found = await withClient(parsed, (client) => TransactionAdmin.describeTransaction(client, id))
+  if (isSet(parsed, "json")) {
+    print(JSON.stringify(found))
+    return 0
+  }
+  const { transactionState, producerId, producerEpoch, transactionStartTimeMs: since, transactionTimeoutMs } = found
+  print(`Transactional ID ${id}  ${transactionState}  producer ${producerId}, epoch ${producerEpoch}`)
+  if (since > 0) print(`Started at ${new Date(since).toISOString()}, timeout ${transactionTimeoutMs / 1_000} s`)
+  const rows = found.topics.map(({ topic, partitions }) => [topic, partitions.join(" ")])
+  if (rows.length > 0) print(renderTable([{ title: "TOPIC" }, { title: "PARTITIONS" }], rows))
+  return 0
+}
+
+export async function findHanging(parsed: Parsed): Promise<number> {
+  const minutes = readInt(
+    parsed.flags.get("older-than")?.[0] ?? "15",
+    "--older-than",
+    0,
+    1_000_000,
+    "a number of minutes"
+  )
+  const hanging = await withClient(parsed, (client) => TransactionAdmin.findHanging(client, minutes * MINUTE_MS))
+  if (isSet(parsed, "json")) print(JSON.stringify(hanging))
+  else if (hanging.length === 0) print(`No transaction has been hanging for ${plural(minutes, "minute")} or longer.`)
+  else {
+    print("These hanging transactions block read_committed consumers. To abort them, run:")
+    for (const { topic, partition, producer } of hanging) {
+      print(`  chronik-effect transaction abort ${topic} ${partition} ${producer.currentTxnStartOffset}`)
+    }
+  }
+  return 0
+}
+
+export async function abort(parsed: Parsed): Promise<number> {
+  const [topic, ...numbers] = parsed.arguments as [string, string, string]
+  const partition = readInt(numbers[0], "The partition", 0, 0x7fff_ffff, "a partition number")
+  const offset = readInt(numbers[1], "The offset", 0, Number.MAX_SAFE_INTEGER, "an offset")
+  const change = { call: "abortTransaction", topic, partition, offset } as const
+  const done = await withClient(parsed, (client) => runChange(parsed, abortTransaction, client, change), [topic])
+  if (done) print(`Aborted the transaction at offset ${offset} of ${topic}-${partition}.`)
+  return 0
+}

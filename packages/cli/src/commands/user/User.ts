@@ -1,0 +1,98 @@
+/**
+ * `user add | passwd | list | remove`, for any Kafka-compatible cluster, or through the data directory of a
+ * chronik-effect broker.
+ */
+
+import { deleteUser, setPassword } from "@chronik-effect/plans/kinds/Logins.ts"
+import * as UserAdmin from "@chronik-effect/client/admin/UserAdmin.ts"
+import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { promptPassword } from "../../args/Prompt.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { renderTable } from "../../render/table.ts"
+import { readInt } from "../../settings/Setting.ts"
+import { runChange } from "../../connect/Confirm.ts"
+import { isSet } from "../../args/Flags.ts"
+import { readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
+import { writePendingUser } from "./PendingUser.ts"
+import { withClient } from "../../connect/WithClient.ts"
+
+const nameOf = (parsed: Parsed): string => {
+  const name = parsed.arguments[0]!
+  const problem = UserAdmin.nameProblem(name)
+  if (problem !== undefined) throw usage(problem)
+  return name
+}
+
+async function newPassword(parsed: Parsed, name: string): Promise<string> {
+  const file = parsed.flags.get("new-password-file")?.[0]
+  if (file !== undefined) return readPasswordFile(file)
+  const instead = "Use --new-password-file."
+  const password = await promptPassword(`New password for ${name}`, instead)
+  if ((await promptPassword("Repeat the password", instead)) !== password) throw usage("The passwords do not match.")
+  return password
+}
+
+const iterationsOf = (parsed: Parsed): number =>
+  readInt(
+    parsed.flags.get("iterations")?.[0] ?? String(UserAdmin.DEFAULT_ITERATIONS),
+    "--iterations",
+    SCRAM_ITERATIONS_MIN,
+    SCRAM_ITERATIONS_MAX,
+    "a number of iterations"
+  )
+
+export const add = (parsed: Parsed): Promise<number> => set(parsed, false)
+export const changePassword = (parsed: Parsed): Promise<number> => set(parsed, true)
+
+async function set(parsed: Parsed, exists: boolean): Promise<number> {
+  const name = nameOf(parsed)
+  const iterations = iterationsOf(parsed)
+  const directory = parsed.flags.get("data-dir")?.[0]
+  if (directory === "") throw usage("--data-dir is empty. Set it to the broker's data directory, or omit it.")
+  const isDryRun = isSet(parsed, "dry-run")
+  if (directory !== undefined) {
+    if (isDryRun) throw usage("--dry-run needs a running cluster, so it cannot be combined with --data-dir.")
+    print(await writePendingUser(directory, name, await newPassword(parsed, name), iterations))
+    return 0
+  }
+  // Without this check, `add` would overwrite an existing user's password, and `passwd` would create a user.
+  const known = await withClient(parsed, UserAdmin.listUsers)
+  if (known.some((user) => user.name === name) !== exists) {
+    throw new CliFailure(
+      exists
+        ? `User ${name} does not exist. Add the user with "chronik-effect user add ${name}".`
+        : `User ${name} already exists. Change the password with "chronik-effect user passwd ${name}".`
+    )
+  }
+  const password = isDryRun ? "" : await newPassword(parsed, name)
+  const change = { call: "setPassword", user: name, password, iterations } as const
+  if (!exists) {
+    await withClient(parsed, (client) => setPassword.perform(client, change))
+    print(`User ${name} can now authenticate.`)
+  } else if (await withClient(parsed, (client) => runChange(parsed, setPassword, client, change))) {
+    print(`Changed the password of user ${name}.`)
+  }
+  return 0
+}
+
+export async function list(parsed: Parsed): Promise<number> {
+  const users = await withClient(parsed, UserAdmin.listUsers)
+  if (isSet(parsed, "json")) print(JSON.stringify(users))
+  else if (users.length === 0) print("There are no users.")
+  else {
+    const rows = users.map(({ name, credentials }) => [name, credentials.map(({ mechanism }) => mechanism).join(", ")])
+    print(renderTable([{ title: "USER" }, { title: "MECHANISMS" }], rows))
+  }
+  return 0
+}
+
+export async function remove(parsed: Parsed): Promise<number> {
+  const name = nameOf(parsed)
+  const done = await withClient(parsed, (client) =>
+    runChange(parsed, deleteUser, client, { call: "deleteUser", user: name })
+  )
+  if (done) print(`User ${name} removed.`)
+  return 0
+}

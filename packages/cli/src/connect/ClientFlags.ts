@@ -1,0 +1,79 @@
+/** Flags shared by the commands that connect to a cluster. */
+import type { Flag } from "../args/Command.ts"
+
+export const JSON_OUTPUT: Flag = { name: "json", doc: "Print JSON" }
+
+export const USER: Flag = {
+  name: "user",
+  value: "NAME",
+  doc: "Authenticate as this SASL user. Prompts for the password unless --password-file is given",
+  variable: "CHRONIK_USER",
+  connection: true
+}
+
+export const PASSWORD_FILE: Flag = {
+  name: "password-file",
+  value: "FILE",
+  doc: "File that contains the password of --user",
+  variable: "CHRONIK_PASSWORD_FILE",
+  connection: true
+}
+
+export const TOKEN_FLAGS: ReadonlyArray<Flag> = [
+  {
+    name: "token-file",
+    value: "FILE",
+    doc: "Authenticate with the OAUTHBEARER token in this file",
+    variable: "CHRONIK_TOKEN_FILE",
+    connection: true
+  },
+  {
+    name: "token-command",
+    value: "COMMAND",
+    doc: "Authenticate with the OAUTHBEARER token that this shell command prints",
+    variable: "CHRONIK_TOKEN_COMMAND",
+    connection: true
+  }
+]
+
+/** The connection flags: the cluster's address, credentials, TLS and the timeout. */
+export const CLUSTER: ReadonlyArray<Flag> = [
+  {
+    name: "bootstrap-server",
+    alias: "b",
+    value: "HOST:PORT",
+    doc: "Brokers to connect to, separated by commas",
+    fallback: "127.0.0.1:9092",
+    variable: "CHRONIK_BOOTSTRAP_SERVER",
+    connection: true
+  },
+  USER,
+  PASSWORD_FILE,
+  ...TOKEN_FLAGS,
+  {
+    name: "tls-ca",
+    value: "FILE",
+    doc: 'Connect with TLS and trust the CAs in this PEM file. Pass "system" to trust Node\'s default CAs',
+    variable: "CHRONIK_TLS_CA",
+    connection: true
+  },
+  {
+    name: "command-config",
+    value: "FILE",
+    doc: "Kafka client properties file with SASL and TLS settings",
+    variable: "CHRONIK_COMMAND_CONFIG",
+    connection: true
+  },
+  {
+    name: "timeout",
+    value: "SECONDS",
+    doc: "How long to wait for the cluster to respond",
+    fallback: "30",
+    connection: true
+  }
+]
+
+export const YES: Flag = { name: "yes", doc: "Do not ask on a terminal if the change looks like a mistake" }
+
+/** The flags of a command that shows a plan before it changes anything. */
+export const PLAN_FLAGS: ReadonlyArray<Flag> = [{ name: "dry-run", doc: "Only show what would change" }, YES]

@@ -1,0 +1,80 @@
+/**
+ * Shows the plan of a destructive command, and asks before a likely mistake. Without a person to answer, the command
+ * only warns, so that scripts never wait.
+ */
+
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Prepared, prepare } from "@chronik-effect/plans/engine/Engine.ts"
+import type { Kind, Plan } from "@chronik-effect/plans/engine/Plan.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { hasTerminalInput, print, stderr, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { isSet } from "../args/Flags.ts"
+
+export type ShownPlan = Pick<Plan, "effects" | "warnings" | "unknowns">
+
+/** The member of a `Prepared` to run. After a question, time has passed, so the plan must be checked again. */
+export type Step = "apply" | "perform"
+
+/** The terminal stays in its line mode, so Ctrl-C is a signal that interrupts the command. */
+const answer: Effect.Effect<string> = Effect.acquireUseRelease(
+  Effect.sync(() => process.getBuiltinModule("node:readline").createInterface({ input: process.stdin })),
+  (lines) =>
+    Effect.callback<string>((resume) => {
+      const onEnd = (): void => {
+        stderr.print("")
+        resume(Effect.succeed(""))
+      }
+      lines.once("close", onEnd).once("line", (line) => {
+        lines.off("close", onEnd)
+        resume(Effect.succeed(line))
+      })
+      stderr.print("Continue? [y/N] ", "")
+    }),
+  (lines) => Effect.sync(() => lines.close())
+)
+
+export function warnAbout(plans: ReadonlyArray<ShownPlan>): void {
+  for (const text of new Set(plans.flatMap(({ unknowns, warnings }) => [...unknowns, ...warnings]))) warn(text)
+}
+
+/** Prints plans, and asks once for all of them. Returns undefined in a dry run, and fails if the answer is no. */
+export const confirm = Effect.fnUntraced(function* (
+  parsed: Parsed,
+  plans: ReadonlyArray<ShownPlan>
+): Effect.fn.Return<Step | undefined, CliFailure> {
+  const isDryRun = isSet(parsed, "dry-run")
+  if (isDryRun && isSet(parsed, "json")) return void print(plans.map((plan) => JSON.stringify(plan)))
+  const effects = plans.flatMap((plan) => plan.effects.map(({ text }) => text))
+  if (effects.length > 0) (isDryRun ? stdout : stderr).print(effects)
+  warnAbout(plans)
+  if (isDryRun) return void print(`Dry run: nothing ${effects.length > 0 ? "has changed" : "would change"}.`)
+  const mayAsk = !isSet(parsed, "yes") && !process.env.CI && stderr.isTerminal && hasTerminalInput()
+  if (!mayAsk || plans.every(({ warnings }) => warnings.length === 0)) return "perform"
+  if (/^y(es)?$/i.test((yield* answer).trim())) return "apply"
+  return yield* Effect.fail(new CliFailure("Cancelled. This change was not made."))
+})
+
+/** Connects first, because a plan does not wait for a broker that is still starting, and would know nothing. */
+export const planOf = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  change: NoInfer<C>
+): Effect.fn.Return<Prepared<Result, E, C>, E | ClientError> {
+  if (target instanceof KafkaClient) yield* target.atAny(() => target.metadata([]))
+  return yield* prepare(kind, target, change)
+})
+
+/** Plans, confirms and makes one change. Returns undefined in a dry run. */
+export const runChange = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+  parsed: Parsed,
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  change: NoInfer<C>
+): Effect.fn.Return<{ readonly plan: Plan<C>; readonly result: Result } | undefined, E | ClientError | CliFailure> {
+  const prepared = yield* planOf(kind, target, change)
+  const step = yield* confirm(parsed, [prepared.plan])
+  return step && { plan: prepared.plan, result: yield* prepared[step] }
+})

@@ -1,0 +1,121 @@
+/**
+ * Runs a command with an admin client, and turns the client's errors into messages for the terminal.
+ */
+
+import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import type { AdminApi, AdminError, AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
+import { localAdminAddress } from "@chronik-effect/admin/transport/LocalCluster.ts"
+import { DEFAULT_ADDRESS, isAdminError, openClients } from "@chronik-effect/admin/NodeClient.ts"
+import type { TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
+import type { Parsed } from "../args/Command.ts"
+import { promptPassword } from "../args/Prompt.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { reportLostOutput, stdout, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import { readInt } from "../settings/Setting.ts"
+import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { loginFlagOf } from "./LoginFlags.ts"
+
+export interface AdminTarget {
+  readonly admin: AdminApi
+  readonly testing: TestingApi
+  readonly address: string
+}
+
+const textOf = (parsed: Parsed, flag: string, variable: string): string | undefined =>
+  // An empty variable counts as unset.
+  parsed.flags.get(flag)?.[0] ?? (process.env[variable] || undefined)
+
+const keyOf = (parsed: Parsed): string | undefined => {
+  const file = textOf(parsed, "admin-key-file", "CHRONIK_ADMIN_KEY_FILE")
+  return file === undefined ? undefined : readText(file, "admin key").trim()
+}
+
+const PRIVATE_ADDRESS = /^(https:\/\/|(http:\/\/)?(localhost|127(\.\d+){3}|\[::1\])([:/]|$))/
+
+/** A login in the environment is often meant for the Kafka commands, so it applies only if the node rejects `withoutUser`. */
+async function loginOf(parsed: Parsed, address: string, withoutUser: AdminApi): Promise<AdminOptions | undefined> {
+  const login = loginFlagOf(parsed, "")
+  if (login?.kind !== "user" && parsed.flags.has("password-file")) throw usage("--password-file needs --user.")
+  if (login === undefined) return undefined
+  if (!parsed.flags.has(login.kind)) {
+    if (textOf(parsed, "admin-key-file", "CHRONIK_ADMIN_KEY_FILE") || process.env.CHRONIK_ADMIN_KEY) return undefined
+    if (!isAdminError(await withoutUser.status().catch((error: unknown) => error), "Unauthorized")) return undefined
+  }
+  if (parsed.flags.has("admin-key-file")) throw usage(`Pass either ${login.name} or --admin-key-file, not both.`)
+  if (!PRIVATE_ADDRESS.test(address)) {
+    const secret = login.kind === "user" ? "password" : "token"
+    warn(
+      `The ${secret} goes to ${address} in clear text. If the node has a certificate, use --admin https://HOST:PORT.`
+    )
+  }
+  if (login.kind !== "user") return { key: await (await import("./TokenSources.ts")).oneToken(login) }
+  const user = login.value
+  const file = textOf(parsed, "password-file", "CHRONIK_PASSWORD_FILE")
+  const password =
+    file === undefined ? await promptPassword(`Password for ${user}`, "Use --password-file.") : readPasswordFile(file)
+  return { user, password }
+}
+
+export async function withAdmin(
+  parsed: Parsed,
+  run: (target: AdminTarget) => Promise<void>,
+  timeoutMs?: number
+): Promise<number> {
+  const given = textOf(parsed, "admin", "CHRONIK_ADMIN")
+  const address = given ?? (await localAdminAddress(DEFAULT_ADDRESS)) ?? DEFAULT_ADDRESS
+  if (!/^(https?:\/\/\S+|(\[[^\]\s]+\]|[^:\s]+):\d{1,5})$/.test(address)) {
+    throw usage(`--admin must be HOST:PORT, such as 127.0.0.1:9094, but is "${address}".`)
+  }
+  const key = keyOf(parsed)
+  const caFile = textOf(parsed, "tls-ca", "CHRONIK_TLS_CA")
+  const clients = openClients(caFile === undefined || caFile === "system" ? undefined : readText(caFile, "CA file"))
+  // A command that follows a stream would otherwise never end, as in `events | head`.
+  stdout.onError((error) => {
+    reportLostOutput(error)
+    process.exit()
+  })
+  try {
+    // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
+    // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
+    const node = given === undefined ? {} : { address: given }
+    const options = { ...node, timeoutMs, ...((await loginOf(parsed, address, clients.connect(node))) ?? { key }) }
+    await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address })
+    return 0
+  } catch (error) {
+    throw isAdminError(error) ? new CliFailure(message(error, address), EXIT_FAILED, { cause: error }) : error
+  } finally {
+    await clients.close()
+  }
+}
+
+const message = ({ _tag, message }: AdminError, address: string): Text => {
+  // A wait of the test kit adds a report.
+  if (String(_tag) === "TimedOut") return linesOf(message)
+  if (_tag === "Unreachable") {
+    return (
+      `${message} Is the broker running? It prints its admin address at startup. If that is not ${address}, pass ` +
+      "it with --admin."
+    )
+  }
+  return _tag === "Unauthorized" && message.includes(" key") && !message.includes("--admin-key-file")
+    ? `${message} Pass the key file with --admin-key-file.`
+    : message
+}
+
+/** Parses a duration flag such as `30s` or `5m` into milliseconds. */
+export const timeOf = (parsed: Parsed, flag: string, msMax = 10 ** 12): number | undefined => {
+  const text = parsed.flags.get(flag)?.[0]
+  return text === undefined
+    ? undefined
+    : readInt(
+        toConfigUnit("time.ms", text),
+        `--${flag}`,
+        0,
+        msMax,
+        "a duration such as 500ms, 30s or 5m, or a number of milliseconds"
+      )
+}
+
+export const countOf = (text: string | undefined, flag: string): number | undefined =>
+  text === undefined ? undefined : readInt(text, flag, 0, 10 ** 9, "a number")

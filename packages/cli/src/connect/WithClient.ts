@@ -1,0 +1,113 @@
+/**
+ * Runs a command with a Kafka client, and turns the client's errors into messages for the terminal.
+ */
+
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import {
+  type KafkaClient,
+  type KafkaClientOptions,
+  makeKafkaClient,
+  parseBootstrap
+} from "@chronik-effect/client/connection/KafkaClient.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import type * as Scope from "effect/Scope"
+import { localBootstrap } from "@chronik-effect/admin/transport/LocalCluster.ts"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
+import { readInt } from "../settings/Setting.ts"
+import { accessOf } from "./ClientAccess.ts"
+import type { FlagPrefix } from "./LoginFlags.ts"
+import { explainUnknownTopic } from "./UnknownTopic.ts"
+
+const DEFAULT_BOOTSTRAP = "127.0.0.1:9092"
+const DEFAULT_TIMEOUT_SECONDS = "30"
+const SKIP_BROKER_AFTER_MS = 2_000
+
+/** An empty variable counts as unset. */
+const givenBootstrap = (parsed: Parsed): string | undefined =>
+  parsed.flags.get("bootstrap-server")?.[0] ?? (process.env.CHRONIK_BOOTSTRAP_SERVER || undefined)
+
+export function readBootstrap(text: string, flag: string): string {
+  if (parseBootstrap(text) !== undefined) return text
+  throw usage(`${flag} must be a comma-separated list of HOST:PORT, such as 127.0.0.1:9092, but is "${text}".`)
+}
+
+export const bootstrapOf = (parsed: Parsed): string =>
+  readBootstrap(givenBootstrap(parsed) ?? localBootstrap() ?? DEFAULT_BOOTSTRAP, "--bootstrap-server")
+
+export function timeoutOf(parsed: Parsed): number {
+  const text = parsed.flags.get("timeout")?.[0] ?? DEFAULT_TIMEOUT_SECONDS
+  return 1_000 * readInt(toConfigUnit("timeout.seconds", text), "--timeout", 1, 3_600, "a number of seconds")
+}
+
+export async function clientOptionsOf(
+  parsed: Parsed,
+  bootstrap: string,
+  prefix?: FlagPrefix
+): Promise<KafkaClientOptions> {
+  const access = await accessOf(parsed, prefix)
+  const timeoutMs = timeoutOf(parsed)
+  return {
+    bootstrap,
+    timeoutMs,
+    clientId: "chronik-effect-cli",
+    waitForBroker: true,
+    passOverMs: SKIP_BROKER_AFTER_MS,
+    onWaiting: (error) => stderr.print(`Waiting up to ${timeoutMs / 1_000} s (--timeout): ${error.message}`),
+    ...access
+  }
+}
+
+/** `topics` are the topic names that the user gave, for a "Did you mean" message. */
+export async function withClient<A>(
+  parsed: Parsed,
+  program: (client: KafkaClient) => Effect.Effect<A, ClientError | CliFailure, Scope.Scope>,
+  topics: ReadonlyArray<string> = []
+): Promise<A> {
+  const options = await clientOptionsOf(parsed, bootstrapOf(parsed))
+  const explained = (client: KafkaClient) =>
+    Effect.catch(program(client), (error) => explainUnknownTopic(client, topics, error))
+  return runUntilSignal(Effect.flatMap(makeKafkaClient(options), explained), (error) =>
+    text(error, connectAdvice(parsed, options.bootstrap), options.login === undefined)
+  )
+}
+
+/** Runs `program` to completion. The first signal interrupts it and lets it clean up; the second exits immediately. */
+export async function runUntilSignal<A>(
+  program: Effect.Effect<A, ClientError | CliFailure, Scope.Scope>,
+  explain: (error: ClientError) => string
+): Promise<A> {
+  const abort = new AbortController()
+  const onSignal = () => {
+    if (abort.signal.aborted) process.exit(130)
+    abort.abort()
+  }
+  process.on("SIGINT", onSignal)
+  process.on("SIGTERM", onSignal)
+  const exit = await Effect.runPromiseExit(Effect.scoped(program), { signal: abort.signal })
+  process.off("SIGINT", onSignal)
+  process.off("SIGTERM", onSignal)
+  if (Exit.isSuccess(exit)) return exit.value
+  if (Cause.hasInterruptsOnly(exit.cause)) throw new CliFailure("Interrupted.", 130)
+  const error = Cause.squash(exit.cause)
+  if (error instanceof CliFailure) throw error
+  throw isClientError(error) ? new CliFailure(explain(error), EXIT_FAILED, { cause: error }) : error
+}
+
+const isClientError = (error: unknown): error is ClientError =>
+  error instanceof Error && "_tag" in error && error._tag === "ClientError"
+
+const connectAdvice = (parsed: Parsed, bootstrap: string): string =>
+  givenBootstrap(parsed) === undefined && localBootstrap() !== undefined
+    ? 'A node of the running "cluster dev" is down. Start it with "chronik-effect cluster dev restart NODE".'
+    : `Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or pass another address with --bootstrap-server.`
+
+function text({ kind, message }: ClientError, advice: string, anonymous: boolean): string {
+  if (kind === "closed" && anonymous) return `${message} The broker may require authentication. If so, pass --user.`
+  if (kind === "connect") return `${message} ${advice}`
+  return /[.?]$/.test(message) ? message : `${message}.`
+}

@@ -1,0 +1,143 @@
+/**
+ * Turns lines and files into records. A plain line keeps all its bytes but the newline.
+ */
+
+import { isUtf8 } from "node:buffer"
+import { encodingOf } from "@chronik-effect/core/config/TextFile.ts"
+import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
+import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { type PartitionedRecord, recordOfJson } from "./RecordJson.ts"
+
+export interface Encoding {
+  /** The parts that have a schema. */
+  readonly parts: ReadonlyArray<RecordPart>
+  /** Throws if the record does not match. `place` identifies the record in the error message. */
+  readonly encode: (record: PartitionedRecord, place: string) => PartitionedRecord
+}
+
+export interface InputFormat {
+  readonly json: boolean
+  /** The bytes between the key and the value of a line. */
+  readonly keySeparator: Uint8Array | undefined
+  readonly key: Uint8Array | null
+  readonly headers: ReadonlyArray<RecordHeader>
+  /** Whether an empty value becomes a tombstone. */
+  readonly tombstones: boolean
+  readonly encoding?: Encoding | undefined
+}
+
+/**
+ * Returns whether a line is blank and must be skipped. Without `--json`, `--key-separator` or `--schema`, a blank
+ * line is a record. With `--schema`, it can still be a tombstone.
+ */
+export const isSkipped = (line: Uint8Array, form: InputFormat): boolean =>
+  (form.json ||
+    form.keySeparator !== undefined ||
+    (form.encoding?.parts.includes("value") === true && !form.tombstones)) &&
+  (line.length === 0 || (line.length === 1 && line[0] === 0x0d))
+
+/** Parses a line. `place` identifies the line in error messages. */
+export function recordOfLine(line: Uint8Array, form: InputFormat, place: string): PartitionedRecord {
+  if (form.json) {
+    const invalid = (reason: string) =>
+      usage(`${place} is not a valid JSON record: ${reason}. A record looks like {"key":"a","value":"b"}.`)
+    const record = recordOfJson(line, invalid, form.encoding?.parts)
+    return { ...record, key: record.key ?? form.key, headers: [...form.headers, ...(record.headers ?? [])] }
+  }
+  if (form.keySeparator === undefined) return recordOf(form.key, line, form)
+  const at = Buffer.from(line.buffer, line.byteOffset, line.length).indexOf(form.keySeparator)
+  if (at < 0) {
+    throw usage(
+      `${place} has no key: it does not contain the --key-separator "${Buffer.from(form.keySeparator).toString()}".`
+    )
+  }
+  return recordOf(line.subarray(0, at), line.subarray(at + form.keySeparator.length), form)
+}
+
+export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputFormat): PartitionedRecord => ({
+  key,
+  value: form.tombstones && value.length === 0 ? null : value,
+  headers: form.headers
+})
+
+const CR = 0x0d
+const UTF16_WITHOUT_MARK = /^\0?([\t\r -~]\0){3,}$/
+
+/**
+ * Returns a function for the lines of one source. If the lines are parsed, it removes what Windows adds: a byte-order
+ * mark, and the CR of each line if the first has one. It warns once about each such byte that stays in a record.
+ */
+export function lineCleaner(
+  name: string,
+  form: InputFormat,
+  warn: (message: string) => void
+): (line: Uint8Array, number: number) => Uint8Array {
+  const isParsed =
+    form.json || form.keySeparator !== undefined || form.tombstones || form.encoding?.parts.includes("value") === true
+  const hasMark = (line: Uint8Array) => line[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf
+  const oddities = new Map<string, (line: Uint8Array) => boolean>([
+    ["a byte-order mark", hasMark],
+    ["a carriage return (CR)", (line) => line.includes(CR)],
+    ["a byte that is not UTF-8", (line) => isParsed && !isUtf8(line)]
+  ])
+  let dropsCr = false
+  return (given, number) => {
+    let line = given
+    if (number === 1) {
+      if (
+        encodingOf(line) !== "utf-8" ||
+        UTF16_WITHOUT_MARK.test(Buffer.from(line).toString("latin1", 0, line[0] === 0 ? 257 : 256))
+      ) {
+        throw usage(`The text of ${name} is UTF-16. Save it as UTF-8, or send it as one record with --whole.`)
+      }
+      if (isParsed && hasMark(line)) line = line.subarray(3)
+      dropsCr = isParsed && line.at(-1) === CR
+    }
+    if (dropsCr && line.at(-1) === CR) line = line.subarray(0, -1)
+    if (form.json || isSkipped(line, form)) return line
+    for (const [what, isIn] of oddities) {
+      if (!isIn(line)) continue
+      oddities.delete(what)
+      warn(`Line ${number} of ${name} has ${what}, which is kept. If it is text, save it as UTF-8 with LF line ends.`)
+    }
+    return line
+  }
+}
+
+/** Splits the chunks of a stream at newlines. `end` yields the text after the last newline. */
+export class Lines {
+  #rest: Uint8Array = new Uint8Array(0)
+  #count = 0
+  readonly #bytesMax: number
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  get count(): number {
+    return this.#count
+  }
+
+  *push(chunk: Uint8Array): Generator<Uint8Array> {
+    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
+    let from = 0
+    for (let end = bytes.indexOf(0x0a); end >= 0; end = bytes.indexOf(0x0a, from)) {
+      this.#count++
+      yield bytes.subarray(from, end)
+      from = end + 1
+    }
+    this.#rest = bytes.subarray(from)
+    if (this.#rest.length > this.#bytesMax) {
+      throw usage(
+        `Line ${this.#count + 1} is longer than ${this.#bytesMax} bytes. Use --whole to send a file as one record.`
+      )
+    }
+  }
+
+  *end(): Generator<Uint8Array> {
+    if (this.#rest.length === 0) return
+    this.#count++
+    yield this.#rest
+  }
+}

@@ -1,0 +1,145 @@
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import * as Effect from "effect/Effect"
+import { Kafka, logLevel } from "kafkajs"
+import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { commandLine, rowsOf } from "../CommandLine.ts"
+
+let broker: EmbeddedBroker
+let at: ReadonlyArray<string>
+
+const using = <A>(use: (client: KafkaClient) => Effect.Effect<A, unknown>): Promise<A> =>
+  Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap: broker.bootstrap }), use)))
+
+/** Writes ten records to each partition, with timestamps one second apart from the epoch. */
+const fill = (client: KafkaClient, topic: string, partitions: number) =>
+  Effect.gen(function* () {
+    yield* Admin.createTopic(client, { name: topic, partitions, configs: new Map([["retention.ms", "-1"]]) })
+    const producer = yield* makeProducer(client, {})
+    for (let partition = 0; partition < partitions; partition++) {
+      const records = Array.from({ length: 10 }, (_, i) => ({ value: Buffer.from(`${i}`), timestamp: i * 1_000 }))
+      yield* producer.send(topic, partition, records)
+    }
+  })
+
+const committed = (groupId: string) =>
+  using((client) =>
+    Effect.map(GroupAdmin.groupOffsets(client, groupId), (offsets) =>
+      offsets.map(({ topic, partition, offset }) => [topic, partition, offset])
+    )
+  )
+
+beforeAll(async () => {
+  broker = await startEmbedded()
+  at = ["--bootstrap-server", broker.bootstrap]
+})
+afterAll(() => broker.close())
+
+describe("group list and describe", () => {
+  it("report that there is no group", async () => {
+    await using empty = await startEmbedded()
+    const listed = await commandLine("group", "list", "--bootstrap-server", empty.bootstrap)
+    expect(listed).toEqual({ code: 0, stdout: "There are no groups.\n", stderr: "" })
+    const unknown = await commandLine("group", "describe", "nobody", "--bootstrap-server", empty.bootstrap)
+    expect(unknown.code).toBe(1)
+    expect(unknown.stderr).toContain("Group nobody: the broker returned GROUP_ID_NOT_FOUND (69)")
+  })
+
+  it("show members, assignments, committed offsets and lag", async () => {
+    await using((client) => fill(client, "watched", 2))
+    const kafka = new Kafka({ clientId: "watcher", brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
+    const consumer = kafka.consumer({ groupId: "watching" })
+    await consumer.connect()
+    await consumer.subscribe({ topics: ["watched"], fromBeginning: false })
+    const joined = new Promise((resolve) => consumer.on(consumer.events.GROUP_JOIN, resolve))
+    await consumer.run({ eachMessage: async () => {}, autoCommit: false })
+    await joined
+    await consumer.commitOffsets([{ topic: "watched", partition: 1, offset: "4" }])
+    const described = await commandLine("group", "describe", "watching", ...at)
+    const listed = await commandLine("group", "list", ...at)
+    const json = await commandLine("group", "describe", "watching", "--json", ...at)
+    await consumer.disconnect()
+
+    expect(listed.stdout).toMatch(/^watching +classic +Stable +consumer$/m)
+    const [title, , first, second] = rowsOf(described.stdout)
+    expect(title).toEqual(["Group watching", "classic", "Stable", "1 member", "assignor RoundRobinAssigner"])
+    expect(first!.slice(0, 5)).toEqual(["watched", "0", "-", "10", "-"])
+    expect(second!.slice(0, 5)).toEqual(["watched", "1", "4", "10", "6"])
+    expect(second![5]).toMatch(/^watcher-/)
+    expect(second![6]).toBe("watcher /127.0.0.1")
+    expect(JSON.parse(json.stdout).positions).toMatchObject([
+      { partition: 0, committed: null, lag: null },
+      { partition: 1, committed: 4, end: 10, lag: 6 }
+    ])
+  })
+})
+
+describe("group reset", () => {
+  beforeAll(() => using((client) => fill(client, "moved", 2)))
+
+  it("shows the plan and changes nothing without --execute", async () => {
+    const planned = await commandLine("group", "reset", "planner", "--topic", "moved", "--to-latest", ...at)
+    expect(rowsOf(planned.stdout).slice(1)).toEqual([
+      ["moved", "0", "-", "10"],
+      ["moved", "1", "-", "10"],
+      ["Nothing has changed. Add --execute to reset the offsets."]
+    ])
+    expect(await committed("planner")).toEqual([])
+  })
+
+  it.each<readonly [what: string, flags: ReadonlyArray<string>, to: number]>([
+    ["the start", ["--to-earliest"], 0],
+    ["the end", ["--to-latest"], 10],
+    ["an offset", ["--to-offset", "3"], 3],
+    ["an offset beyond the log", ["--to-offset", "300"], 10],
+    ["further back", ["--shift-by", "-2"], 3],
+    ["further back than the log goes", ["--shift-by=-100"], 0],
+    ["a time", ["--to-datetime", "1970-01-01T00:00:07Z"], 7],
+    ["a time after the last record", ["--to-datetime", "2020-01-01T00:00:00Z"], 10]
+  ])("moves to %s", async (_, flags, to) => {
+    const groupId = `mover${flags.join("")}`
+    await using((client) => GroupAdmin.setGroupOffsets(client, groupId, [{ topic: "moved", partition: 1, offset: 5 }]))
+    const done = await commandLine("group", "reset", groupId, ...flags, "--execute", ...at)
+    expect(done).toMatchObject({ code: 0, stderr: expect.stringContaining(`will move from offset 5 to ${to},`) })
+    expect(rowsOf(done.stdout)[1]).toEqual(["moved", "1", "5", String(to)])
+    expect(await committed(groupId)).toEqual([["moved", 1, to]])
+  })
+
+  it("accepts individual partitions of a topic", async () => {
+    await commandLine("group", "reset", "one", "--topic", "moved:1", "--to-offset", "2", "--execute", ...at)
+    expect(await committed("one")).toEqual([["moved", 1, 2]])
+  })
+
+  it.each<readonly [flags: ReadonlyArray<string>, problem: string]>([
+    [[], "none was given"],
+    [["--to-latest", "--to-offset", "1"], "--to-latest and --to-offset were given"],
+    [["--to-offset", "-1"], '--to-offset must be a whole number, 0 or more, but is "-1".'],
+    [["--shift-by", "x"], '--shift-by must be a whole number, but is "x".'],
+    [["--to-datetime", "noon"], "--to-datetime must be an ISO 8601 time"],
+    [["--to-latest", "--topic", "moved:x"], 'but is "moved:x"']
+  ])("rejects %j", async (flags, problem) => {
+    const rejected = await commandLine("group", "reset", "g", ...flags, ...at)
+    expect(rejected.code).not.toBe(0)
+    expect(rejected.stderr).toContain(problem)
+  })
+})
+
+describe("group delete", () => {
+  it("removes a group and its offsets, and fails for an unknown group", async () => {
+    await using((client) => fill(client, "dropped", 1))
+    await using((client) => GroupAdmin.setGroupOffsets(client, "gone", [{ topic: "dropped", partition: 0, offset: 5 }]))
+    const deleted = await commandLine("group", "delete", "gone", ...at)
+    expect(deleted).toEqual({
+      code: 0,
+      stdout: "Group gone deleted.\n",
+      stderr: expect.stringContaining("will lose its offset 5")
+    })
+    expect(await committed("gone")).toEqual([])
+    const again = await commandLine("group", "delete", "gone", ...at)
+    expect(again.code).toBe(1)
+    expect(again.stderr).toContain("GROUP_ID_NOT_FOUND")
+  })
+})

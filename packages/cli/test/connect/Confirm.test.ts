@@ -1,0 +1,212 @@
+/** Destructive commands in scripts, in dry runs, and on a real pseudo-terminal. */
+import { spawn } from "node:child_process"
+import { once } from "node:events"
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
+import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
+import { fileWith } from "../../../plans/test/apply/Files.ts"
+import { commandLine, type Printed } from "../commands/CommandLine.ts"
+
+const QUESTION = "Continue? [y/N]"
+
+let broker: Broker
+let topics = 0
+const run = (line: string): Promise<Printed> => commandLine(...line.split(" "), "-b", broker.bootstrap)
+const exists = async (topic: string): Promise<boolean> => (await run(`topic describe ${topic}`)).code === 0
+
+/** Creates a topic with a recent record, so that its deletion is a likely mistake. */
+async function busyTopic(topic = `busy-${topics++}`): Promise<string> {
+  await run(`topic create ${topic} -p 1`)
+  await broker.produce(topic, [{ value: "a" }])
+  return topic
+}
+
+beforeAll(async () => {
+  const config = { "authorizer.class.name": "standard", "super.users": "User:ANONYMOUS" }
+  broker = await startBroker({ config, schemaRegistry: true })
+})
+afterAll(() => broker.close())
+
+function onTerminal(line: string, CI = "") {
+  const env = { ...process.env, CI, CHRONIK_BOOTSTRAP_SERVER: broker.bootstrap }
+  const child = spawn("script", ["-qec", `exec "${process.execPath}" "${LAUNCHER}" ${line}`, "/dev/null"], { env })
+  onTestFinished(() => void child.kill("SIGKILL"))
+  let output = ""
+  child.stdout.on("data", (data) => {
+    output += data
+  })
+  return {
+    asked: (count = 1) => expect.poll(() => output.split(QUESTION).length - 1).toBe(count),
+    type: (keys: string) => child.stdin.write(keys),
+    ended: once(child, "close").then(([code]) => ({ code, output }))
+  }
+}
+
+describe.runIf(process.platform === "linux")("on a terminal", () => {
+  it.each([
+    ["no", "no\n", 1, "Cancelled"],
+    ["Enter", "\n", 1, "Cancelled"],
+    ["Ctrl-D", "\x04", 1, "Cancelled"],
+    ["Ctrl-C", "\x03", 130, "Interrupted"]
+  ])("%s changes nothing", async (_, keys, code, message) => {
+    const topic = await busyTopic()
+    const terminal = onTerminal(`topic delete ${topic}`)
+    await terminal.asked()
+    terminal.type(keys)
+    expect(await terminal.ended).toEqual({ code, output: expect.stringContaining(message) })
+    expect(await exists(topic)).toBe(true)
+  })
+
+  it("yes applies the plan, unless it has become stale during the question", async () => {
+    const [first, second] = [await busyTopic(), await busyTopic()]
+    const terminal = onTerminal(`topic delete ${first} ${second}`)
+    await terminal.asked()
+    await run(`topic delete ${second}`)
+    await busyTopic(second)
+    terminal.type("YES\n")
+    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Make a new plan") })
+    expect([await exists(first), await exists(second)]).toEqual([false, true])
+  })
+
+  it.each([
+    ["config alter", (topic: string) => `config alter topic ${topic} --set retention.ms=30`],
+    ["apply", (topic: string) => `apply ${fileWith(`topics: { ${topic}: { configs: { retention.ms: 30 } } }`)}`]
+  ])("%s keeps a retention that was set during the question", async (_, lineFor) => {
+    const topic = await busyTopic()
+    const terminal = onTerminal(lineFor(topic))
+    await terminal.asked()
+    await run(`topic alter ${topic} --config retention.ms=-1`)
+    terminal.type("y\n")
+    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("The plan is out of date") })
+    expect((await broker.adminClient.topic({ topic })).configs["retention.ms"]).toBe("-1")
+  })
+
+  it("records that arrive during the question stay", async () => {
+    const topic = await busyTopic()
+    await run(`group reset slow --topic ${topic} --to-earliest --execute`)
+    const terminal = onTerminal(`topic delete-records ${topic} --all`)
+    await terminal.asked()
+    await broker.produce(topic, [{ value: "later" }])
+    terminal.type("y\n")
+    expect(await terminal.ended).toMatchObject({ code: 0 })
+    expect(await broker.topic(topic).records()).toMatchObject([{ value: "later" }])
+  })
+
+  it.each([
+    ["--yes", ""],
+    ["</dev/null", ""],
+    ["2>/dev/null", ""],
+    ["", "true"]
+  ])("there is no question with '%s' and CI='%s'", async (suffix, ci) => {
+    const topic = await busyTopic()
+    expect(await onTerminal(`topic delete ${topic} ${suffix}`, ci).ended).toMatchObject({ code: 0 })
+    expect(await exists(topic)).toBe(false)
+  })
+
+  it.each(["delete", "alter -p 2"])("topic %s changes no topic before its question", async (command) => {
+    const empty = `empty-${topics++}`
+    await run(`topic create ${empty} -p 1`)
+    const before = await run(`topic describe ${empty}`)
+    const terminal = onTerminal(`topic ${command} ${empty} ${await busyTopic()}`)
+    await terminal.asked()
+    terminal.type("n\n")
+    expect(await terminal.ended).toEqual({ code: 1, output: expect.stringContaining("Cancelled") })
+    expect(await run(`topic describe ${empty}`)).toEqual(before)
+  })
+
+  it("there is no question without a likely mistake", async () => {
+    await run("topic create unused")
+    expect(await onTerminal("topic delete unused").ended).toMatchObject({ code: 0 })
+  })
+})
+
+it("a script gets the plan and the warning on stderr, and continues", async () => {
+  await busyTopic("scripted")
+  const stderr = expect.stringMatching(/^Topic scripted will be deleted with its 1 record.*\nwarning: /)
+  expect(await run("topic delete scripted")).toEqual({ code: 0, stdout: "Topic scripted deleted.\n", stderr })
+})
+
+it("a dry run shows the plan and changes nothing", async () => {
+  await busyTopic("dry")
+  await broker.adminClient.setPassword({ user: "bob", password: "secret" })
+  await broker.adminClient.registerSchema({ subject: "dry", schema: '"string"' })
+  await run("group reset dry --topic dry --to-earliest --execute")
+  await run("acl add bob read --topic dry")
+  await run("quota set --client-id dry producer_byte_rate=1MB")
+  const state = async (): Promise<string> => {
+    let text = ""
+    for (const noun of ["group", "acl", "user", "quota", "schema"]) text += (await run(`${noun} list`)).stdout
+    return text + (await run("topic describe dry")).stdout + (await run("schema compatibility dry")).stdout
+  }
+  const before = await state()
+  for (const line of [
+    "topic delete dry",
+    "topic delete-records dry --all",
+    "topic alter dry -p 2 --config retention.ms=30",
+    "config alter topic dry --set retention.ms=30",
+    "group delete dry",
+    "acl add bob read --topic dry --deny",
+    "acl remove bob",
+    "user remove bob",
+    "user passwd bob",
+    "quota set --client-id dry producer_byte_rate=1KB",
+    "quota delete --client-id dry",
+    "schema delete dry --permanent",
+    "schema compatibility dry --set NONE"
+  ]) {
+    const stdout = expect.stringMatching(/ will .*\nDry run: nothing has changed.\n$/s)
+    expect(await run(`${line} --dry-run --yes`), line).toMatchObject({ code: 0, stdout })
+  }
+  expect(JSON.parse((await run("acl remove bob --dry-run --json")).stdout).effects).toMatchObject([{ kind: "access" }])
+  expect(await state()).toBe(before)
+})
+
+it("acl add warns that the topic * covers all subjects", async () => {
+  expect((await run("acl add eve read --topic *")).stderr).toContain(
+    "warning: An ACL for the topic * also covers all subjects"
+  )
+  expect((await run("acl add eve read --topic orders-* --group *")).stderr).not.toContain("subjects")
+})
+
+it("produce says that it has created a topic", async () => {
+  await run("topic create orders")
+  const produce = () =>
+    commandLine("produce", "ordres", "-q", "--whole", "-f", import.meta.filename, "-b", broker.bootstrap)
+  expect((await produce()).stderr).toMatch(/ordres did not exist, so it was created .* Did you mean "orders"/)
+  expect(await produce()).toMatchObject({ code: 0, stderr: "" })
+})
+
+describe("topic delete-records", () => {
+  beforeAll(async () => {
+    await run("topic create log -p 2 --config retention.ms=-1")
+    const records = [1, 2, 3, 4].map((day) => ({ value: "a", partition: 0, timestamp: Date.UTC(2020, 0, day) }))
+    await broker.produce("log", [...records, { ...records[0]!, partition: 1 }])
+  })
+
+  it.each([
+    ["log", "Specify exactly one of"],
+    ["log --all --before-offset 1", "Specify exactly one of"],
+    ["log --before-offset 1", "needs --partition"],
+    ["log -p 0 --before-offset -1", "--before-offset must be"],
+    ["log -p 0 -p 1 --before-offset 3", "Use an offset from 0 to 1"],
+    ["log -p 2 --all", "has no partition 2"],
+    ["log --before-time 2021", "must be an ISO 8601 time"],
+    ["log --before-time 2999-01-01", "is in the future"],
+    ["lgo --all", 'Did you mean "log"']
+  ])("rejects %s", async (words, reason) => {
+    expect((await run(`topic delete-records ${words}`)).stderr).toContain(reason)
+    expect(await broker.topic("log").records()).toHaveLength(5)
+  })
+
+  it("deletes by offset, by time and all", async () => {
+    expect(await run("topic delete-records log -p 0 --before-offset 1")).toEqual({
+      code: 0,
+      stderr: "1 record of log-0 below offset 1 will be deleted.\n",
+      stdout: "log-0 now starts at offset 1.\n"
+    })
+    const { stdout } = await run("topic delete-records log --before-time 2020-01-03T00:00:00Z --json")
+    expect(JSON.parse(stdout).startOffsets).toMatchObject([{ offset: 2 }, { offset: 1 }])
+    expect((await run("topic delete-records log --all")).stderr).toContain("warning: This change empties topic log")
+    expect(await broker.topic("log").records()).toEqual([])
+  })
+})

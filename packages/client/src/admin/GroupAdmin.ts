@@ -1,0 +1,331 @@
+/**
+ * Client calls that list, describe and delete groups, and read and set their committed offsets.
+ *
+ * Classic, consumer-protocol (KIP-848) and share groups are described by different APIs; this module returns one shape
+ * for all. It deliberately does not implement group membership.
+ */
+import { sorting } from "@chronik-effect/core/base/Work.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { OffsetFetchApi, type OffsetFetchRequest } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
+import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
+import { ListGroupsApi, type ListGroupsResponse } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
+import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
+import { OffsetDeleteApi } from "@chronik-effect/core/protocol/messages/47_OffsetDelete.ts"
+import {
+  ConsumerGroupDescribeApi,
+  type ConsumerGroupDescribeResponse
+} from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
+import type { ShareGroupDescribeResponse } from "@chronik-effect/core/protocol/messages/77_ShareGroupDescribe.ts"
+import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
+import {
+  ConsumerProtocolAssignment,
+  ConsumerProtocolSubscription
+} from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
+import { decodeVersionedLenient } from "@chronik-effect/core/protocol/records/CoordinatorRecord.ts"
+import * as Effect from "effect/Effect"
+import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import type { Connection } from "../connection/Connection.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { lookUpShareGroup } from "./ShareGroupAdmin.ts"
+
+export type GroupListing = ListGroupsResponse["groups"][number]
+
+export interface TopicPartition {
+  readonly topic: string
+  readonly partition: number
+}
+
+export interface GroupMember {
+  readonly memberId: string
+  readonly instanceId: string | null
+  readonly clientId: string
+  readonly clientHost: string
+  readonly assignment: ReadonlyArray<TopicPartition>
+}
+
+export interface DescribedGroup {
+  readonly groupId: string
+  readonly type: "classic" | "consumer" | "share"
+  readonly state: string
+  /** For a classic group, the protocol that the members chose. Otherwise, the broker's assignor. */
+  readonly assignor: string
+  readonly members: ReadonlyArray<GroupMember>
+  /** The topics that any member subscribes to by name. They need not exist, or be assigned yet. */
+  readonly subscribed: ReadonlyArray<string>
+}
+
+export interface CommittedOffset extends TopicPartition {
+  readonly offset: number
+  readonly metadata: string
+}
+
+/** The last version that identifies topics by name. Later versions need topic ids. */
+export const BY_NAME_MAX = 9
+const ALL_TOPICS_FROM = 2
+export const STABLE_FROM = 7
+export const MANY_GROUPS_FROM = 8
+const CONSUMER_PROTOCOL = "consumer"
+
+/** Returns all groups of the cluster, sorted by id. */
+export const listGroups = (client: KafkaClient): Effect.Effect<ReadonlyArray<GroupListing>, ClientError> =>
+  Effect.flatMap(listReadableGroups(client), ({ groups, isComplete }) =>
+    isComplete ? Effect.succeed(groups) : brokerError(ErrorCode.KAFKA_STORAGE_ERROR, "Listing groups", GROUPS_MISSING)
+  )
+
+export const GROUPS_MISSING =
+  'Some groups cannot be listed, because a partition of __consumer_offsets is damaged. "cluster status" names it, and ' +
+  '"cluster reset-partition" repairs it.'
+
+/** Like `listGroups`, but omits the groups of a damaged `__consumer_offsets` partition instead of failing. */
+export const listReadableGroups = (
+  client: KafkaClient
+): Effect.Effect<{ readonly groups: ReadonlyArray<GroupListing>; readonly isComplete: boolean }, ClientError> =>
+  client
+    .atEach((connection) =>
+      Effect.flatMap(connection.request(ListGroupsApi, {}), (response) =>
+        response.errorCode === ErrorCode.NONE || response.errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+          ? Effect.succeed(response)
+          : brokerError(response.errorCode, "Listing groups")
+      )
+    )
+    .pipe(
+      Effect.flatMap((responses) => {
+        const all = responses.flatMap(({ groups }) => groups)
+        const isComplete = responses.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+        const sorted = inSlices(sorting(all, (a, b) => (a.groupId < b.groupId ? -1 : 1)))
+        return Effect.map(sorted, (groups) => ({ groups, isComplete }))
+      })
+    )
+
+/** Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist. */
+export const describeGroup = (client: KafkaClient, groupId: string): Effect.Effect<DescribedGroup, ClientError> =>
+  client.atCoordinator(groupId, (connection) =>
+    Effect.gen(function* () {
+      const consumer = yield* Effect.catchIf(
+        describeConsumer(connection, groupId),
+        ({ kind }) => kind === "unsupported",
+        () => Effect.undefined
+      )
+      if (consumer !== undefined) return consumer
+      return yield* Effect.catchIf(
+        describeClassic(connection, groupId),
+        ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
+        (notFound) =>
+          Effect.flatMap(lookUpShareGroup(connection, groupId), (group) =>
+            typeof group === "string" ? notFound : Effect.succeed(assignedByBroker("share", group))
+          )
+      )
+    })
+  )
+
+/** Like `describeGroup`, but returns undefined if the group does not exist. */
+export const lookUpGroup = (client: KafkaClient, id: string): Effect.Effect<DescribedGroup | undefined, ClientError> =>
+  Effect.catchIf(
+    describeGroup(client, id),
+    ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
+    () => Effect.undefined
+  )
+
+/** Returns the members that are assigned a partition. Only in a share group can there be several. */
+export const membersOf = (group: DescribedGroup): ((place: TopicPartition) => ReadonlyArray<GroupMember>) => {
+  const keyOf = ({ topic, partition }: TopicPartition): string => `${topic} ${partition}`
+  const assigned = group.members.flatMap((member) => member.assignment.map((one) => ({ ...one, member })))
+  const byPartition = Map.groupBy(assigned, keyOf)
+  return (place) => byPartition.get(keyOf(place))?.map(({ member }) => member) ?? []
+}
+
+/** Returns undefined if there is no consumer-protocol group with this id. */
+const describeConsumer = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupId: string
+): Effect.fn.Return<DescribedGroup | undefined, ClientError> {
+  const response = yield* connection.request(ConsumerGroupDescribeApi, { groupIds: [groupId] })
+  const group = response.groups[0]
+  const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+  // Kafka 3.9 offers the API even if the consumer protocol is disabled.
+  if (code === ErrorCode.GROUP_ID_NOT_FOUND || code === ErrorCode.UNSUPPORTED_VERSION) return undefined
+  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, group?.errorMessage)
+  return assignedByBroker("consumer", group)
+})
+
+function assignedByBroker(
+  type: "consumer" | "share",
+  group: (ConsumerGroupDescribeResponse | ShareGroupDescribeResponse)["groups"][number]
+): DescribedGroup {
+  return {
+    groupId: group.groupId,
+    type,
+    state: group.groupState,
+    assignor: group.assignorName,
+    subscribed: group.members.flatMap(({ subscribedTopicNames }) => subscribedTopicNames),
+    members: group.members.map(({ memberId, clientId, clientHost, assignment, ...member }) => ({
+      memberId,
+      instanceId: "instanceId" in member ? member.instanceId : null,
+      clientId,
+      clientHost,
+      assignment: assignment.topicPartitions.flatMap(({ topicName, partitions }) =>
+        partitions.map((partition) => ({ topic: topicName, partition }))
+      )
+    }))
+  }
+}
+
+const describeClassic = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupId: string
+): Effect.fn.Return<DescribedGroup, ClientError> {
+  const response = yield* connection.request(DescribeGroupsApi, { groups: [groupId] })
+  const group = response.groups[0]
+  // Before version 6, a group that does not exist is reported as Dead.
+  const code =
+    group?.groupState === "Dead" && group.errorCode === ErrorCode.NONE
+      ? ErrorCode.GROUP_ID_NOT_FOUND
+      : (group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
+  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, group?.errorMessage)
+  return {
+    groupId,
+    type: "classic",
+    state: group.groupState,
+    assignor: group.protocolData,
+    subscribed:
+      group.protocolType === CONSUMER_PROTOCOL
+        ? group.members.flatMap(({ memberMetadata }) => subscriptionOf(memberMetadata))
+        : [],
+    members: group.members.map((member) => ({
+      memberId: member.memberId,
+      instanceId: member.groupInstanceId,
+      clientId: member.clientId,
+      clientHost: member.clientHost,
+      assignment: group.protocolType === CONSUMER_PROTOCOL ? assignmentOf(member.memberAssignment) : []
+    }))
+  }
+})
+
+const rejected = (code: number, groupId: string, detail: string | null | undefined): ClientError =>
+  brokerError(code, `Group ${groupId}`, detail)
+
+/** Clients choose the bytes of an assignment or a subscription, so undecodable ones count as empty. */
+const orEmpty =
+  <A>(decode: (bytes: Uint8Array) => ReadonlyArray<A>) =>
+  (bytes: Uint8Array): ReadonlyArray<A> => {
+    if (bytes.length === 0) return []
+    try {
+      return decode(bytes)
+    } catch (error) {
+      if (error instanceof ProtocolError) return []
+      throw error
+    }
+  }
+
+export const assignmentOf: (bytes: Uint8Array) => ReadonlyArray<TopicPartition> = orEmpty((bytes) =>
+  decodeVersionedLenient(ConsumerProtocolAssignment, bytes).assignedPartitions.flatMap(({ topic, partitions }) =>
+    partitions.map((partition) => ({ topic, partition }))
+  )
+)
+
+const subscriptionOf = orEmpty((bytes) => decodeVersionedLenient(ConsumerProtocolSubscription, bytes).topics)
+
+/** Returns all committed offsets of the group, sorted by topic and partition. */
+export const groupOffsets = (
+  client: KafkaClient,
+  groupId: string
+): Effect.Effect<ReadonlyArray<CommittedOffset>, ClientError> =>
+  client.atCoordinator(groupId, (connection) => groupOffsetsAt(connection, groupId, false))
+
+/** Stands for an offset that an open transaction has written. */
+export const PENDING_OFFSET = -2
+
+/** Like `groupOffsets`, at the coordinator. Only with `wantsStable` can an offset be `PENDING_OFFSET`. */
+export const groupOffsetsAt = Effect.fnUntraced(function* (
+  connection: Connection,
+  groupId: string,
+  wantsStable: boolean,
+  topics: OffsetFetchRequest["topics"] = null
+): Effect.fn.Return<ReadonlyArray<CommittedOffset>, ClientError> {
+  const offered = connection.versionOf(OffsetFetchApi)
+  if (typeof offered !== "number") return yield* offered
+  const version = Math.min(offered, BY_NAME_MAX)
+  if (topics === null && version < ALL_TOPICS_FROM)
+    return yield* rejected(ErrorCode.UNSUPPORTED_VERSION, groupId, "the broker is too old to list a group's offsets.")
+  const many = version >= MANY_GROUPS_FROM
+  const requireStable = wantsStable && version >= STABLE_FROM
+  const request = many ? { groups: [{ groupId, topics }], requireStable } : { groupId, topics, requireStable }
+  const response = yield* connection.requestIn(OffsetFetchApi, version, request)
+  const group = many ? response.groups[0] : response
+  const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, null)
+  const offsets: Array<CommittedOffset> = []
+  for (const { name: topic, partitions } of group.topics) {
+    for (const { partitionIndex: partition, committedOffset: offset, metadata, errorCode } of partitions) {
+      if (errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT)
+        offsets.push({ topic, partition, offset: PENDING_OFFSET, metadata: "" })
+      else if (errorCode !== ErrorCode.NONE)
+        return yield* brokerError(errorCode, `Fetching the committed offset of ${topic}-${partition}`)
+      else if (offset >= 0) offsets.push({ topic, partition, offset, metadata: metadata ?? "" })
+    }
+  }
+  return offsets.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
+})
+
+/** Commits offsets from outside the group. The broker accepts them only while the group has no members. */
+export const setGroupOffsets = (
+  client: KafkaClient,
+  groupId: string,
+  offsets: ReadonlyArray<TopicPartition & { readonly offset: number; readonly metadata?: string }>
+): Effect.Effect<void, ClientError> =>
+  client.atCoordinator(groupId, (connection) =>
+    Effect.gen(function* () {
+      const offered = connection.versionOf(OffsetCommitApi)
+      if (typeof offered !== "number") return yield* offered
+      const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, partitions]) => ({
+        name,
+        partitions: partitions.map(({ partition, offset, metadata = "" }) => ({
+          partitionIndex: partition,
+          committedOffset: offset,
+          committedMetadata: metadata
+        }))
+      }))
+      const response = yield* connection.requestIn(OffsetCommitApi, Math.min(offered, BY_NAME_MAX), { groupId, topics })
+      for (const { name, partitions } of response.topics) {
+        for (const { partitionIndex, errorCode } of partitions) {
+          if (errorCode !== ErrorCode.NONE) {
+            return yield* brokerError(errorCode, `Committing the offset of ${name}-${partitionIndex} for ${groupId}`)
+          }
+        }
+      }
+    })
+  )
+
+export const deleteGroup = (client: KafkaClient, groupId: string): Effect.Effect<void, ClientError> =>
+  client.atCoordinator(groupId, (connection) =>
+    Effect.gen(function* () {
+      const response = yield* connection.request(DeleteGroupsApi, { groupsNames: [groupId] })
+      const gone = response.results[0]
+      const code = gone?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      if (code !== ErrorCode.NONE) return yield* rejected(code, groupId, gone?.errorMessage)
+    })
+  )
+
+export const deleteOffsets = (
+  client: KafkaClient,
+  groupId: string,
+  topic: string,
+  partitions: ReadonlyArray<number>
+): Effect.Effect<void, ClientError> =>
+  client.atCoordinator(groupId, (connection) =>
+    Effect.gen(function* () {
+      const topics = [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }]
+      const response = yield* connection.request(OffsetDeleteApi, { groupId, topics })
+      if (response.errorCode !== ErrorCode.NONE) return yield* rejected(response.errorCode, groupId, undefined)
+      const failed = response.topics[0]?.partitions.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+      if (failed === undefined) return
+      const isSubscribed = failed.errorCode === ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+      return yield* brokerError(
+        failed.errorCode,
+        `Deleting the offset of group ${groupId} in ${topic}-${failed.partitionIndex}`,
+        isSubscribed ? "stop the consumers that subscribe to the topic first." : undefined
+      )
+    })
+  )

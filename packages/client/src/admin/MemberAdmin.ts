@@ -1,0 +1,121 @@
+/**
+ * Client calls for the membership of a chronik-effect cluster, its metadata quorum and its controller.
+ *
+ * Only membership is specific to chronik-effect. It is set through the broker config `cluster.standing`, which any node
+ * accepts. The controller role is transferred like a partition's leadership, by reassigning partition 0 of
+ * `__cluster_metadata`.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
+import * as Effect from "effect/Effect"
+import { brokerError, type ClientError } from "../connection/ClientError.ts"
+import { type ClusterStatus, type Rejected, reassign } from "./ClusterAdmin.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+
+const BROKER = 4
+const SET = 0
+const METADATA_TOPIC = "__cluster_metadata"
+
+export type DesiredMembership = "member" | "voter" | "observer" | "leaving"
+
+/** Sets a node's desired membership. Returns once it is in the metadata; the change itself takes effect later. */
+export const setDesiredMembership = (
+  client: KafkaClient,
+  node: number,
+  membership: DesiredMembership,
+  validateOnly = false
+): Effect.Effect<void, ClientError> =>
+  client.atAny((connection) =>
+    Effect.gen(function* () {
+      const configs = [{ name: "cluster.standing", configOperation: SET, value: membership }]
+      const resources = [{ resourceType: BROKER, resourceName: String(node), configs }]
+      const response = yield* connection.request(IncrementalAlterConfigsApi, { resources, validateOnly })
+      const result = response.responses[0]
+      const errorCode = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, result?.errorMessage)
+    })
+  )
+
+const NAMED_MAX = 5
+
+const topicsOf = (partitions: ClusterStatus["partitions"]): string => {
+  const topics = [...new Set(partitions.map(({ topic }) => topic))]
+  const more = topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more topics` : ""
+  return `${topics.slice(0, NAMED_MAX).join(", ")}${more}`
+}
+
+/**
+ * Returns an error message if a leaving node has replicas that cannot be moved, because their partitions have no leader
+ * to copy from.
+ */
+export const leavingProblem = ({ partitions }: ClusterStatus, node: number): string | undefined => {
+  const stuck = partitions.filter(({ leader, replicas }) => leader < 0 && replicas.includes(node))
+  if (stuck.length === 0) return undefined
+  return (
+    `Node ${node} cannot leave yet: partitions of ${topicsOf(stuck)} have no leader to copy from. Start the ` +
+    "nodes that hold them. If their disks are lost, elect a surviving replica with " +
+    `unclean.leader.election.enable=true. If no replica survives, run "cluster reset-partition ` +
+    `${stuck[0]!.topic} --partition ${stuck[0]!.partition}". Both lose records.`
+  )
+}
+
+/**
+ * Returns an error message if removing the node would leave topics with fewer replicas. `overrideOption` names the option that
+ * allows that.
+ */
+export const removalProblem = (
+  { nodes, partitions }: ClusterStatus,
+  node: number,
+  overrideOption: string
+): string | undefined => {
+  const remainingNodes = nodes.filter((one) => one.node !== node && one.alive).length
+  const losingReplica = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > remainingNodes)
+  if (losingReplica.length === 0) return undefined
+  const down = nodes.filter((one) => one.node !== node && !one.alive).map((one) => one.node)
+  const hint =
+    down.length === 0
+      ? ""
+      : `These other nodes are down: ${down.join(", ")}. Check that node ${node} is the one to remove. `
+  return (
+    `${hint}Without node ${node} there are too few nodes for all replicas of ${topicsOf(losingReplica)}. ` +
+    `${down.length === 0 ? "Add" : "Start or add"} a node first, or ` +
+    `accept one replica fewer with ${overrideOption}.`
+  )
+}
+
+/** Returns an error message if the cluster cannot give a topic this replication factor. */
+export const factorProblem = ({ nodes }: ClusterStatus, topic: string, factor: number): string | undefined => {
+  if (factor < 1) return `${topic} cannot have ${factor} replicas: it needs at least one.`
+  const live = nodes.filter(({ alive }) => alive).length
+  if (factor <= live) return undefined
+  return (
+    `${topic} cannot have ${factor} replicas: only ${live} ${live === 1 ? "node is" : "nodes are"} up. Add a ` +
+    "node first."
+  )
+}
+
+/** Asks a voter to become the controller. Returns once the transfer has been requested. */
+export const transferController = (
+  client: KafkaClient,
+  node: number
+): Effect.Effect<ReadonlyArray<Rejected>, ClientError> => reassign(client, METADATA_TOPIC, [0], [node])
+
+export interface Quorum {
+  /** The controller's node id, or -1 if there is currently no controller. */
+  readonly leader: number
+  readonly voters: ReadonlyArray<number>
+  readonly observers: ReadonlyArray<number>
+}
+
+export const describeQuorum = (client: KafkaClient): Effect.Effect<Quorum, ClientError> =>
+  client.atAny((connection) =>
+    Effect.gen(function* () {
+      const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]
+      const response = yield* connection.request(DescribeQuorumApi, { topics })
+      const result = response.topics[0]?.partitions[0]
+      if (result === undefined) return yield* brokerError(response.errorCode, "Describing the quorum")
+      const nodesOf = (replicas: typeof result.currentVoters) => replicas.map(({ replicaId }) => replicaId)
+      return { leader: result.leaderId, voters: nodesOf(result.currentVoters), observers: nodesOf(result.observers) }
+    })
+  )

@@ -1,0 +1,432 @@
+/**
+ * One connection to one broker. Requests are pipelined, responses arrive in order, and API versions are negotiated
+ * once.
+ *
+ * Nothing is retried here: a broken connection fails all pending requests, and the caller decides whether to reconnect.
+ * A request timeout closes the connection, because later responses could no longer be matched by their order. One fiber
+ * per connection watches the oldest request, so a request needs no timer of its own.
+ *
+ * **Bytes** The records in a decoded response are views of its frame. Frames are not reused, so callers may keep the
+ * views. With `reuseFrames`, they are valid only until the next request.
+ */
+
+import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
+import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
+import { isTooLong, VALUE_BYTES_MAX } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
+import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
+import { decodingList, hasLongList } from "@chronik-effect/core/protocol/LongLists.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
+import { ApiVersionsApi, type ApiVersionsResponse } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
+import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
+import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
+import * as Clock from "effect/Clock"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import manifest from "../../../../package.json" with { type: "json" }
+import type { BearerLogin } from "./BearerToken.ts"
+import { brokerError, type ClientError, clientError } from "./ClientError.ts"
+import type { ClientLogin } from "./ClientLogin.ts"
+import { ConnectionWatch } from "./ConnectionWatch.ts"
+import { FrameAssembler } from "./FrameAssembler.ts"
+import { type ClientSocket, type ClientTls, type Connect, type ConnectFailed, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+import { logIn, type Reauthentication } from "./Reauthentication.ts"
+
+export interface ConnectionOptions {
+  readonly host: string
+  readonly port: number
+  readonly clientId: string
+  /** The timeout for connecting, and for each response in addition to the wait that the request asks of the broker. */
+  readonly timeoutMs: number
+  /** A timeout for connecting and for the first response, if it should be shorter than `timeoutMs`. */
+  readonly openMs?: number | undefined
+  readonly maxFrameBytes?: number | undefined
+  /**
+   * Whether to reuse response buffers, which are then valid only until the next request. For callers that read a lot
+   * and keep nothing.
+   */
+  readonly reuseFrames?: boolean | undefined
+  /** SASL credentials, for brokers that require authentication. */
+  readonly login?: ClientLogin | BearerLogin | undefined
+  readonly tls?: ClientTls | undefined
+  readonly connect?: Connect | undefined
+}
+
+/** The callbacks for the response to one request. Exactly one of them is called, once. */
+export interface ResponseHandler {
+  /**
+   * Receives the frame in place, without its length prefix. It runs in the socket's callback, so it must not throw and
+   * should be quick.
+   */
+  readonly received: (bytes: Uint8Array, start: number, end: number) => void
+  readonly failed: (error: ClientError) => void
+}
+
+interface Pending {
+  readonly response: ResponseHandler
+  readonly correlationId: number
+  readonly dueMs: number
+  readonly deadlineMs: number
+  next: Pending | undefined
+}
+
+export interface VersionBounds {
+  readonly minVersion: number
+  readonly maxVersion: number
+}
+
+const MAX_FRAME_BYTES = 512 * 1024 * 1024
+/** A connection that receives this much per timeout is slow, not dead. A retry would only start its downloads over. */
+const PROGRESS_BYTES = 64 * 1024
+export const SOFTWARE = { clientSoftwareName: "chronik-effect", clientSoftwareVersion: manifest.version }
+/** The ApiVersions version to try first. A broker that does not support it responds in version 0. */
+const API_VERSIONS_FIRST = 3
+
+export class Connection {
+  readonly address: string
+  readonly clientId: string
+  /** The versions that the broker supports, by API key. Empty until they are negotiated. */
+  offered: ReadonlyMap<number, VersionBounds> = new Map()
+  /** The number of requests that wait for their responses. */
+  inFlight = 0
+  /** The bytes received since `watch` last looked. */
+  recentBytes = 0
+  /** When the last bytes arrived. */
+  heardMs = 0
+  /** Set if the SASL session expires. */
+  reauthentication: Reauthentication | undefined
+  private readonly timeoutMs: number
+  private readonly clock: Clock.Clock
+  /** The ends of the list of requests that wait for their responses. */
+  private oldest: Pending | undefined
+  private newest: Pending | undefined
+  private nextCorrelationId = 1
+  private socket: ClientSocket | undefined
+  private closedBy: ClientError | undefined
+  private readonly ended: Deferred.Deferred<never, ClientError> = Deferred.makeUnsafe()
+  /** Fails with the reason when the connection closes. */
+  readonly closed: Effect.Effect<never, ClientError> = Deferred.await(this.ended)
+  /** Wakes `watch`. It is completed when a request is sent on an idle connection. */
+  private busy: Deferred.Deferred<void> = Deferred.makeUnsafe()
+
+  constructor(options: ConnectionOptions, clock: Clock.Clock) {
+    this.address = `${options.host}:${options.port}`
+    this.clientId = options.clientId
+    this.timeoutMs = options.timeoutMs
+    this.clock = clock
+  }
+
+  /** When the oldest request should have had its response, if a request is waiting. */
+  get dueMs(): number | undefined {
+    return this.oldest?.dueMs
+  }
+
+  /** Whether a request is waiting for its response. A long poll counts only if it has taken much longer than it asked. */
+  get isWaiting(): boolean {
+    return (this.dueMs ?? Number.POSITIVE_INFINITY) <= this.clock.currentTimeMillisUnsafe()
+  }
+
+  get isOpen(): boolean {
+    return this.closedBy === undefined
+  }
+
+  attach(socket: ClientSocket): void {
+    this.socket = socket
+  }
+
+  /** Returns the newest version that both sides support, or an error that says what is missing. */
+  versionOf(api: Pick<Api<unknown, unknown>, "key" | "name" | "maxVersion" | "serves">): number | ClientError {
+    const bounds = this.offered.get(api.key)
+    if (bounds === undefined)
+      return clientError("unsupported", `The broker ${this.address} does not support ${api.name}.`)
+    const version = Math.min(bounds.maxVersion, api.maxVersion)
+    if (version < bounds.minVersion || !api.serves(version)) {
+      return clientError(
+        "unsupported",
+        `The broker ${this.address} supports ${api.name} versions ${bounds.minVersion}-${bounds.maxVersion}, ` +
+          `but this client supports versions up to ${api.maxVersion}.`
+      )
+    }
+    return version
+  }
+
+  allocateCorrelationId(): number {
+    const id = this.nextCorrelationId
+    this.nextCorrelationId = id === 0x7fff_ffff ? 1 : id + 1
+    return id
+  }
+
+  /** Sends a request that expects a response. `waitMs` is the longest that the request asks the broker to wait. */
+  submit(parts: ReadonlyArray<Uint8Array>, correlationId: number, waitMs: number, response: ResponseHandler): void {
+    this.whenAuthenticated(() => this.write(parts, correlationId, waitMs, response))
+  }
+
+  /** Calls `send` now, or when a re-authentication has ended. */
+  whenAuthenticated(send: () => void): void {
+    if (this.reauthentication === undefined) send()
+    else this.reauthentication.admit(send)
+  }
+
+  private write(
+    parts: ReadonlyArray<Uint8Array>,
+    correlationId: number,
+    waitMs: number,
+    response: ResponseHandler
+  ): void {
+    if (this.closedBy !== undefined) {
+      response.failed(this.closedBy)
+      return
+    }
+    const nowMs = this.clock.currentTimeMillisUnsafe()
+    const deadlineMs = nowMs + waitMs + this.timeoutMs
+    const entry: Pending = { response, correlationId, dueMs: nowMs + 1.25 * waitMs, deadlineMs, next: undefined }
+    if (this.newest === undefined) this.oldest = entry
+    else this.newest.next = entry
+    this.newest = entry
+    if (++this.inFlight === 1) Deferred.doneUnsafe(this.busy, Effect.void)
+    this.socket!.write(parts)
+  }
+
+  /** Sends a request that has no response (acks=0). Call it inside `whenAuthenticated`. */
+  submitOneWay(parts: ReadonlyArray<Uint8Array>): ClientError | undefined {
+    if (this.closedBy === undefined) this.socket!.write(parts)
+    return this.closedBy
+  }
+
+  /** Returns the number of bytes that are still buffered in the socket. */
+  bufferedBytes(): number {
+    return this.socket?.bufferedBytes() ?? 0
+  }
+
+  receive(bytes: Uint8Array, start: number, end: number): void {
+    const entry = this.oldest
+    const correlationId = readInt32(bytes, start)
+    if (entry === undefined || entry.correlationId !== correlationId) {
+      this.close(
+        clientError(
+          "protocol",
+          `The broker ${this.address} sent a response with the unexpected correlation id ${correlationId}.`
+        )
+      )
+      return
+    }
+    this.takeOldest(entry).received(bytes, start, end)
+  }
+
+  private takeOldest(entry: Pending): ResponseHandler {
+    this.oldest = entry.next
+    // `watch` may still refer to the entry, which must not keep all later requests in memory.
+    entry.next = undefined
+    if (--this.inFlight === 0) this.newest = undefined
+    return entry.response
+  }
+
+  close(error: ClientError): void {
+    if (this.closedBy !== undefined) return
+    this.closedBy = error
+    this.socket?.close()
+    while (this.oldest !== undefined) this.takeOldest(this.oldest).failed(error)
+    // The held requests fail when they are sent.
+    this.reauthentication?.restart()
+    Deferred.doneUnsafe(this.busy, Effect.void)
+    Deferred.doneUnsafe(this.ended, Effect.fail(error))
+  }
+
+  /** Sends a typed request in the newest version that both sides support. */
+  request<Req, Res>(api: Api<Req, Res>, value: Partially<Req>, waitMs = 0): Effect.Effect<Res, ClientError> {
+    return Effect.suspend(() => {
+      const version = this.versionOf(api)
+      return typeof version === "number" ? this.requestIn(api, version, value, waitMs) : Effect.fail(version)
+    })
+  }
+
+  requestIn<Req, Res>(
+    api: Api<Req, Res>,
+    version: number,
+    value: Partially<Req>,
+    waitMs = 0
+  ): Effect.Effect<Res, ClientError> {
+    const tooLong = tooLongIn(value)
+    if (tooLong !== undefined) return Effect.fail(tooLong)
+    return Effect.callback((resume) => {
+      const correlationId = this.allocateCorrelationId()
+      const parts = encodeRequestFrame(api, version, correlationId, this.clientId, value)
+      const handler: ResponseHandler = {
+        received: (bytes, start, end) => resume(this.decoded(api, version, bytes, start, end)),
+        failed: (error) => resume(Effect.fail(error))
+      }
+      const isSasl = api.key === SaslHandshakeApi.key || api.key === SaslAuthenticateApi.key
+      if (isSasl) this.write(parts, correlationId, waitMs, handler)
+      else this.submit(parts, correlationId, waitMs, handler)
+    })
+  }
+
+  private decoded<Req, Res>(
+    api: Api<Req, Res>,
+    version: number,
+    bytes: Uint8Array,
+    start: number,
+    end: number
+  ): Effect.Effect<Res, ClientError> {
+    const malformed = (error: ProtocolError): Effect.Effect<never, ClientError> => {
+      const failure = clientError(
+        "protocol",
+        `The broker ${this.address} sent a malformed ${api.name} v${version} response: ${error.message}`
+      )
+      this.close(failure)
+      return Effect.fail(failure)
+    }
+    // The frame is copied, because its memory may be reused between two slices.
+    if (hasLongList(api))
+      return Effect.catchDefect(
+        inSlices(decodingList(api, version, Buffer.from(bytes.subarray(start, end)))),
+        (error) => (error instanceof ProtocolError ? malformed(error) : Effect.die(error))
+      )
+    try {
+      return Effect.succeed(decodeResponse(api, version, bytes, start, end).value)
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error
+      return malformed(error)
+    }
+  }
+
+  /** Closes the connection when its oldest request times out. Runs as long as the connection is open. */
+  readonly watch: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+    while (this.isOpen) {
+      const { oldest } = this
+      if (oldest === undefined) {
+        this.busy = Deferred.makeUnsafe()
+        yield* Deferred.await(this.busy)
+        continue
+      }
+      const leftMs = oldest.deadlineMs - this.clock.currentTimeMillisUnsafe()
+      const isDownloading = this.recentBytes >= PROGRESS_BYTES
+      this.recentBytes = 0
+      if (leftMs > 0 || isDownloading) yield* Effect.sleep(leftMs > 0 ? leftMs : this.timeoutMs)
+      else this.close(timeoutError(this))
+    }
+  })
+}
+
+/** Connects and negotiates versions. The connection is closed with the scope. */
+export const connect = Effect.fnUntraced(function* (
+  options: ConnectionOptions
+): Effect.fn.Return<Connection, ClientError, Scope.Scope> {
+  const tooLong = tooLongIn(options.clientId)
+  if (tooLong !== undefined) return yield* tooLong
+  const clock = yield* Clock.Clock
+  const connection = new Connection(options, clock)
+  const frames = new FrameAssembler(
+    options.maxFrameBytes ?? MAX_FRAME_BYTES,
+    (bytes, start, end) => connection.receive(bytes, start, end),
+    options.reuseFrames
+  )
+  const data = (chunk: Uint8Array) => {
+    connection.recentBytes += chunk.length
+    connection.heardMs = clock.currentTimeMillisUnsafe()
+    try {
+      frames.push(chunk)
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error
+      connection.close(
+        clientError("protocol", `The broker ${connection.address} sent an invalid Kafka frame: ${error.message}.`)
+      )
+    }
+  }
+  const closed = (reason: string) =>
+    connection.close(clientError("closed", `The connection to ${connection.address} is closed: ${reason}.`))
+  const openMs = Math.min(options.openMs ?? options.timeoutMs, options.timeoutMs)
+  yield* Effect.acquireRelease(
+    (options.connect ?? connectSocket)({ ...options, timeoutMs: openMs }, { data, closed }).pipe(
+      // Attach it here, because a caller that was interrupted meanwhile runs nothing but the release.
+      Effect.map((socket) => connection.attach(socket)),
+      Effect.mapError((error) => clientError(kindOf(error), error.message))
+    ),
+    () => Effect.sync(() => closed("the client closed it")),
+    { interruptible: options.connect === undefined }
+  )
+  yield* (yield* ConnectionWatch)(connection)
+  const giveUp = () => {
+    const error = timeoutError(connection)
+    connection.close(error)
+    return Effect.fail(error)
+  }
+  connection.offered = yield* openMs < options.timeoutMs
+    ? Effect.timeoutOrElse(negotiate(connection), { duration: openMs, orElse: giveUp })
+    : negotiate(connection)
+  if (options.login !== undefined) yield* logIn(connection, options.login, options.timeoutMs)
+  return connection
+})
+
+/** Returns an error if a request has a string that the protocol cannot encode. Users choose most of these strings. */
+function tooLongIn(value: unknown): ClientError | undefined {
+  if (typeof value === "string" && isTooLong(value)) {
+    // The text is not shown, because it may be a secret.
+    return clientError(
+      "unsupported",
+      `A name or value has ${Buffer.byteLength(value)} bytes, but Kafka's protocol allows at most ${VALUE_BYTES_MAX}.`
+    )
+  }
+  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return undefined
+  for (const field of Object.values(value)) {
+    const error = tooLongIn(field)
+    if (error !== undefined) return error
+  }
+  return undefined
+}
+
+const timeoutError = ({ address }: Connection): ClientError =>
+  clientError("timeout", `The broker ${address} did not respond in time.`)
+
+const kindOf = ({ code, isAnswered: hasResponse }: ConnectFailed) =>
+  code === "timeout" ? "timeout" : hasResponse ? "certificate" : "connect"
+
+const negotiate = Effect.fnUntraced(function* (connection: Connection) {
+  const first = yield* apiVersions(connection, API_VERSIONS_FIRST, SOFTWARE)
+  const response = first ?? (yield* apiVersions(connection, 0, {}))
+  if (response === undefined) {
+    return yield* clientError(
+      "unsupported",
+      `The broker ${connection.address} supports no version of ApiVersions that this client knows.`
+    )
+  }
+  if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "ApiVersions")
+  return new Map(response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]))
+})
+
+/**
+ * Sends ApiVersions, and returns undefined if the broker does not support the version. The broker then responds in
+ * version 0, with the error code in the first two bytes of the body, so those bytes are checked before decoding.
+ */
+const apiVersions = (
+  connection: Connection,
+  version: number,
+  value: { readonly clientSoftwareName?: string; readonly clientSoftwareVersion?: string }
+): Effect.Effect<ApiVersionsResponse | undefined, ClientError> =>
+  Effect.callback((resume) => {
+    const correlationId = connection.allocateCorrelationId()
+    const parts = encodeRequestFrame(ApiVersionsApi, version, correlationId, connection.clientId, value)
+    connection.submit(parts, correlationId, 0, {
+      received: (bytes, start, end) => {
+        const code = end - start >= 6 ? (bytes[start + 4]! << 8) | bytes[start + 5]! : 0
+        if (code === ErrorCode.UNSUPPORTED_VERSION) {
+          resume(Effect.succeed(undefined))
+          return
+        }
+        resume(
+          Effect.try({
+            try: () => decodeResponse(ApiVersionsApi, version, bytes, start, end).value,
+            catch: (error) => {
+              rethrowAssertion(error)
+              return clientError("protocol", `${connection.address} is not a Kafka broker: ${String(error)}`)
+            }
+          })
+        )
+      },
+      failed: (error) => resume(Effect.fail(error))
+    })
+  })

@@ -1,0 +1,552 @@
+/**
+ * A small Kafka client for any Kafka-compatible cluster. It discovers brokers and leaders, keeps one connection to each
+ * broker, and retries after a leader change or a lost connection.
+ *
+ * A caller that needs its own connection, such as a benchmark worker or a long-polling consumer, opens one with
+ * `dedicated`. The client deliberately has no group membership and no transactions. It fetches metadata on demand,
+ * never on a timer.
+ */
+
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
+import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import * as Clock from "effect/Clock"
+import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Scope from "effect/Scope"
+import { brokerError, type ClientError, clientError, notRetriable } from "./ClientError.ts"
+import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
+import type { ClientTls, Connect } from "@chronik-effect/platform/net/NetClient.ts"
+import { SharedConnection } from "./SharedConnection.ts"
+
+/** A client as the broker sees it. Only a client inside a node knows its `host`. */
+export interface Caller {
+  readonly principal: Principal
+  readonly host?: string
+  /** The SASL mechanism, if the login names one. */
+  readonly mechanism?: string | undefined
+}
+
+/** Only the broker knows the principal of a token or a certificate. */
+function callerOf({ login, tls }: KafkaClientOptions): Caller | undefined {
+  if (login === undefined) return tls?.cert || tls?.pfx ? undefined : { principal: anonymous }
+  return "user" in login && !login.token
+    ? { principal: userPrincipal(login.user), mechanism: login.mechanism }
+    : undefined
+}
+
+export interface KafkaClientOptions {
+  /** A comma-separated list of `host:port`. The default port is 9092. */
+  readonly bootstrap: string
+  readonly clientId?: string | undefined
+  /** The timeout for connecting, for each response, and for all attempts of a retried call together. */
+  readonly timeoutMs?: number | undefined
+  /** Whether to wait for a broker that is not up yet, for example in a script that has just started it. */
+  readonly waitForBroker?: boolean | undefined
+  /**
+   * For calls that any broker can serve: a broker that does not respond within this time is skipped, and is tried last.
+   * Default: each broker gets `timeoutMs`.
+   */
+  readonly passOverMs?: number | undefined
+  /**
+   * A broker that has owed a response and sent nothing for this long is silent. `atResponding` leaves it out, and a call that any broker
+   * can serve is repeated at another one, as is a call at the controller. All such calls of this client must
+   * therefore be reads. Default: never.
+   */
+  readonly silentAfterMs?: number | undefined
+  /** Maps a broker's advertised address to the address to connect to, for callers that know a better route. */
+  readonly reach?: ((broker: BrokerAddress) => BrokerAddress) | undefined
+  readonly login?: ConnectionOptions["login"]
+  readonly tls?: ClientTls | undefined
+  /** The user whom plans warn about losing access. It grants nothing. Default: the user of `login`. */
+  readonly caller?: Caller | undefined
+  /** Replaces the TCP transport. */
+  readonly connect?: Connect | undefined
+  /** Called once, with the current error, when a call has been retried for a second. */
+  readonly onWaiting?: ((error: ClientError) => void) | undefined
+}
+
+export interface BrokerAddress {
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+}
+
+export interface Responses<A> {
+  readonly results: ReadonlyArray<A>
+  readonly failures: ReadonlyArray<{ readonly nodeId: number; readonly error: ClientError }>
+}
+
+type Call<A> = (connection: Connection) => Effect.Effect<A, ClientError>
+
+export type TopicMetadata = MetadataResponse["topics"][number]
+export type PartitionMetadata = TopicMetadata["partitions"][number]
+
+type Address = Pick<BrokerAddress, "host" | "port">
+
+const keyOf = ({ host, port }: Address): string => `${host}:${port}`
+
+const DEFAULT_PORT = 9092
+const DEFAULT_TIMEOUT_MS = 30_000
+const RETRY_FIRST_MS = 20
+const RETRY_MS_MAX = 500
+const NOTIFY_AFTER_MS = 1_000
+
+/** Parses a list such as `a:1,b,[::1]:3`. Returns undefined if a part is not an address. */
+export function parseBootstrap(text: string): ReadonlyArray<{ host: string; port: number }> | undefined {
+  const addresses: Array<{ host: string; port: number }> = []
+  for (const part of text.split(",").map((piece) => piece.trim())) {
+    if (part === "") continue
+    const match = /^(?:\[([^\]]+)\]|([^:[\]\s]+))(?::(\d{1,5}))?$/.exec(part)
+    const port = match?.[3] === undefined ? DEFAULT_PORT : Number(match[3])
+    if (match === null || port < 1 || port > 65_535) return undefined
+    addresses.push({ host: (match[1] ?? match[2])!, port })
+  }
+  return addresses.length === 0 ? undefined : addresses
+}
+
+/** Ends retries before the timeout, for a caller that has other work and tries again later. */
+export const RetryMsMax: Context.Reference<number> = Context.Reference("chronik/client/RetryMsMax", {
+  defaultValue: () => Number.POSITIVE_INFINITY
+})
+
+/** Calls at a certain broker share their connection only with calls that have the same purpose. */
+export const ConnectionPurpose: Context.Reference<string> = Context.Reference("chronik/client/ConnectionPurpose", {
+  defaultValue: () => ""
+})
+
+/** Retries after retriable errors, with exponential backoff, until `timeoutMs` has passed. */
+export const retrying = <A, R>(
+  timeoutMs: number,
+  attempt: (tries: number) => Effect.Effect<A, ClientError, R>,
+  onWaiting?: (error: ClientError) => void
+): Effect.Effect<A, ClientError, R> =>
+  Effect.gen(function* () {
+    const clock = yield* Clock.Clock
+    const startMs = clock.currentTimeMillisUnsafe()
+    let notified = false
+    for (let tries = 0; ; tries++) {
+      const exit = yield* Effect.result(attempt(tries))
+      if (exit._tag === "Success") return exit.success
+      const endMs = startMs + Math.min(timeoutMs, yield* RetryMsMax)
+      const pauseMs = Math.min(RETRY_FIRST_MS * 2 ** Math.min(tries, 10), RETRY_MS_MAX)
+      if (!exit.failure.retriable || clock.currentTimeMillisUnsafe() + pauseMs > endMs) return yield* exit.failure
+      if (!notified && clock.currentTimeMillisUnsafe() - startMs >= NOTIFY_AFTER_MS) {
+        notified = true
+        onWaiting?.(exit.failure)
+      }
+      yield* Effect.sleep(pauseMs)
+    }
+  })
+
+export class KafkaClient {
+  readonly timeoutMs: number
+  readonly clientId: string
+  readonly caller: Caller | undefined
+  private readonly bootstrap: ReadonlyArray<{ host: string; port: number }>
+  private readonly waitForBroker: boolean
+  private readonly passOverMs: number | undefined
+  private readonly silentAfterMs: number | undefined
+  /**
+   * Addresses that timed out. They are tried last until they respond again, because each attempt to reach a frozen
+   * process or a dead host takes a full timeout.
+   */
+  private readonly unresponsive = new Set<string>()
+  /**
+   * Addresses of brokers that reported no controller. They are disconnected from the cluster, so other brokers are
+   * tried first.
+   */
+  private readonly partitioned = new Set<string>()
+  /** Returns the address at which this client connects to a broker. */
+  readonly reach: (broker: BrokerAddress) => BrokerAddress
+  private readonly onWaiting: ((error: ClientError) => void) | undefined
+  private readonly transport: Pick<ConnectionOptions, "login" | "tls" | "connect">
+  private readonly scope: Scope.Scope
+  private readonly connections = new Map<string, SharedConnection>()
+  private hasConnected = false
+  private brokers = new Map<number, BrokerAddress>()
+  private controllerId = -1
+  private notified = false
+  /**
+   * The number of failed attempts. It rotates the order of the brokers, so that a retry goes to another broker: a
+   * broker that is cut off from the cluster still responds, but with stale metadata.
+   */
+  private failures = 0
+  private readonly topics = new Map<string, TopicMetadata>()
+
+  constructor(
+    options: KafkaClientOptions,
+    bootstrap: ReadonlyArray<{ host: string; port: number }>,
+    scope: Scope.Scope
+  ) {
+    this.timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+    this.clientId = options.clientId ?? "chronik-effect"
+    this.caller = options.caller ?? callerOf(options)
+    this.bootstrap = bootstrap
+    this.transport = { login: options.login, tls: options.tls, connect: options.connect }
+    this.waitForBroker = options.waitForBroker ?? false
+    this.passOverMs = options.passOverMs
+    this.silentAfterMs = options.silentAfterMs
+    this.reach = options.reach ?? ((broker) => broker)
+    this.onWaiting = (error) => {
+      if (this.notified) return
+      this.notified = true
+      options.onWaiting?.(error)
+    }
+    this.scope = scope
+  }
+
+  retry<A>(attempt: (tries: number) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
+    const next = (tries: number) => {
+      if (tries > 0) this.failures++
+      return attempt(tries)
+    }
+    return retrying(this.timeoutMs, next, this.onWaiting)
+  }
+
+  /**
+   * Returns a shared connection to a broker's advertised address. An unreachable advertised address is the most common
+   * setup mistake, so the error explains it.
+   */
+  advertised(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
+    const connection = ConnectionPurpose.use((purpose) => this.shared(broker, purpose).get())
+    return Effect.mapError(connection, (error) =>
+      // Keep the original error if the advertised address is not the cause: the caller supplied its own transport
+      // (`connect`), or the address is also in the bootstrap list.
+      error.kind !== "connect" ||
+      this.transport.connect !== undefined ||
+      this.bootstrap.some(({ host, port }) => host === broker.host && port === broker.port)
+        ? error
+        : clientError(
+            "advertised",
+            `The cluster advertises ${broker.host}:${broker.port}, but this host cannot connect to it ` +
+              `(${error.message.replace(/\.$/, "")}). Either that broker is down, or it must be started with an ` +
+              "--advertised-addr that its clients can reach."
+          )
+    )
+  }
+
+  /** Opens a dedicated connection, which is closed with the caller's scope. */
+  dedicated(
+    address: { readonly host: string; readonly port: number },
+    options: Pick<ConnectionOptions, "reuseFrames" | "openMs"> = {}
+  ): Effect.Effect<Connection, ClientError, Scope.Scope> {
+    const { host, port } = address
+    return connect({ host, port, clientId: this.clientId, timeoutMs: this.timeoutMs, ...this.transport, ...options })
+  }
+
+  private shared(address: Address, purpose = ""): SharedConnection {
+    const key = `${keyOf(address)} ${purpose}`
+    const shared =
+      this.connections.get(key) ?? new SharedConnection((openMs) => this.openShared(address, openMs), this.scope)
+    this.connections.set(key, shared)
+    return shared
+  }
+
+  private openShared(
+    address: Address,
+    openMs: number | undefined
+  ): Effect.Effect<Connection, ClientError, Scope.Scope> {
+    return Effect.tap(this.dedicated(address, { openMs }), () => {
+      this.hasConnected = true
+      this.unresponsive.delete(keyOf(address))
+      return Effect.void
+    })
+  }
+
+  /**
+   * A connection to any broker that responds. It tries known brokers first, then the bootstrap list, and starts at a
+   * different broker after each failure. The error is not retriable if no broker has ever responded.
+   */
+  readonly any: Effect.Effect<Connection, ClientError> = Effect.gen({ self: this }, function* () {
+    let last = clientError("connect", "There is no broker to connect to.")
+    const addresses = [...this.brokers.values(), ...this.bootstrap]
+    const openMs = addresses.length > 1 ? this.passOverMs : undefined
+    const rotated = addresses.map((_, i) => addresses[(i + this.failures) % addresses.length]!)
+    const nowMs = yield* Clock.currentTimeMillis
+    const isLate = (address: Address) => this.shared(address).silentMs(nowMs) >= (this.silentAfterMs ?? Infinity) / 4
+    const rank = (address: Address) => (isLate(address) ? 2 : Number(this.partitioned.has(keyOf(address))))
+    for (const address of rotated.sort((a, b) => rank(a) - rank(b))) {
+      if (this.unresponsive.has(keyOf(address))) continue
+      const attempt = yield* Effect.result(this.shared(address).get(openMs))
+      if (attempt._tag === "Success") return attempt.success
+      last = attempt.failure
+      // A token callback that has failed would fail for the other brokers too.
+      if (last.kind === "login" && last.retriable) break
+      if (openMs !== undefined && last.kind === "timeout") this.unresponsive.add(keyOf(address))
+    }
+    for (const [key, address] of new Map(addresses.map((one) => [keyOf(one), one]))) {
+      if (!this.unresponsive.has(key)) continue
+      const attempt = yield* Effect.result(this.shared(address).get())
+      if (attempt._tag === "Success") return attempt.success
+      last = attempt.failure
+    }
+    // If the client has never connected, the address is probably wrong, and retrying does not help.
+    return yield* !this.hasConnected && !this.waitForBroker ? notRetriable(last) : last
+  })
+
+  /** Runs a call once at `any`. While that takes long, it also tries each other broker that `any` turns to. */
+  private onceAtAny<A>(call: Call<A>): Effect.Effect<A, ClientError> {
+    const { silentAfterMs } = this
+    if (silentAfterMs === undefined) return Effect.flatMap(this.any, call)
+    return Effect.suspend(() => {
+      const asked = new Set<Connection>()
+      const ask: Call<A> = (connection) => {
+        if (asked.has(connection)) return Effect.never
+        asked.add(connection)
+        return call(connection)
+      }
+      const attempts = (): Effect.Effect<A, ClientError> =>
+        Effect.raceFirst(Effect.flatMap(this.any, ask), Effect.delay(Effect.suspend(attempts), silentAfterMs / 2))
+      return attempts()
+    })
+  }
+
+  /**
+   * Fetches and caches the metadata of the named topics, or of all topics for null. Per-topic errors are in the
+   * response.
+   */
+  metadata(
+    names: ReadonlyArray<string> | null,
+    allowAutoTopicCreation = false
+  ): Effect.Effect<MetadataResponse, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const request = { topics: names === null ? null : names.map((name) => ({ name })), allowAutoTopicCreation }
+      const { connection, response } = yield* this.onceAtAny((connection) =>
+        Effect.map(connection.request(MetadataApi, request), (response) => ({ connection, response }))
+      )
+      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Metadata")
+      this.cache(response)
+      if (response.controllerId >= 0) this.partitioned.delete(connection.address)
+      if (response.controllerId >= 0 || this.partitioned.has(connection.address)) return response
+      this.partitioned.add(connection.address)
+      return yield* this.metadata(names, allowAutoTopicCreation)
+    })
+  }
+
+  private cache(response: MetadataResponse): void {
+    this.brokers = new Map(response.brokers.map((broker) => [broker.nodeId, this.reach(broker)]))
+    this.controllerId = response.controllerId
+    for (const topic of response.topics) {
+      if (topic.name === null) continue
+      if (topic.errorCode === ErrorCode.NONE) this.topics.set(topic.name, topic)
+      else this.topics.delete(topic.name)
+    }
+  }
+
+  /** Returns one topic's metadata, from the cache unless `fresh`. Its partitions may have no leader. */
+  placement(name: string, fresh = false): Effect.Effect<TopicMetadata, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const known = this.topics.get(name)
+      if (known !== undefined && !fresh) return known
+      const response = yield* this.metadata([name])
+      const topic = response.topics.find((found) => found.name === name)
+      if (topic === undefined) return yield* brokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${name}`)
+      if (topic.errorCode !== ErrorCode.NONE) return yield* brokerError(topic.errorCode, `Topic ${name}`)
+      return topic
+    })
+  }
+
+  /** Like `placement`, but a partition without a leader is a retriable error. */
+  topic(name: string, fresh = false): Effect.Effect<TopicMetadata, ClientError> {
+    return Effect.flatMap(this.placement(name, fresh), (topic) => {
+      const leaderless = topic.partitions.find((partition) => partition.leaderId < 0)
+      if (leaderless === undefined) return Effect.succeed(topic)
+      this.topics.delete(name)
+      return Effect.fail(noLeader(name, leaderless))
+    })
+  }
+
+  /** Returns the address of a partition's leader. */
+  leaderAddress(name: string, partition: number, fresh = false): Effect.Effect<BrokerAddress, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const topic = yield* this.placement(name, fresh)
+      // Some brokers list the partitions in another order.
+      const likely = topic.partitions[partition]
+      const found =
+        likely?.partitionIndex === partition
+          ? likely
+          : topic.partitions.find((candidate) => candidate.partitionIndex === partition)
+      if (found === undefined) {
+        return yield* brokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `Partition ${partition} of ${name}`)
+      }
+      const broker = this.brokers.get(found.leaderId)
+      return broker ?? (yield* noLeader(name, found))
+    })
+  }
+
+  /** Runs a call at a partition's leader. After a retriable error, it retries with fresh metadata. */
+  atLeader<A>(
+    name: string,
+    partition: number,
+    call: (connection: Connection) => Effect.Effect<A, ClientError>
+  ): Effect.Effect<A, ClientError> {
+    return this.retry((tries) =>
+      this.leaderAddress(name, partition, tries > 0).pipe(
+        Effect.flatMap((address) => this.advertised(address)),
+        Effect.flatMap(call)
+      )
+    )
+  }
+
+  /** Runs a call at the controller, or at any broker if the cluster reports none or the controller is silent. */
+  atController<A>(call: (connection: Connection) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
+    return this.retry(() =>
+      Effect.gen({ self: this }, function* () {
+        yield* this.metadata([])
+        const broker = this.brokers.get(this.controllerId)
+        if (broker === undefined) return yield* this.onceAtAny(call)
+        return yield* Effect.catch(this.unlessSilent(broker, call), (error) =>
+          this.silentAfterMs !== undefined && error.retriable ? this.onceAtAny(call) : Effect.fail(error)
+        )
+      })
+    )
+  }
+
+  /**
+   * Runs a call at the coordinator of a group or a transactional id. After a retriable error, it looks up the
+   * coordinator again.
+   */
+  atCoordinator<A>(
+    key: string,
+    call: (connection: Connection) => Effect.Effect<A, ClientError>,
+    of: "group" | "transaction" = "group"
+  ): Effect.Effect<A, ClientError> {
+    return this.retry(() =>
+      this.onceAtAny((connection) => findCoordinator(connection, key, of)).pipe(
+        Effect.flatMap((address) => this.advertised(this.reach(address))),
+        Effect.flatMap(call)
+      )
+    )
+  }
+
+  /** The id of a broker that has just responded, or else of the first one. */
+  anyNodeId(): Effect.Effect<number, ClientError> {
+    return this.retry(() =>
+      Effect.map(Effect.andThen(this.metadata([]), this.onceAtAny(Effect.succeed)), ({ address }) => {
+        const brokers = [...this.brokers.values()]
+        return (brokers.find((broker) => keyOf(broker) === address) ?? brokers[0])?.nodeId ?? 0
+      })
+    )
+  }
+
+  /** Runs a call at the broker with this id. */
+  atBroker<A>(
+    nodeId: number,
+    call: (connection: Connection) => Effect.Effect<A, ClientError>
+  ): Effect.Effect<A, ClientError> {
+    return this.retry(() =>
+      Effect.gen({ self: this }, function* () {
+        yield* this.metadata([])
+        const broker = this.brokers.get(nodeId)
+        if (broker === undefined) {
+          const known = [...this.brokers.keys()].sort((a, b) => a - b).join(", ")
+          return yield* clientError("unsupported", `The cluster has no broker ${nodeId}. Its brokers are ${known}.`)
+        }
+        return yield* Effect.flatMap(this.advertised(broker), call)
+      })
+    )
+  }
+
+  /** Runs a call at each broker of the cluster, sequentially. */
+  atEach<A>(
+    call: (connection: Connection) => Effect.Effect<A, ClientError>
+  ): Effect.Effect<ReadonlyArray<A>, ClientError> {
+    return this.retry(() =>
+      Effect.gen({ self: this }, function* () {
+        yield* this.metadata([])
+        return yield* Effect.forEach([...this.brokers.values()], (broker) =>
+          Effect.flatMap(this.advertised(broker), call)
+        )
+      })
+    )
+  }
+
+  /** Runs a call once at a broker, and fails as soon as that broker is silent, unless it is the only one. */
+  unlessSilent<A>(broker: BrokerAddress, call: Call<A>): Effect.Effect<A, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const [{ silentAfterMs }, shared] = [this, this.shared(broker, yield* ConnectionPurpose)]
+      const work = Effect.flatMap(this.advertised(broker), call)
+      if (silentAfterMs === undefined || this.brokers.size < 2) return yield* work
+      // This attempt outlives the call, so that later calls fail at once until the broker is back.
+      if (!shared.isOpening) yield* Effect.forkIn(shared.get(), this.scope, { startImmediately: true })
+      const error = clientError("timeout", `The broker ${keyOf(broker)} did not respond in time.`)
+      const silence: Effect.Effect<never, ClientError> = Effect.flatMap(Clock.currentTimeMillis, (nowMs) => {
+        const leftMs = silentAfterMs - shared.silentMs(nowMs)
+        return leftMs > 0 ? Effect.delay(silence, leftMs) : Effect.fail(error)
+      })
+      return yield* Effect.raceFirst(silence, work)
+    })
+  }
+
+  /** Runs a call once at all brokers concurrently. A silent broker and a retriable error affect no other result. */
+  atResponding<A>(call: Call<A>): Effect.Effect<Responses<A>, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      yield* this.retry(() => this.metadata([]))
+      const results: Array<A> = []
+      const failures: Array<Responses<A>["failures"][number]> = []
+      const ask = (broker: BrokerAddress) =>
+        this.unlessSilent(broker, call).pipe(
+          Effect.map((result) => results.push(result)),
+          Effect.catch((error) =>
+            error.retriable ? Effect.sync(() => failures.push({ nodeId: broker.nodeId, error })) : Effect.fail(error)
+          )
+        )
+      yield* Effect.forEach([...this.brokers.values()], ask, { concurrency: "unbounded", discard: true })
+      return { results, failures }
+    })
+  }
+
+  /** Runs a call at any broker. */
+  atAny<A>(call: (connection: Connection) => Effect.Effect<A, ClientError>): Effect.Effect<A, ClientError> {
+    return this.retry(() => this.onceAtAny(call))
+  }
+}
+
+const noLeader = (topic: string, { partitionIndex, replicaNodes }: PartitionMetadata): ClientError =>
+  brokerError(
+    ErrorCode.LEADER_NOT_AVAILABLE,
+    `Partition ${partitionIndex} of ${topic}`,
+    `none of its replicas (on ${replicaNodes.join(", ")}) is the leader; "cluster status" shows which nodes ` +
+      "are down"
+  )
+
+/**
+ * Finds the coordinator of a group or a transactional id. Versions 0 to 3 of the request have one key, later versions a
+ * list.
+ */
+const findCoordinator = Effect.fnUntraced(function* (
+  connection: Connection,
+  key: string,
+  of: "group" | "transaction"
+): Effect.fn.Return<BrokerAddress, ClientError> {
+  const version = connection.versionOf(FindCoordinatorApi)
+  if (typeof version !== "number") return yield* version
+  const many = version >= 4
+  const keyType = of === "group" ? 0 : 1
+  const request = many ? { keyType, coordinatorKeys: [key] } : { keyType, key }
+  const response = yield* connection.requestIn(FindCoordinatorApi, version, request)
+  const found = many ? response.coordinators[0] : response
+  const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+  if (found === undefined || code !== ErrorCode.NONE) {
+    return yield* brokerError(code, `Finding the coordinator of ${of} ${key}`, found?.errorMessage)
+  }
+  return found
+})
+
+/** Creates a client whose connections close with the scope. It connects on the first call. */
+export const makeKafkaClient = Effect.fnUntraced(function* (
+  options: KafkaClientOptions
+): Effect.fn.Return<KafkaClient, ClientError, Scope.Scope> {
+  const bootstrap = parseBootstrap(options.bootstrap)
+  if (bootstrap === undefined) {
+    return yield* clientError(
+      "connect",
+      `"${options.bootstrap}" is not a list of brokers. Use host:port, with commas between brokers.`
+    )
+  }
+  const scope = yield* Effect.acquireRelease(Scope.make(), (owned) => Scope.close(owned, Exit.void))
+  return new KafkaClient(options, bootstrap, scope)
+})

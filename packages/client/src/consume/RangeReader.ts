@@ -1,0 +1,182 @@
+/**
+ * Reads ranges of offsets to a known end, or fails. A response without records never ends a range, because a moved
+ * leader, a quota and a slow archive all cause one. A range names its topic's id, so it cannot continue in a new topic.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import { EARLIEST, offsetAt, topicConfigs } from "../admin/TopicAdmin.ts"
+import { brokerError, ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
+import type { Connection } from "../connection/Connection.ts"
+import { type Fetched, fetchMany, noRecordsError } from "./Fetch.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
+import {
+  type BatchOptions,
+  classify,
+  deletedUpTo,
+  explainsGap,
+  type Range,
+  type RangeRead,
+  resemblesGap
+} from "./RangeRead.ts"
+
+export type { Range }
+
+export interface Read extends RangeRead {
+  readonly connection: Connection
+}
+
+export interface ReadOptions extends BatchOptions {
+  /** The limit per partition. Only the first partition with records may exceed it. */
+  readonly maxBytes: number
+  /** The limit per response. Default: `maxBytes` for each range, up to 16 MiB. */
+  readonly responseBytes?: number
+  readonly maxWaitMs?: number
+  readonly onThrottle?: ((throttleMs: number) => void) | undefined
+  /** Whether `readNext` passes over offsets that compaction has left without a batch at the end of a log. */
+  readonly skipsGap?: boolean | undefined
+  readonly fetch?: typeof fetchMany
+}
+
+const RESPONSE_BYTES_MAX = 16 * 1024 * 1024
+const GAP_RESPONSES = 3
+/** A quota may withhold records for this many of the client's timeouts. */
+const THROTTLED_TIMEOUTS = 10
+const THROTTLE_MS_MAX = 300_000
+const ERROR_PAUSE_MS = 50
+
+const nowMs: Effect.Effect<number> = Effect.map(Clock.Clock, (clock) => Number(clock.monotonicTimeNanosUnsafe()) / 1e6)
+
+/** A broker does not read from a throttled connection, so an earlier request could time out. */
+const throttledUntilMs = new WeakMap<Connection, number>()
+
+/** Returns whether it had to wait. */
+const awaitQuota = Effect.fnUntraced(function* (connection: Connection): Effect.fn.Return<boolean> {
+  const pauseMs = (throttledUntilMs.get(connection) ?? Number.NEGATIVE_INFINITY) - (yield* nowMs)
+  if (pauseMs > 0) yield* Effect.sleep(Math.ceil(pauseMs))
+  return pauseMs > 0
+})
+
+const readOf = Effect.fnUntraced(function* (
+  connection: Connection,
+  range: Range,
+  fetched: Fetched | ClientError,
+  options: ReadOptions
+): Effect.fn.Return<Read, ClientError> {
+  let read = fetched instanceof ClientError ? fetched : classify(range, fetched, options)
+  if (read instanceof ClientError && read.code === ErrorCode.OFFSET_OUT_OF_RANGE) {
+    const { topic, partition, from } = range
+    const start = yield* offsetAt(connection, topic, {
+      partition,
+      timestamp: EARLIEST,
+      isolationLevel: 0,
+      timeoutMs: 0
+    })
+    const reason = "the log was truncated or replaced during the read. Start the read again."
+    read = deletedUpTo(range, start) ?? brokerError(read.code, `Fetching ${topic}-${partition} at ${from}`, reason)
+  }
+  return read instanceof ClientError ? yield* read : { ...read, connection }
+})
+
+/** Fetches once from distinct partitions at one broker. Returns a result for each range, in order. */
+export const readAt = Effect.fnUntraced(function* (
+  connection: Connection,
+  ranges: ReadonlyArray<Range>,
+  options: ReadOptions
+): Effect.fn.Return<Array<Read | ClientError>, ClientError> {
+  const { maxBytes, maxWaitMs = 0, isolationLevel = 1, fetch = fetchMany } = options
+  const { responseBytes = Math.min(RESPONSE_BYTES_MAX, maxBytes * ranges.length) } = options
+  yield* awaitQuota(connection)
+  const places = ranges.map(({ topic, topicId, partition, from }) => ({
+    topic,
+    topicId,
+    partition,
+    offset: from,
+    maxBytes
+  }))
+  const all = yield* fetch(connection, places, { maxBytes: responseBytes, minBytes: 1, maxWaitMs, isolationLevel })
+  const throttleMs = all.find((one) => "throttleMs" in one)?.throttleMs ?? 0
+  if (throttleMs > 0) {
+    throttledUntilMs.set(connection, (yield* nowMs) + Math.min(throttleMs, THROTTLE_MS_MAX))
+    options.onThrottle?.(throttleMs)
+  }
+  return yield* Effect.forEach(all, (one, at) =>
+    Effect.catch(readOf(connection, ranges[at]!, one, options), Effect.succeed)
+  )
+})
+
+/** Like `readAt`, at all leaders concurrently. After a retriable error of a range, the next round has fresh metadata. */
+export const readRound = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  ranges: ReadonlyArray<Range>,
+  options: ReadOptions
+): Effect.fn.Return<Array<Read | ClientError>, ClientError> {
+  const leaders = yield* client.retry((tries) =>
+    Effect.forEach(ranges, ({ topic, partition }, at) =>
+      client.leaderAddress(topic, partition, tries > 0 && topic !== ranges[at - 1]?.topic)
+    )
+  )
+  const reads = new Map<Range, Read | ClientError>()
+  const readLed = Effect.fnUntraced(function* (led: ReadonlyArray<Range>) {
+    const found = yield* client.atLeader(led[0]!.topic, led[0]!.partition, (at) => readAt(at, led, options))
+    for (const [at, read] of found.entries()) reads.set(led[at]!, read)
+  })
+  yield* Effect.forEach(Map.groupBy(ranges, (_, at) => leaders[at]!.nodeId).values(), readLed, {
+    concurrency: "unbounded"
+  })
+  const failed = ranges.filter((range) => reads.get(range) instanceof ClientError)
+  for (const [topic, topicId] of new Map(failed.map((range) => [range.topic, range.topicId])))
+    if ((yield* client.atAny(() => client.placement(topic, true))).topicId !== topicId)
+      return yield* notRetriable(brokerError(ErrorCode.UNKNOWN_TOPIC_ID, `Topic ${topic}`, "it was deleted."))
+  // An error ends a long poll at once.
+  if (failed.length > 0 && ![...reads.values()].some(hasMoved)) yield* Effect.sleep(ERROR_PAUSE_MS)
+  return ranges.map((range) => reads.get(range)!)
+})
+
+export const hasMoved = (read: Read | ClientError): boolean =>
+  "state" in read && (read.state === "advanced" || read.state === "deleted")
+
+/** A broker passes over a gap that a batch follows, so a batch at the log's last offset shows that it withholds records. */
+const endsInGap = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  range: Range,
+  { connection, stableOffset }: Read,
+  options: ReadOptions
+): Effect.fn.Return<boolean, ClientError> {
+  // Configs that cannot be read explain nothing, and the missing records are the error to report.
+  if (!explainsGap(yield* Effect.orElseSucceed(topicConfigs(client, range.topic), () => []))) return false
+  const last = { ...range, from: stableOffset - 1, end: stableOffset }
+  const read = (yield* readAt(connection, [last], options))[0]!
+  return "state" in read && resemblesGap(last, read)
+})
+
+/** Returns a read that moves the offset of a range that is not empty, across leader changes. Otherwise it fails. */
+export const readNext = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  range: Range,
+  options: ReadOptions
+): Effect.fn.Return<Read, ClientError> {
+  const { topic, partition, from, end } = range
+  let gaps = 0
+  const attempt = Effect.fnUntraced(function* (connection: Connection) {
+    // Returning nothing restarts the client's timeout, which a quota must not use up.
+    if (yield* awaitQuota(connection)) return undefined
+    const read = (yield* readAt(connection, [range], options))[0]!
+    gaps = "state" in read && resemblesGap(range, read) ? gaps + 1 : 0
+    if (read instanceof ClientError) return yield* read
+    if (hasMoved(read)) return read
+    if (read.state === "throttled") return undefined
+    // The caller's limit on retries must not cut this count short.
+    if (options.skipsGap && gaps > 0 && gaps < GAP_RESPONSES) return undefined
+    const isGap = gaps >= GAP_RESPONSES && (yield* endsInGap(client, range, read, options))
+    if (isGap && options.skipsGap) return { ...read, state: "advanced", nextOffset: end } satisfies Read
+    return yield* noRecordsError(topic, partition, from, isGap)
+  })
+  const deadlineMs = (yield* nowMs) + THROTTLED_TIMEOUTS * client.timeoutMs
+  do {
+    const read = yield* client.atLeader(topic, partition, attempt)
+    if (read !== undefined) return read
+  } while ((yield* nowMs) < deadlineMs)
+  const advice = `Raise the quota consumer_byte_rate or request_percentage of this user or of client id ${client.clientId}.`
+  return yield* clientError("timeout", `The broker throttles every read of ${topic}-${partition}. ${advice}`)
+})

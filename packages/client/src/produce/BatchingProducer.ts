@@ -1,0 +1,292 @@
+/**
+ * An idempotent producer that takes single records. Each topic is sent in rounds: the records that arrive during one
+ * round form the batches of the next, so no record waits for a timer.
+ */
+
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import * as Clock from "effect/Clock"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import type * as Scope from "effect/Scope"
+import { brokerError, type ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import type { KafkaClient, TopicMetadata } from "../connection/KafkaClient.ts"
+import { makeProducer, type Producer } from "./Produce.ts"
+
+export interface Stored {
+  readonly partition: number
+  readonly offset: number
+  /** -1 unless the topic uses LogAppendTime. */
+  readonly appendTimeMs: number
+}
+
+export interface SendOptions {
+  readonly partition?: number | undefined
+  /** With false, a missing topic is an error even if the broker would create it. */
+  readonly create?: boolean
+  /** Compresses a record that is too large otherwise. */
+  readonly compress?: boolean
+}
+
+/** A record that waits for its batch. */
+export interface Pending extends SendOptions {
+  /** Read for each try, so it can be built on demand. */
+  readonly record: RecordInput
+  readonly key: RecordInput["key"]
+  readonly bytes: number
+  /** Called exactly once. */
+  settle(result: Exit.Exit<Stored, ClientError>): void
+  /** Called if the record is too large. Returns whether it is smaller now. */
+  shrink?(): boolean
+}
+
+/** Forgets its record once that is settled, so that a large round frees its memory as it goes. */
+interface Slot {
+  pending: Pending | undefined
+}
+
+/** Batches are small because a share fetch gets the whole batch, even for one record. */
+const BATCH_BYTES_MAX = 32 * 1024
+/** For a caller that names the partition, as in a wait topic, which is read in order. */
+const ORDERED_BATCH_BYTES_MAX = 128 * 1024
+const RECORD_BYTES_MAX = 64 * 1024 * 1024
+const RECORD_OVERHEAD_BYTES = 64
+const SLOW_SEND_MS = 250
+const METADATA_AGE_MS_MAX = 30_000
+/** About three seconds of retries. Kafka reports a topic as unknown while it creates it. */
+const UNKNOWN_TOPIC_TRIES = 10
+
+export const sizeOf = ({ key, value, headers = [] }: RecordInput): number =>
+  headers.reduce(
+    (sum, header) => sum + header.key.length + (header.value?.length ?? 0),
+    RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  )
+
+/** Returns a topic's current metadata. The broker creates a missing topic if it is configured to. */
+export const ensureTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  name: string,
+  create = true
+): Effect.fn.Return<TopicMetadata, ClientError> {
+  let tries = 0
+  return yield* client.atAny(() =>
+    Effect.flatMap(client.metadata([name], create), ({ topics: [topic] }) => {
+      if (topic?.errorCode === ErrorCode.NONE) return Effect.succeed(topic)
+      const code = topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      if (code === ErrorCode.INVALID_TOPIC_EXCEPTION) {
+        return brokerError(code, `Topic ${name}`, 'use up to 249 ASCII letters, digits, ".", "_" and "-".')
+      }
+      if (code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return brokerError(code, `Topic ${name}`)
+      const error = brokerError(code, `Topic ${name}`, "it was not created automatically. Create the topic first.")
+      return ++tries < UNKNOWN_TOPIC_TRIES ? error : notRetriable(error)
+    })
+  )
+})
+
+const mayCreate = (slots: ReadonlyArray<Slot>): boolean =>
+  slots.some(({ pending }) => pending && pending.create !== false)
+
+function settle(slot: Slot, result: Exit.Exit<Stored, ClientError>): void {
+  const { pending } = slot
+  slot.pending = undefined
+  pending?.settle(result)
+}
+
+/** Runs `send`, and passes its failure to the records that it has not stored. */
+const orFail = (slots: ReadonlyArray<Slot>, send: Effect.Effect<void, ClientError>): Effect.Effect<void> =>
+  Effect.catchCause(send, (cause) =>
+    Effect.sync(() => {
+      for (const slot of slots) settle(slot, Exit.failCause(cause))
+    })
+  )
+
+export class BatchingProducer {
+  readonly #client: KafkaClient
+  readonly #scope: Scope.Scope
+  /** The next round of each topic that is being sent. */
+  readonly #rounds = new Map<string, Array<Slot>>()
+  readonly #topics = new Map<string, { refreshAtMs: number; turn: number }>()
+  #current: Producer | undefined
+
+  /** A send that is pending when `scope` closes never completes. */
+  constructor(client: KafkaClient, scope: Scope.Scope) {
+    this.#client = client
+    this.#scope = scope
+  }
+
+  /**
+   * Completes when the record is committed. Records with the same key are stored in the order of the calls. Any number
+   * can wait while the broker makes progress. If a batch times out, the rest of its partition's round fails with it.
+   */
+  send(topic: string, record: RecordInput, options?: SendOptions): Effect.Effect<Stored, ClientError> {
+    return Effect.suspend(() => {
+      const stored = Deferred.makeUnsafe<Stored, ClientError>()
+      const drain = this.#add(topic, {
+        ...options,
+        record,
+        key: record.key,
+        bytes: sizeOf(record),
+        settle: (result) => Deferred.doneUnsafe(stored, result)
+      })
+      return Effect.andThen(drain ?? Effect.void, Deferred.await(stored))
+    })
+  }
+
+  /** Like `send`, for a caller without a fiber. */
+  enqueue(topic: string, pending: Pending): void {
+    const drain = this.#add(topic, pending)
+    if (drain !== undefined) Effect.runFork(drain)
+  }
+
+  /** Returns the effect that starts the topic's rounds, unless they are running. */
+  #add(topic: string, pending: Pending): Effect.Effect<unknown> | undefined {
+    if (pending.bytes > RECORD_BYTES_MAX) {
+      const message = `Cannot send to ${topic}: the record has more than 64 MiB. Send a smaller one.`
+      pending.settle(Exit.fail(clientError("unsupported", message)))
+      return undefined
+    }
+    const round = this.#rounds.get(topic) ?? []
+    round.push({ pending })
+    if (this.#rounds.has(topic)) return undefined
+    this.#rounds.set(topic, round)
+    return Effect.forkIn(this.#drain(topic, round), this.#scope)
+  }
+
+  #drain(topic: string, waiting: Array<Slot>): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      while (waiting.length > 0) {
+        const round = waiting.splice(0)
+        yield* orFail(round, this.#sendRound(topic, round))
+      }
+      this.#rounds.delete(topic)
+    })
+  }
+
+  readonly #producer: Effect.Effect<Producer, ClientError> = Effect.gen({ self: this }, function* () {
+    this.#current ??= yield* makeProducer(this.#client, { idempotent: true })
+    return this.#current
+  })
+
+  #sendRound(topic: string, round: ReadonlyArray<Slot>): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const client = this.#client
+      const nowMs = yield* Clock.currentTimeMillis
+      // The first turn is random, so that short-lived producers do not all use one partition.
+      const state = this.#topics.get(topic) ?? { refreshAtMs: 0, turn: runtime.randomBytes(1)[0]! }
+      const create = mayCreate(round)
+      const isStale = nowMs >= state.refreshAtMs
+      const { topicId, partitions } = yield* isStale
+        ? ensureTopic(client, topic, create)
+        : Effect.catch(client.placement(topic), () => ensureTopic(client, topic, create))
+      if (isStale) state.refreshAtMs = nowMs + METADATA_AGE_MS_MAX
+      this.#topics.set(topic, state)
+      // Request one producer id, instead of one per partition.
+      yield* this.#producer
+      const led = partitions.filter(({ leaderId }) => leaderId >= 0)
+      const batches = Map.groupBy(round, ({ pending }) => {
+        const { key, partition } = pending!
+        if (partition !== undefined) return partition
+        return key == null
+          ? (led[state.turn++ % led.length]?.partitionIndex ?? 0)
+          : partitionOfKey(key, partitions.length)
+      })
+      yield* Effect.forEach(
+        batches,
+        ([partition, batch]) => orFail(batch, this.#sendWatched(topic, topicId, partition, batch)),
+        {
+          concurrency: "unbounded"
+        }
+      )
+    })
+  }
+
+  /** Sends a batch. If that is slow because the topic was deleted, sends it to the topic's successor. */
+  #sendWatched(
+    topic: string,
+    topicId: string,
+    partition: number,
+    batch: ReadonlyArray<Slot>
+  ): Effect.Effect<void, ClientError> {
+    const isGone = Effect.sleep(SLOW_SEND_MS).pipe(
+      Effect.andThen(ensureTopic(this.#client, topic, mayCreate(batch))),
+      Effect.matchEffect({
+        // If the new topic has the partition, the retries of the send reach it.
+        onSuccess: (now) =>
+          now.topicId !== topicId && partition >= now.partitions.length ? Effect.succeed(true) : Effect.never,
+        onFailure: (error) => {
+          // The send reports any other failure itself.
+          if (error.code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || mayCreate(batch)) return Effect.never
+          // The interrupted batch may have used its sequence number.
+          this.#current = undefined
+          return error
+        }
+      })
+    )
+    return Effect.flatMap(
+      Effect.raceFirst(Effect.as(this.#sendBatch(topic, partition, batch), false), isGone),
+      (gone) =>
+        gone
+          ? this.#sendRound(
+              topic,
+              batch.filter(({ pending }) => pending !== undefined)
+            )
+          : Effect.void
+    )
+  }
+
+  #sendBatch(
+    topic: string,
+    partition: number,
+    batch: ReadonlyArray<Slot>,
+    isRetry = false,
+    codec?: Codec
+  ): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const inHalves = () =>
+        Effect.andThen(
+          this.#sendBatch(topic, partition, batch.slice(0, batch.length >> 1)),
+          this.#sendBatch(topic, partition, batch.slice(batch.length >> 1))
+        )
+      const first = batch[0]!.pending!
+      const bytesMax = first.partition === undefined ? BATCH_BYTES_MAX : ORDERED_BATCH_BYTES_MAX
+      if (batch.length > 1 && batch.reduce((sum, { pending }) => sum + pending!.bytes, 0) > bytesMax)
+        return yield* inHalves()
+      const timestamp = yield* Clock.currentTimeMillis
+      const producer = yield* this.#producer
+      const result = yield* Effect.result(
+        producer.send(
+          topic,
+          partition,
+          batch.map(({ pending }) => ({ timestamp, ...pending!.record })),
+          codec
+        )
+      )
+      if (result._tag === "Success") {
+        const { baseOffset, logAppendTimeMs: appendTimeMs } = result.success
+        for (const [index, slot] of batch.entries())
+          settle(slot, Exit.succeed({ partition, offset: baseOffset + index, appendTimeMs }))
+        return
+      }
+      const { code } = result.failure
+      if (code === ErrorCode.MESSAGE_TOO_LARGE) {
+        if (batch.length > 1) return yield* inHalves()
+        if (first.compress && codec === undefined)
+          return yield* this.#sendBatch(topic, partition, batch, isRetry, Codec.GZIP)
+        return yield* first.shrink?.()
+          ? this.#sendBatch(topic, partition, batch, isRetry)
+          : orFail(batch, result.failure)
+      }
+      // An invalid record, such as one without a key in a compacted topic, must not fail the others.
+      if (code === ErrorCode.INVALID_RECORD) return yield* batch.length > 1 ? inHalves() : orFail(batch, result.failure)
+      // The batch may be stored after all. The broker would then drop the next one, with the same sequence number.
+      if (this.#current === producer) this.#current = undefined
+      this.#topics.delete(topic)
+      const isForgotten = code === ErrorCode.UNKNOWN_PRODUCER_ID || code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+      return yield* isForgotten && !isRetry ? this.#sendBatch(topic, partition, batch, true) : result.failure
+    })
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * The committed offsets of one group: topic → partition → latest commit.
+ *
+ * The table changes only when records are replayed. Offsets written in a transaction stay pending until the transaction
+ * ends. Meanwhile their partitions are *unstable*, and clients that require stable offsets get an error.
+ *
+ * The last record written wins, not the last transaction to complete. If a non-transactional commit follows a
+ * transactional offset, it wins even if the transaction commits later. Likewise, deleting an offset also deletes the
+ * pending offsets. This matches compaction, which keeps the newest record for each partition, so a coordinator that
+ * loads the log later reaches the same state.
+ */
+import type { CommittedOffset } from "../model/GroupRecord.ts"
+
+const key = (topic: string, partition: number): string => `${partition}/${topic}`
+
+interface PendingOffset {
+  readonly value: CommittedOffset
+  /** The position of its record in replay order. */
+  readonly order: number
+}
+
+interface Unstable {
+  readonly topic: string
+  readonly partition: number
+  /** The number of open transactions that wrote an offset for this partition. */
+  writers: number
+  /**
+   * The replay position of the current offset, if it was written while the partition was unstable. A pending offset
+   * with an earlier position is discarded when its transaction commits.
+   */
+  countsFrom: number
+}
+
+/** The estimated memory of the offsets in several tables. */
+export interface OffsetMemory {
+  bytes: number
+}
+
+const TOPIC_BYTES = 250
+const OFFSET_BYTES = 130
+
+const bytesOf = (offset: CommittedOffset | null | undefined): number =>
+  offset == null ? 0 : OFFSET_BYTES + offset.metadata.length
+
+export class OffsetTable {
+  readonly #topics = new Map<string, Map<number, CommittedOffset>>()
+  /** producerId → the pending offsets of its open transaction, by key. */
+  readonly #open = new Map<number, Map<string, PendingOffset>>()
+  readonly #unstable = new Map<string, Unstable>()
+  readonly #memory: OffsetMemory
+  #replayed = 0
+
+  constructor(memory: OffsetMemory) {
+    this.#memory = memory
+  }
+
+  get size(): number {
+    let size = 0
+    for (const partitions of this.#topics.values()) size += partitions.size
+    return size
+  }
+
+  get isEmpty(): boolean {
+    return this.#topics.size === 0 && !this.hasUnstable
+  }
+
+  get hasUnstable(): boolean {
+    return this.#unstable.size > 0
+  }
+
+  get(topic: string, partition: number): CommittedOffset | undefined {
+    return this.#topics.get(topic)?.get(partition)
+  }
+
+  set(topic: string, partition: number, value: CommittedOffset | null): void {
+    const at = key(topic, partition)
+    const unstable = this.#unstable.get(at)
+    if (unstable !== undefined) {
+      unstable.countsFrom = ++this.#replayed
+      if (value === null) this.#discardPending(at)
+    }
+    this.#put(topic, partition, value)
+  }
+
+  #put(topic: string, partition: number, value: CommittedOffset | null): void {
+    const partitions = this.#topics.get(topic)
+    this.#memory.bytes -= bytesOf(partitions?.get(partition)) + this.#topics.size * TOPIC_BYTES
+    if (value !== null) {
+      if (partitions === undefined) this.#topics.set(topic, new Map([[partition, value]]))
+      else partitions.set(partition, value)
+    } else if (partitions?.delete(partition) && partitions.size === 0) this.#topics.delete(topic)
+    this.#memory.bytes += bytesOf(value) + this.#topics.size * TOPIC_BYTES
+  }
+
+  #discardPending(at: string): void {
+    this.#unstable.delete(at)
+    for (const [producerId, pending] of this.#open) {
+      if (pending.delete(at) && pending.size === 0) this.#open.delete(producerId)
+    }
+  }
+
+  /** Whether an open transaction has written an offset for the partition. */
+  isUnstable(topic: string, partition: number): boolean {
+    return this.#unstable.has(key(topic, partition))
+  }
+
+  setPending(producerId: number, topic: string, partition: number, value: CommittedOffset): void {
+    const at = key(topic, partition)
+    let pending = this.#open.get(producerId)
+    if (pending === undefined) {
+      pending = new Map()
+      this.#open.set(producerId, pending)
+    }
+    let unstable = this.#unstable.get(at)
+    if (unstable === undefined) {
+      unstable = { topic, partition, writers: 0, countsFrom: 0 }
+      this.#unstable.set(at, unstable)
+    }
+    if (!pending.has(at)) unstable.writers++
+    pending.set(at, { value, order: ++this.#replayed })
+  }
+
+  /** Applies or discards a transaction's pending offsets when its marker is replayed. */
+  endTransaction(producerId: number, committed: boolean): void {
+    const pending = this.#open.get(producerId)
+    if (pending === undefined) return
+    this.#open.delete(producerId)
+    for (const [at, { value, order }] of pending) {
+      const unstable = this.#unstable.get(at)!
+      if (--unstable.writers === 0) this.#unstable.delete(at)
+      if (!committed || order < unstable.countsFrom) continue
+      unstable.countsFrom = order
+      this.#put(unstable.topic, unstable.partition, value)
+    }
+  }
+
+  *entries(): IterableIterator<readonly [topic: string, partition: number, value: CommittedOffset]> {
+    for (const [topic, partitions] of this.#topics) {
+      for (const [partition, value] of partitions) yield [topic, partition, value]
+    }
+  }
+
+  get byTopic(): ReadonlyMap<string, ReadonlyMap<number, CommittedOffset>> {
+    return this.#topics
+  }
+
+  topics(): IterableIterator<string> {
+    return this.#topics.keys()
+  }
+
+  partitionsOf(topic: string): ReadonlyArray<number> {
+    return [...(this.#topics.get(topic)?.keys() ?? [])]
+  }
+
+  /** Yields the partitions that have a committed or pending offset. A deletion must cover all of them. */
+  *partitionsWithOffsets(): IterableIterator<readonly [topic: string, partition: number]> {
+    for (const [topic, partition] of this.entries()) yield [topic, partition]
+    for (const { topic, partition } of this.#unstable.values()) {
+      if (this.get(topic, partition) === undefined) yield [topic, partition]
+    }
+  }
+
+  /** Returns the topics that have a committed or pending offset. */
+  topicsWithOffsets(): ReadonlySet<string> {
+    const topics = new Set(this.#topics.keys())
+    for (const { topic } of this.#unstable.values()) topics.add(topic)
+    return topics
+  }
+
+  /** Returns the partitions of one topic that have a committed or pending offset. */
+  partitionsWithOffsetsOf(topic: string): ReadonlyArray<number> {
+    const partitions = new Set(this.partitionsOf(topic))
+    for (const one of this.#unstable.values()) if (one.topic === topic) partitions.add(one.partition)
+    return [...partitions]
+  }
+}

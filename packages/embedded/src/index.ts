@@ -1,0 +1,20 @@
+/**
+ * A broker in the caller's process that behaves like `serve`. The Effect layers build on it. It loads nothing of
+ * the test kit.
+ */
+
+import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
+import { startStandalone } from "@chronik-effect/server/Standalone.ts"
+import type { EmbeddedBroker } from "./broker/EmbeddedBroker.ts"
+import { valuesOf } from "./broker/NodeValues.ts"
+import type { EmbeddedOptions } from "./broker/Options.ts"
+import { embeddedBrokerOf, explained, inOptionTerms } from "./broker/Started.ts"
+
+export type { EmbeddedBroker, EmbeddedOptions }
+
+/** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
+export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
+  checkNode()
+  const values = { ...valuesOf(options), isEmbedded: true }
+  return embeddedBrokerOf(await inOptionTerms(explained(startStandalone(values), values), values))
+}

@@ -1,0 +1,149 @@
+/** Reads a cluster's topics, users, ACLs and quotas through the Kafka protocol. */
+import { authorizerOptions, listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
+import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { clientQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
+import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
+import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
+import * as Effect from "effect/Effect"
+import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
+import { readConfigs } from "@chronik-effect/transfer/import/TopicRequests.ts"
+import type { Caller, Credential, Declared, Limit, Present, PresentTopic, Section } from "./State.ts"
+
+export interface Target {
+  readonly client: KafkaClient
+  /** Undefined if only the broker knows the user. */
+  readonly caller?: Caller | undefined
+  /** How to log in as another user, which is the only way to compare a password. */
+  readonly logins?: KafkaClientOptions | undefined
+}
+
+export interface Observation {
+  readonly present: Present
+  readonly unreadable: ReadonlyMap<Section, ClientError>
+}
+
+export const AT_ONCE = { concurrency: 8 } as const
+
+/** Returns how many replicas each moving partition will have. Until then, its metadata lists the old and the new ones. */
+const readMoves = Effect.fnUntraced(function* (
+  client: KafkaClient
+): Effect.fn.Return<ReadonlyMap<string, number>, ClientError> {
+  const response = yield* client.atAny((at) => ifOffered(at.request(ListPartitionReassignmentsApi, { topics: null })))
+  const counts = new Map<string, number>()
+  for (const { name, partitions } of response?.topics ?? [])
+    for (const { partitionIndex, replicas, addingReplicas, removingReplicas } of partitions)
+      counts.set(`${name}-${partitionIndex}`, new Set([...replicas, ...addingReplicas]).size - removingReplicas.length)
+  return counts
+})
+
+const readTopics = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  wants: (name: string) => boolean
+): Effect.fn.Return<Present["topics"], ClientError> {
+  const moves = yield* readMoves(client)
+  const topics = (yield* listTopics(client)).flatMap(({ name, partitions }) =>
+    name !== null && wants(name) ? { name, partitions } : []
+  )
+  const configsOf = yield* readConfigs(
+    client,
+    topics.map(({ name }) => name),
+    null
+  )
+  return new Map(
+    topics.map(({ name, partitions }): [string, PresentTopic] => {
+      const [factor, other] = new Set(
+        partitions.map((one) => moves.get(`${name}-${one.partitionIndex}`) ?? one.replicaNodes.length)
+      )
+      const found = configsOf(name)
+      const configs = typeof found === "string" ? found : new Map(Object.entries(found.own))
+      return [
+        name,
+        { partitions: partitions.length, replicationFactor: other === undefined ? factor : undefined, configs }
+      ]
+    })
+  )
+})
+
+function logsIn(
+  { client, logins }: Target,
+  user: string,
+  password: string,
+  mechanism: string
+): Effect.Effect<Credential["matches"]> {
+  if (logins === undefined) return Effect.undefined
+  return client.any.pipe(
+    Effect.flatMap(({ address }) =>
+      makeKafkaClient({
+        ...logins,
+        bootstrap: address.replace(/^([^[]*:.*):/, "[$1]:"),
+        login: { user, password, mechanism }
+      })
+    ),
+    Effect.flatMap(({ any }) => any),
+    Effect.scoped,
+    Effect.match({
+      onSuccess: () => true,
+      onFailure: ({ kind, message }) =>
+        kind === "login" && !/it offers|does not use SASL/.test(message) ? false : undefined
+    })
+  )
+}
+
+const readUsers = Effect.fnUntraced(function* (
+  target: Target,
+  declared: Declared
+): Effect.fn.Return<Present["users"], ClientError> {
+  const users = yield* Effect.forEach(
+    yield* listUsers(target.client),
+    Effect.fnUntraced(function* ({ name, credentials }) {
+      const password = declared.users?.get(name)?.value
+      const found = new Map<string, Credential>()
+      for (const { mechanism, iterations } of credentials)
+        found.set(mechanism, {
+          iterations,
+          matches: password === undefined ? undefined : yield* logsIn(target, name, password, mechanism)
+        })
+      return [name, found] as const
+    }),
+    AT_ONCE
+  )
+  return new Map(users)
+})
+
+const readLimits = (client: KafkaClient): Effect.Effect<ReadonlyArray<Limit>, ClientError> =>
+  Effect.map(clientQuotas(client), (quotas) =>
+    quotas.flatMap(({ entity, values }) => Array.from(values, ([key, value]) => ({ entity, key, value })))
+  )
+
+const isRejection = ({ kind, retriable }: ClientError): boolean =>
+  !retriable && (kind === "broker" || kind === "unsupported")
+
+export const lacksAuthorizer = ({ code }: ClientError): boolean => code === ErrorCode.SECURITY_DISABLED
+
+/** Reads the declared sections. Only with `isWhole` does it read the topics that are not declared. */
+export const observe = Effect.fnUntraced(function* (
+  target: Target,
+  declared: Declared,
+  isWhole: boolean
+): Effect.fn.Return<Observation, ClientError> {
+  const { client } = target
+  const unreadable = new Map<Section, ClientError>()
+  const read = <A>(section: Section, call: Effect.Effect<A, ClientError>) =>
+    Effect.catchIf(call, isRejection, (error) => Effect.sync(() => void unreadable.set(section, error)))
+  const topics =
+    declared.topics &&
+    (yield* read(
+      "topics",
+      readTopics(client, (name) => isWhole || declared.topics?.has(name) === true)
+    ))
+  const users = declared.users && (yield* read("users", readUsers(target, declared)))
+  const quotas = declared.quotas && (yield* read("quotas", readLimits(client)))
+  // The ACLs also show which users must not be pruned.
+  const acls = declared.acls || (isWhole && users) ? yield* read("acls", listAcls(client, EVERY_ACL)) : undefined
+  const authorizer = acls && (yield* Effect.catchIf(authorizerOptions(client), isRejection, () => Effect.undefined))
+  return { present: { topics, users, acls, quotas, authorizer }, unreadable }
+})

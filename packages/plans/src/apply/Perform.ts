@@ -1,0 +1,75 @@
+/** Runs reviewed steps in their order, and succeeds only when the cluster shows their result. */
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { differenceOf, isOwnPassword, rankOf } from "./Difference.ts"
+import { AT_ONCE, lacksAuthorizer, observe, type Target } from "./Observe.ts"
+import type { Planned } from "./Plans.ts"
+import { remarkLines, stepText } from "./Report.ts"
+import { send } from "./Requests.ts"
+import { ofKind, prunes, type Step } from "./State.ts"
+import type { StateFile } from "./StateFile.ts"
+
+export const isChange = ({ kind }: Step): boolean => kind !== "rewritePassword"
+
+/** A topic that a client created meanwhile needs other steps than the reviewed one, but has the same subject. */
+const subjectOf = (step: Step): string =>
+  "name" in step ? `${step.line === 0} ${"credentials" in step} ${step.name}` : stepText(step)
+
+/** Apache Kafka's brokers learn of a change only after the controller has confirmed it. */
+function untilVisible(
+  target: Target,
+  { declared }: StateFile,
+  steps: ReadonlyArray<Step>
+): Effect.Effect<void, ClientError> {
+  const [subjects, prune] = [new Set(steps.map(subjectOf)), steps.some(prunes)]
+  const created = new Set(
+    ofKind(steps, "createTopic").flatMap(({ line, topic }) => [
+      line,
+      topic.partitions?.line,
+      topic.replicationFactor?.line
+    ])
+  )
+  return target.client.retry(
+    Effect.fnUntraced(function* () {
+      const { present, unreadable } = yield* observe(target, declared, prune)
+      const rest = differenceOf({ declared, present, prune, caller: target.caller })
+      const step = rest.steps.find((one) => isChange(one) && subjects.has(subjectOf(one)))
+      const problem =
+        [...unreadable.values()].find((error) => !lacksAuthorizer(error))?.message ??
+        rest.conflicts.find(({ line }) => created.has(line))?.text ??
+        (step &&
+          `It still needs this change: ${stepText(step)}. Check whether a client or a broker setting overrides it.`)
+      if (problem !== undefined)
+        return yield* clientError("timeout", `The cluster accepted the changes, but does not show them. ${problem}`)
+    })
+  )
+}
+
+export function perform(
+  target: Target,
+  file: StateFile,
+  steps: ReadonlyArray<Step>,
+  plans: ReadonlyArray<Planned>
+): Effect.Effect<void, CliFailure> {
+  const { client, caller } = target
+  const unfinished = (lines: ReadonlyArray<string>) =>
+    new CliFailure([`${file.path} may be only partly applied. Another run continues from here.`, ...lines])
+  const run = Effect.fnUntraced(function* (some: ReadonlyArray<Step>) {
+    const rejections = yield* send(client, file.declared, some, false)
+    const remarks = rejections.map(({ step, error }) => ({ line: step.line, text: error.message }))
+    if (remarks.length > 0) return yield* Effect.fail(unfinished(remarkLines(file.path, remarks)))
+    const deletions = new Set<Step>(ofKind(some, "deleteTopic", "deleteUser"))
+    yield* Effect.forEach(
+      plans.filter((one) => one.steps.some((step) => deletions.has(step))),
+      (one) => one.perform,
+      AT_ONCE
+    )
+  })
+  return Effect.gen(function* () {
+    const others = steps.filter((step) => !isOwnPassword(step, caller))
+    for (const some of Map.groupBy(others, (step) => rankOf(step, caller)).values()) yield* run(some)
+    if (others.some(isChange)) yield* untilVisible(target, file, others)
+    yield* run(steps.filter((step) => isOwnPassword(step, caller)))
+  }).pipe(Effect.mapError((error) => (error instanceof CliFailure ? error : unfinished([error.message]))))
+}

@@ -1,0 +1,249 @@
+/** Reads the file of `apply` (docs/apply.md). The entries without mistakes are kept, so that a broker can check them too. */
+import { dirname, resolve } from "node:path"
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import type { QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
+import {
+  type Acl,
+  CLUSTER_NAME,
+  cliNameOf,
+  codeOf,
+  Operation,
+  operationsOf,
+  PatternType,
+  Permission,
+  ResourceType,
+  WILDCARD
+} from "@chronik-effect/core/security/Acl.ts"
+import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { readBytes, readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
+import { limitsOf } from "../../../cli/src/commands/quota/QuotaText.ts"
+import type { Env } from "../../../cli/src/settings/Environment.ts"
+import { fileText } from "@chronik-effect/platform/input/FileText.ts"
+import { readInt } from "../../../cli/src/settings/Setting.ts"
+import {
+  type Declared,
+  type DeclaredConfig,
+  type DeclaredTopic,
+  type Limit,
+  limitKey,
+  type Remark,
+  SECTIONS,
+  type Written
+} from "./State.ts"
+import { type Field, isEmpty, YamlReader } from "./YamlReader.ts"
+
+export interface StateFile {
+  readonly path: string
+  readonly declared: Declared
+  readonly mistakes: ReadonlyArray<Remark>
+  readonly warnings: ReadonlyArray<Remark>
+  /** Whether the file starts as an export, but lacks the end of one. */
+  readonly isTruncated: boolean
+}
+
+/** Where a file and its passwords come from. */
+export interface FileSource {
+  readonly path: string
+  readonly env: Env
+  /** Returns the path of a password file. Default: relative to the file. */
+  readonly locate?: (path: string) => string
+}
+
+export const EXPORT_START = '# Exported by "chronik-effect apply --export".'
+export const EXPORT_END = "# End of the export."
+const FILE_MIB_MAX = 16
+
+export const RESOURCE_KEYS = [
+  ["topic", ResourceType.TOPIC],
+  ["group", ResourceType.GROUP],
+  ["cluster", ResourceType.CLUSTER],
+  ["transactionalId", ResourceType.TRANSACTIONAL_ID],
+  ["subject", ResourceType.TOPIC],
+  ["token", ResourceType.DELEGATION_TOKEN],
+  ["userPrincipal", ResourceType.USER]
+] as const
+
+export const ENTITY_KEYS = [
+  ["client-id", "clientId", "defaultClientId"],
+  ["ip", "ip", "defaultIp"],
+  ["user", "user", "defaultUser"]
+] as const
+
+/** Reads a value with a parser of the command line. */
+function parsed<A>(
+  yaml: YamlReader,
+  field: Field | undefined,
+  parse: (text: string, name: string) => A
+): Written<A> | undefined {
+  const text = yaml.text(field)
+  if (field === undefined || text === undefined) return undefined
+  try {
+    return { line: field.line, value: parse(text, field.name) }
+  } catch (error) {
+    if (!(error instanceof CliFailure)) throw error
+    return yaml.reject(field, error.message)
+  }
+}
+
+/** Helm writes a large integer as 6.048e+08. */
+const withoutExponent = (text: string): string =>
+  /^[\d.]+e\+?\d+$/i.test(text) && Number.isSafeInteger(Number(text)) ? String(Number(text)) : text
+
+function readTopics(yaml: YamlReader, section: Field, warnings: Array<Remark>): Declared["topics"] {
+  const topics = new Map<string, DeclaredTopic>()
+  const spellings = new Map<string, string>()
+  const count = (field: Field | undefined, max: number) =>
+    parsed(yaml, field, (text, name) => readInt(text, name, 1, max, "a count"))
+  for (const entry of yaml.entries(section)) {
+    const { name, line } = entry
+    const fields = yaml.fields(entry, ["partitions", "replicationFactor", "configs"])
+    const configs = new Map<string, DeclaredConfig>()
+    for (const config of yaml.entries(fields.configs)) {
+      const items = yaml.items(config).map((item) => yaml.text(item)?.trim())
+      const text = withoutExponent(items.join())
+      const warning = unitWarning(config.name, text)
+      if (warning !== undefined) warnings.push({ line: config.line, text: warning })
+      if (config.name === IMPORT_SOURCE)
+        yaml.reject(config, `Only a mirror or a restore sets ${IMPORT_SOURCE}. Remove it.`)
+      else if (!items.includes(undefined))
+        configs.set(config.name, { line: config.line, typed: text, value: toConfigUnit(config.name, text) })
+    }
+    const partitions = count(fields.partitions, 1_000_000)
+    const replicationFactor = count(fields.replicationFactor, 2 ** 15 - 1)
+    const similar = spellings.get(name.replaceAll(".", "_"))
+    spellings.set(name.replaceAll(".", "_"), name)
+    const problem =
+      topicNameProblem(name) ??
+      (similar && `Topic ${name} collides with ${similar}, because "." and "_" count as equal`)
+    if (problem !== undefined) yaml.reject(entry, `${problem}.`)
+    else topics.set(name, { line, partitions, replicationFactor, configs })
+  }
+  return topics
+}
+
+function readUsers(yaml: YamlReader, section: Field, source: FileSource): Declared["users"] {
+  const { env, locate = (path) => resolve(dirname(source.path), path) } = source
+  const readVariable = (name: string): string => {
+    const password = Object.hasOwn(env, name) && env[name]?.replace(/\r?\n?$/, "")
+    if (password) return password
+    // Anything else may be the password itself.
+    const shown = /^[A-Z][A-Z\d_]*$/.test(name) ? name : "that passwordEnv names"
+    throw usage(`The variable ${shown} is empty or not set. Set it to the password.`)
+  }
+  const users = new Map<string, Written<string | undefined>>()
+  for (const entry of yaml.entries(section)) {
+    const before = yaml.mistakes.length
+    const { passwordFile, passwordEnv } = yaml.fields(entry, ["passwordFile", "passwordEnv"])
+    if (passwordFile && passwordEnv) yaml.reject(passwordEnv, "Use only one of passwordFile and passwordEnv.")
+    const password =
+      parsed(yaml, passwordFile, (path) => readPasswordFile(locate(path))) ?? parsed(yaml, passwordEnv, readVariable)
+    if (yaml.mistakes.length === before) users.set(entry.name, { line: entry.line, value: password?.value })
+  }
+  return users
+}
+
+function readAcls(yaml: YamlReader, entry: Field): ReadonlyArray<Written<Acl>> {
+  const keys = RESOURCE_KEYS.map(([key]) => key)
+  const fields = yaml.fields(entry, ["principal", "operations", ...keys, "prefixed", "host", "deny"])
+  const [resource, second] = RESOURCE_KEYS.filter(([key]) =>
+    key === "cluster" ? yaml.boolean(fields[key]) : fields[key]
+  )
+  if (resource === undefined || second !== undefined)
+    yaml.reject(entry, `An ACL needs exactly one of ${keys.join(", ")}.`)
+  if (fields.principal === undefined) yaml.reject(entry, 'An ACL needs a principal, as in "principal: User:alice".')
+  const [key, resourceType] = resource ?? RESOURCE_KEYS[0]
+  const items = yaml.items(fields.operations)
+  if (items.length === 0) yaml.reject(entry, 'An ACL needs operations, as in "operations: [read]".')
+  const operations = items.flatMap((item) =>
+    (yaml.text(item)?.split(",") ?? []).flatMap((word) => {
+      const code = codeOf(Operation, word.trim())
+      if (code !== undefined && code > Operation.ANY) return code
+      const names = [Operation.ALL, ...operationsOf(resourceType)].map((one) => cliNameOf(Operation, one))
+      return (
+        yaml.reject(
+          item,
+          `"${word}" is not an operation.${didYouMean(word, names) || ` Choose from ${names.join(", ")}.`}`
+        ) ?? []
+      )
+    })
+  )
+  const [who, host = WILDCARD] = [yaml.text(fields.principal), yaml.text(fields.host)]
+  const [prefixed, denies] = [yaml.boolean(fields.prefixed), yaml.boolean(fields.deny)]
+  const text = key === "cluster" ? CLUSTER_NAME : yaml.text(fields[key])
+  if (who === undefined || text === undefined) return []
+  const name = key === "subject" ? SUBJECT_PREFIX + text : text
+  const isPattern = prefixed === undefined && name.length > 1 && name.endsWith(WILDCARD)
+  const acl = {
+    resourceType,
+    resourceName: isPattern ? name.slice(0, -1) : name,
+    patternType: isPattern || prefixed ? PatternType.PREFIXED : PatternType.LITERAL,
+    principal: who.includes(":") ? who : `User:${who}`,
+    host,
+    permission: denies ? Permission.DENY : Permission.ALLOW
+  }
+  return operations.map((operation) => ({ line: entry.line, value: { ...acl, operation } }))
+}
+
+function readQuotas(yaml: YamlReader, section: Field): Declared["quotas"] {
+  const limits = new Map<string, Written<Limit>>()
+  for (const entry of yaml.items(section)) {
+    const fields = yaml.fields(entry, [...ENTITY_KEYS.flatMap(([, ...keys]) => keys), "limits"])
+    const entity = ENTITY_KEYS.flatMap(([type, key, defaultKey]): QuotaEntity => {
+      const [name, isDefault] = [yaml.text(fields[key]), yaml.boolean(fields[defaultKey])]
+      if (name !== undefined && isDefault) yaml.reject(entry, `Use only one of ${key} and ${defaultKey}.`)
+      return name !== undefined || isDefault ? [[type, name ?? null]] : []
+    })
+    const written = yaml.entries(fields.limits)
+    if (written.length === 0) yaml.reject(entry, 'A quota needs limits, as in "limits: { producer_byte_rate: 1MB }".')
+    if (entity.length === 0)
+      yaml.reject(entry, 'A quota needs a user, a clientId, an ip, or a default such as "defaultUser: true".')
+    // The broker checks an address, because Apache Kafka also accepts host names.
+    const checked: QuotaEntity = entity.map(([type, name]) => [type, type === "ip" ? null : name])
+    for (const field of entity.length === 0 ? [] : written) {
+      for (const [key, value] of parsed(yaml, field, (text, name) => limitsOf([`${name}=${text}`], checked))?.value ??
+        []) {
+        const limit = { entity, key, value }
+        const earlier = limits.get(limitKey(limit))
+        if (earlier === undefined) limits.set(limitKey(limit), { line: field.line, value: limit })
+        else yaml.reject(field, `This limit is already on line ${earlier.line}. Keep only one.`)
+      }
+    }
+  }
+  return [...limits.values()]
+}
+
+export function parseStateFile(text: string, source: FileSource): StateFile {
+  const yaml = new YamlReader(text)
+  const sections = yaml.root === undefined ? {} : yaml.fields(yaml.root, SECTIONS)
+  if (yaml.mistakes.length === 0 && Object.keys(sections).length === 0)
+    yaml.reject({ line: 0 }, `The file is empty. It needs at least one of the sections ${SECTIONS.join(", ")}.`)
+  const [topics, users, acls, quotas] = SECTIONS.map((name) => {
+    const [field, none] = [sections[name], name === "topics" || name === "users" ? "{}" : "[]"]
+    if (field === undefined || !isEmpty(field.node)) return field
+    return yaml.reject(
+      field,
+      `${name} has no entries. Remove the line, or write "${name}: ${none}" if there should be none.`
+    )
+  })
+  const warnings: Array<Remark> = []
+  const declared = {
+    topics: topics && readTopics(yaml, topics, warnings),
+    users: users && readUsers(yaml, users, source),
+    acls: acls && yaml.items(acls).flatMap((entry) => readAcls(yaml, entry)),
+    quotas: quotas && readQuotas(yaml, quotas)
+  }
+  const isTruncated = text.startsWith(EXPORT_START) && !text.includes(EXPORT_END)
+  return { path: source.path, declared, mistakes: yaml.mistakes, warnings, isTruncated }
+}
+
+export function readStateFile(source: FileSource): StateFile {
+  const bytes = readBytes(source.path, "file to apply")
+  if (bytes.length > FILE_MIB_MAX * 2 ** 20)
+    throw usage(`The file ${source.path} is larger than ${FILE_MIB_MAX} MiB. Split it.`)
+  return parseStateFile(fileText(bytes, source.path, true), source)
+}

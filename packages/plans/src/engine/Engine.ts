@@ -1,0 +1,150 @@
+/**
+ * Makes and applies the plans of every kind of change, for the commands and the admin API.
+ *
+ * Kafka's protocol has no conditional changes, so another client can act between the last check and the change.
+ */
+
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Predicate from "effect/Predicate"
+import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { Attempts } from "./Attempts.ts"
+import { type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
+import { GroupsMax } from "./Readers.ts"
+
+const LOOK_MS = 4_000
+const ALL_LOOKS_MS = 8_000
+const GLANCE_MS = 2_000
+const GLANCE_GROUPS = 1_000
+const RETRY_MS = 1_000
+
+const MISSING: ReadonlyArray<number> = [
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.OFFSET_OUT_OF_RANGE,
+  ErrorCode.RESOURCE_NOT_FOUND
+]
+
+const stale = (reason: string): ClientError =>
+  clientError("stale", `The plan is out of date: ${reason}. Nothing was changed. Make a new plan.`)
+
+/** A schema registry's error has the kind `missing`. */
+const isMissing = (error: unknown): boolean =>
+  error instanceof ClientError
+    ? MISSING.includes(error.code)
+    : Predicate.hasProperty(error, "kind") && error.kind === "missing"
+
+/** A plan, with the means to apply it. `apply` and `perform` together act at most once. */
+export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"]> {
+  readonly plan: Plan<C>
+  /** Observes again, and makes the change unless the plan is stale. */
+  readonly apply: Effect.Effect<Result, E | ClientError>
+  /** Makes the change without a second observation, for a caller that has not waited since the plan was made. */
+  readonly perform: Effect.Effect<Result, E>
+}
+
+const decideNow = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  change: C,
+  allLooksMs: number = ALL_LOOKS_MS
+) {
+  const unknowns = new Set<string>()
+  const endMs = (yield* Clock.currentTimeMillis) + allLooksMs
+  const retryMs = Math.min(RETRY_MS, yield* RetryMsMax)
+  const late = Effect.fail({ message: "The cluster did not respond in time." })
+  const look: Look = (what, observation) =>
+    Clock.currentTimeMillis.pipe(
+      Effect.map((nowMs) => Math.min(LOOK_MS, endMs - nowMs)),
+      Effect.flatMap((duration) =>
+        duration > 0 ? Effect.timeoutOrElse(observation, { duration, orElse: () => late }) : late
+      ),
+      Effect.provideService(RetryMsMax, retryMs),
+      Effect.catch(({ message }) =>
+        Effect.sync(() => void unknowns.add(`Could not check ${what}. ${message.replace(/(?<![.?])$/, ".")}`))
+      )
+    )
+  const seen = yield* kind.observe(target, change, look)
+  return { ...kind.decide(seen, change), unknowns: [...unknowns].sort() }
+})
+
+/** Fails unless the plan's basis still holds. The error of a stale plan has the kind `stale`. */
+export const checkPlan = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  plan: Pick<Plan<C>, "change" | "basis">
+): Effect.fn.Return<void, E | ClientError> {
+  // The readers of a topic change with ordinary traffic, so they are in no basis.
+  const decided = Effect.provideService(decideNow(kind, target, plan.change), GroupsMax, 0)
+  const { basis, unknowns } = yield* Effect.mapError(decided, (error) =>
+    isMissing(error) ? stale("what it would change no longer exists") : error
+  )
+  const verdict = verdictOf(plan.basis, basis)
+  if (verdict._tag === "Current") return
+  if (verdict._tag === "Unverified" && unknowns.length > 0) {
+    // Trying again would not help an invalid change.
+    if (kind.validate) yield* kind.validate(target, plan.change)
+    const message = `Nothing was changed, because the plan depends on ${verdict.fact}. ${unknowns.join(" ")} Try again.`
+    return yield* clientError("timeout", message)
+  }
+  return yield* stale(verdict._tag === "Stale" ? verdict.reason : `${verdict.fact} changed`)
+})
+
+/** Returns the plan of a change, without changing anything. */
+export const prepare = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  asked: NoInfer<C>
+): Effect.fn.Return<Prepared<Result, E, C>, E> {
+  if (kind.validate) yield* kind.validate(target, asked)
+  const { change, shown = change, effects, warnings, unknowns, basis: facts } = yield* decideNow(kind, target, asked)
+  const basis = Object.fromEntries(
+    Object.entries(facts).flatMap(([fact, value]) => (value === undefined ? [] : [[fact, value] as const]))
+  )
+  const perform = yield* Effect.cached(Effect.suspend(() => kind.perform(target, change)))
+  return {
+    plan: { id: makeUuid(runtime.randomBytes(16)), change: shown, effects, warnings, unknowns, basis },
+    apply: Effect.andThen(checkPlan(kind, target, { change, basis }), perform),
+    perform
+  }
+})
+
+/** Applies a plan that comes from another process. Calls with the same `key` must not overlap. */
+export const applyOnce = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  plan: Pick<Plan<C>, "change" | "basis">,
+  attempts: Attempts,
+  key: string
+): Effect.fn.Return<{ readonly repeated: boolean; readonly result: unknown }, E | ClientError> {
+  const earlier = attempts.find(key)
+  if (earlier?._tag === "Finished") return { repeated: true, result: earlier.result }
+  if (earlier !== undefined) {
+    const message = "An earlier attempt to apply this plan did not finish. Make a new plan to see what remains to do."
+    return yield* clientError("stale", message)
+  }
+  yield* checkPlan(kind, target, plan)
+  attempts.begin(key)
+  const result = (yield* kind.perform(target, plan.change)) ?? null
+  attempts.finish(key, result)
+  return { repeated: false, result }
+})
+
+/** Returns the warnings that a short observation finds, for a change that is made without a plan. */
+export const warningsOf = <C, Seen, Result, Target, E>(
+  kind: Kind<C, Seen, Result, Target, E>,
+  target: Target,
+  change: C
+): Effect.Effect<ReadonlyArray<string>> =>
+  decideNow(kind, target, change, GLANCE_MS).pipe(
+    Effect.map(({ warnings }) => warnings),
+    Effect.provideService(RetryMsMax, 0),
+    Effect.provideService(GroupsMax, GLANCE_GROUPS),
+    Effect.timeout(GLANCE_MS + RETRY_MS),
+    // The change itself reports what is wrong with it.
+    Effect.catch((error) => Effect.as(Effect.logDebug("Cannot check a change for likely mistakes.", error), []))
+  )

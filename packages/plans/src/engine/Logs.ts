@@ -1,0 +1,114 @@
+/** Observes topics and the offsets of their partitions. One request covers many partitions. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { chunksOf } from "effect/Array"
+import * as Effect from "effect/Effect"
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, ClientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
+import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { ConnectionPurpose, type KafkaClient, type TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Look, sumOf } from "./Plan.ts"
+
+const PARTITIONS_PER_REQUEST = 500
+/** A broker of Apache Kafka can learn of a new topic this much later than the client that created it. */
+const METADATA_LAG_MS = 250
+const MISSING = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+/** The offsets from `start` up to `end` (exclusive). */
+export interface Span extends TopicPartition {
+  readonly start: number
+  readonly end: number
+}
+
+export const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
+
+export const countOf = (spans: ReadonlyArray<Span>): number =>
+  sumOf(spans, ({ start, end }) => Math.max(0, end - start))
+
+export const placesOf = ({ name, partitions }: TopicMetadata): ReadonlyArray<TopicPartition> =>
+  partitions.map((_, partition) => ({ topic: name ?? "", partition }))
+
+/** Fails if the topic does not exist. Returns undefined if the client may not describe it. */
+export const lookAtTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  name: string,
+  look: Look
+): Effect.fn.Return<TopicMetadata | undefined, ClientError> {
+  const ask = client.retry(() => client.metadata([name]))
+  const first = yield* ask
+  const mayLag = first.topics[0]?.errorCode === MISSING && first.brokers.length > 1
+  const [topic] = (mayLag ? yield* Effect.delay(ask, METADATA_LAG_MS) : first).topics
+  if (topic?.errorCode === ErrorCode.NONE) return topic
+  const isMissing = topic === undefined || topic.errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION
+  const error = brokerError(isMissing ? MISSING : topic.errorCode, `Topic ${name}`)
+  return error.code === MISSING ? yield* notRetriable(error) : yield* look(`topic ${name}`, Effect.fail(error))
+})
+
+/** Fails at once if a partition does not exist, whereas a request for it would be retried until the timeout. */
+export function requirePartitions(
+  topic: TopicMetadata,
+  asked: ReadonlyArray<number>
+): Effect.Effect<void, ClientError> {
+  const { length } = topic.partitions
+  const unknown = asked.find((partition) => partition < 0 || partition >= length)
+  if (unknown === undefined) return Effect.void
+  const message = `Topic "${topic.name}" has no partition ${unknown}. Its partitions are 0 to ${length - 1}.`
+  return Effect.fail(new ClientError({ kind: "broker", code: MISSING, retriable: false, message }))
+}
+
+/** Like `listOffset`, for each of the places in order. */
+export const offsetsAt = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  places: ReadonlyArray<TopicPartition>,
+  timestamp: number
+): Effect.fn.Return<ReadonlyArray<number>, ClientError> {
+  const leaders = yield* client.retry((tries) =>
+    Effect.andThen(
+      tries > 0 ? client.metadata([...new Set(places.map(({ topic }) => topic))]) : Effect.void,
+      Effect.forEach(places, ({ topic, partition }) => client.leaderAddress(topic, partition))
+    )
+  )
+  const found = new Map<string, number>()
+  const byLeader = [...Map.groupBy(places, (_, at) => leaders[at]!.nodeId).values()]
+  for (const batch of byLeader.flatMap((led) => chunksOf(led, PARTITIONS_PER_REQUEST))) {
+    yield* pace
+    const topics = [...Map.groupBy(batch, ({ topic }) => topic)].map(([name, all]) => ({
+      name,
+      partitions: all.map(({ partition }) => ({ partitionIndex: partition, timestamp }))
+    }))
+    const response = yield* client.atLeader(batch[0].topic, batch[0].partition, (connection) =>
+      connection.request(ListOffsetsApi, { replicaId: -1, topics, timeoutMs: client.timeoutMs })
+    )
+    for (const { name: topic, partitions } of response.topics)
+      for (const { partitionIndex: partition, errorCode, offset } of partitions)
+        if (errorCode === ErrorCode.NONE) found.set(keyOf({ topic, partition }), offset)
+  }
+  // A single request follows a new leader, or reports the error.
+  for (const place of places)
+    if (!found.has(keyOf(place)))
+      found.set(keyOf(place), yield* listOffset(client, place.topic, place.partition, timestamp))
+  return places.map((place) => found.get(keyOf(place))!)
+})
+
+export const logsOf = (
+  client: KafkaClient,
+  places: ReadonlyArray<TopicPartition>
+): Effect.Effect<ReadonlyArray<Span>, ClientError> =>
+  Effect.zipWith(offsetsAt(client, places, EARLIEST), offsetsAt(client, places, LATEST), (starts, ends) =>
+    places.map(({ topic, partition }, at) => ({ topic, partition, start: starts[at]!, end: ends[at]! }))
+  ).pipe(apart)
+
+/** Uses connections of its own, so that the change does not wait behind a slow read, such as one from an archive. */
+export const apart = <A, E>(read: Effect.Effect<A, E>): Effect.Effect<A, E> =>
+  Effect.provideService(read, ConnectionPurpose, "plan")
+
+/** Returns the part of each log that precedes its first record at or after a timestamp. */
+export const spansBefore = (
+  client: KafkaClient,
+  logs: ReadonlyArray<Span>,
+  timestamp: number
+): Effect.Effect<ReadonlyArray<Span>, ClientError> =>
+  Effect.map(apart(offsetsAt(client, logs, timestamp)), (offsets) =>
+    logs.map((log, at) => (offsets[at]! < 0 ? log : { ...log, end: Math.min(log.end, offsets[at]!) }))
+  )

@@ -1,0 +1,299 @@
+/** The plan for changing the configs of a topic, a group or brokers. */
+import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import {
+  brokerTransition,
+  type Edits,
+  inheritedTransition,
+  ownTransition,
+  type Transition,
+  unknownTransition,
+  type Value
+} from "./ConfigValues.ts"
+import { topicWarnings, valueWarnings } from "./ConfigWarnings.ts"
+import { lookAtTopic } from "../engine/Logs.ts"
+import {
+  type Basis,
+  type ChangeOf,
+  counted,
+  fingerprint,
+  idFact,
+  type Kind,
+  type Look,
+  listed,
+  type PlanEffect,
+  present,
+  sumOf
+} from "../engine/Plan.ts"
+import { lookAtReaders, type Reader, unreadWarning } from "../engine/Readers.ts"
+import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
+import { sizeWarnings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
+import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import { chunksOf } from "effect/Array"
+import * as Effect from "effect/Effect"
+import {
+  type Affected,
+  LOSS_CONFIGS,
+  type Loss,
+  lookAtLosses,
+  lookAtSparedJobs,
+  lossEffect,
+  threatOf
+} from "./Losses.ts"
+import { roleWarning } from "./TopicRoles.ts"
+
+type Change = ChangeOf<"alterConfigs">
+
+const HIDDEN = "[hidden]"
+const MIN_IN_SYNC = "min.insync.replicas"
+const TOPICS_PER_REQUEST = 200
+
+interface Seen extends Transition {
+  readonly edits: Edits
+  readonly lowersSizes: boolean
+  /** The topic itself, or the topics that inherit a changed value. */
+  readonly topics: ReadonlyArray<Affected> | undefined
+  readonly losses: ReadonlyArray<Loss>
+  readonly readers: ReadonlyArray<Reader>
+}
+
+function isSecret(name: string): boolean {
+  const type = (TOPIC_CONFIGS.get(name) ?? definitionOf(name))?.type
+  return type ? type === "password" : /password|passphrase|secret|jaas|credential|(token|key)$/i.test(name)
+}
+
+const setsOf = ({ set = {} }: Change): ReadonlyArray<{ readonly name: string; readonly value: string }> =>
+  Object.entries(set).map(([name, value]) => ({ name, value: toConfigUnit(name, String(value)) }))
+
+function alter(client: KafkaClient, change: Change, validateOnly: boolean): Effect.Effect<void, ClientError> {
+  const sets = setsOf(change).map((one) => ({ _tag: "Set" as const, ...one }))
+  const hidden = sets.find(({ name, value }) => value === HIDDEN && isSecret(name))
+  if (hidden)
+    return Effect.fail(
+      clientError("unsupported", `A plan holds no secrets. Put the value of ${hidden.name} into its "change.set".`)
+    )
+  const resets = (change.reset ?? []).map((name) => ({ _tag: "Unset" as const, name }))
+  return ConfigAdmin.alterConfigs(client, change, [...sets, ...resets], validateOnly)
+}
+
+const labelOf = ({ kind, name }: Change): string =>
+  kind === "broker" && name === "" ? "all brokers" : `${kind} ${name}`
+
+const lookAtValues = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  change: Change,
+  edits: Edits,
+  look: Look
+): Effect.fn.Return<Transition> {
+  // Every node picks the same broker, so that a plan does not look stale on another node.
+  const ofBroker = Effect.flatMap(
+    client.retry(() => client.metadata([])),
+    ({ brokers }) =>
+      ConfigAdmin.describeConfigs(client, {
+        kind: "broker",
+        name: String(Math.min(...brokers.map(({ nodeId }) => nodeId)))
+      })
+  )
+  const isForAll = change.kind === "broker" && change.name === ""
+  const described = yield* look(
+    `the configs of ${labelOf(change)}`,
+    isForAll ? ofBroker : ConfigAdmin.describeConfigs(client, change)
+  )
+  if (described === undefined) return unknownTransition(edits)
+  if (change.kind === "broker") return brokerTransition(described, isForAll, edits)
+  const values = ownTransition(change.kind, described, edits, undefined)
+  if ([...edits.keys()].every((name) => values.after(name).text !== undefined)) return values
+  return ownTransition(change.kind, described, edits, yield* look("the broker's defaults", ofBroker))
+})
+
+/** Returns the topics whose effective configs change with those of a broker, or of all brokers. */
+const heirsOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  node: string,
+  broker: Transition,
+  look: Look
+): Effect.fn.Return<ReadonlyArray<Affected>, ClientError> {
+  const { before, after } = inheritedTransition(new Map(), broker)
+  const changed = [...TOPIC_CONFIGS.keys()].filter((name) => before(name).text !== after(name).text)
+  if (changed.length === 0) return []
+  const configurationKeys = [...new Set([...changed, ...LOSS_CONFIGS])]
+  const all = (yield* listTopics(client)).filter(
+    ({ partitions }) => node === "" || partitions.some(({ replicaNodes }) => replicaNodes.includes(Number(node)))
+  )
+  const heirs: Array<Affected> = []
+  const closed: Array<string> = []
+  for (const batch of chunksOf(all, TOPICS_PER_REQUEST)) {
+    yield* pace
+    const resources = batch.map(({ name }) => ({
+      resourceType: ConfigAdmin.RESOURCE_TYPES.topic,
+      resourceName: name ?? "",
+      configurationKeys
+    }))
+    const { results } = yield* client.atAny((connection) => connection.request(DescribeConfigsApi, { resources }))
+    for (const { resourceName: topic, errorCode, configs } of results) {
+      const own = new Map(
+        configs.filter((one) => one.configSource === ConfigSource.TOPIC).map((one) => [one.name, one.value])
+      )
+      if (errorCode !== ErrorCode.NONE) closed.push(topic)
+      else if (changed.some((name) => !own.has(name)))
+        heirs.push({ topic, metadata: batch.find(({ name }) => name === topic), ...inheritedTransition(own, broker) })
+    }
+  }
+  if (closed.length > 0)
+    yield* look(`the configs of ${listed(closed)}`, Effect.fail({ message: "The broker did not describe them." }))
+  return heirs
+})
+
+function wordsOf(name: string, { text, isOwn }: Value): string {
+  if (text === undefined) return "an unknown value"
+  if (!text) return "no value"
+  const isDuration = name.endsWith(".ms") && Number(text) > 0 && Number.isSafeInteger(Number(text))
+  return `${isOwn ? "" : "the default "}${text}${isDuration ? ` (${durationInWords(Number(text))})` : ""}`
+}
+
+function valueEffect({ before, after }: Transition, change: Change, name: string): PlanEffect | undefined {
+  const [from, to] = [before(name), after(name)]
+  const about = { kind: "value", name, ...(change.kind !== "broker" && { [change.kind]: change.name }) }
+  const text = `${name} of ${labelOf(change)} will change`
+  if (from.text !== undefined && from.text === to.text && from.isOwn === to.isOwn) return undefined
+  if (isSecret(name)) return { ...about, text: `${text}. Its value is secret.` }
+  return {
+    ...about,
+    from: from.text,
+    to: to.text,
+    text: `${text} from ${wordsOf(name, from)} to ${wordsOf(name, to)}.`
+  }
+}
+
+/** Returns what the change means for a topic without overrides, if it is a change of broker configs. */
+const defaultsOf = (seen: Seen, { kind }: Change): Transition | undefined =>
+  kind === "broker" ? inheritedTransition(new Map(), seen) : undefined
+
+function lossWarnings(seen: Seen, change: Change): ReadonlyArray<string> {
+  const lost = seen.losses.map(lossEffect).filter(({ count }) => count !== 0)
+  const names = listed(lost.map(({ topic }) => topic!))
+  const about = seen.losses.some(({ threat }) => threat.bytes !== undefined) ? "about " : ""
+  const defaults = defaultsOf(seen, change)
+  const threat = defaults && threatOf(defaults)
+  const { after } = defaults ?? seen
+  const isBlind = [...seen.edits.keys()].some((edit) => {
+    const name = edit.replace(/^log\./, "")
+    return LOSS_CONFIGS.includes(name) && (after(name).text === undefined || seen.before(edit).text === undefined)
+  })
+  return present([
+    lost.length > 0 &&
+      (lost.every(({ count }) => count !== undefined)
+        ? `This change deletes ${about}${counted(
+            sumOf(lost, ({ count }) => count!),
+            "record"
+          )} of ${names}.`
+        : `This change can delete records of ${names}.`),
+    isBlind && "It is unknown whether records will be deleted, because a present value or a default cannot be read.",
+    threat && `Every topic that inherits this config will delete ${threat.text}.`,
+    ...seen.losses.map(({ topic }) => roleWarning(topic)),
+    unreadWarning(seen.readers, seen.losses[0]?.expired ?? [])
+  ])
+}
+
+function replicaWarning(topics: ReadonlyArray<Affected>): string | undefined {
+  const short = topics.filter(({ before, after, metadata }) => {
+    const wanted = after(MIN_IN_SYNC).text
+    return (
+      wanted !== before(MIN_IN_SYNC).text &&
+      metadata?.partitions.some(({ isrNodes }) => isrNodes.length < Number(wanted))
+    )
+  })
+  const names = listed(short.map(({ topic }) => topic))
+  return names && `${MIN_IN_SYNC} will exceed the in-sync replicas of ${names}, so writes with acks=all can fail.`
+}
+
+function basisOf(seen: Seen, change: Change): Basis {
+  const { before, after, edits, topics } = seen
+  const edited = [...edits.keys()].filter((name) => !isSecret(name))
+  const isAboutLoss = edited.some((name) => LOSS_CONFIGS.includes(name.replace(/^log\./, "")))
+  const fact = (what: string, name: string, value: Value) =>
+    [`${what} of ${labelOf(change)}`, value.text === undefined ? undefined : wordsOf(name, value)] as const
+  const related = isAboutLoss ? LOSS_CONFIGS : []
+  const threats = topics?.flatMap((one) => threatOf(one)?.text.concat(` in ${one.topic}`) ?? []).sort()
+  return {
+    ...(change.kind === "topic" && idFact(change.name, topics?.[0]?.metadata?.topicId)),
+    ...Object.fromEntries([
+      ...edited.map((name) => fact(name, name, before(name))),
+      ...related.map((name) => fact(name, name, (defaultsOf(seen, change) ?? seen).before(name))),
+      ...edited
+        .filter((name) => edits.get(name) === null)
+        .map((name) => fact(`the default for ${name}`, name, after(name)))
+    ]),
+    ...(change.kind === "broker" &&
+      isAboutLoss && { "the list of topics that will lose records": topics && fingerprint(threats) })
+  }
+}
+
+export const alterConfigs: Kind<Change, Seen> = {
+  validate: (client, change) => alter(client, change, true),
+  observe: Effect.fnUntraced(function* (client, change, look) {
+    const { kind, name, reset = [] } = change
+    const metadata = kind === "topic" ? yield* lookAtTopic(client, name, look) : undefined
+    const sets = setsOf(change)
+    const lowersSizes = sizeWarnings(sets).length > 0 && (yield* look("the size limits", isChronik(client))) === true
+    const edits = new Map<string, string | null>(reset.map((config) => [config, null]))
+    for (const one of sets) edits.set(one.name, lowersSizes ? withinSizeLimit(one.name, one.value) : one.value)
+    const values = yield* lookAtValues(client, change, edits, look)
+    const own = kind === "topic" ? [{ topic: name, metadata, ...values }] : []
+    const topics =
+      kind === "broker" ? yield* look("the topics that inherit the change", heirsOf(client, name, values, look)) : own
+    const lowered = yield* lookAtLosses(client, topics ?? [], look)
+    const losses = lowered.length === 0 ? yield* lookAtSparedJobs(client, topics ?? [], look) : lowered
+    const expires = kind === "topic" && losses[0]?.expired?.some(({ start, end }) => start < end)
+    return {
+      ...values,
+      edits,
+      lowersSizes,
+      topics,
+      losses,
+      readers: expires ? yield* lookAtReaders(client, name, look) : []
+    }
+  }),
+  decide: (seen, change) => {
+    const { edits, topics = [], losses } = seen
+    const names = [...edits.keys()]
+    const sets = setsOf(change)
+    const withSet = (textOf: (name: string) => string): Change => ({
+      ...change,
+      set: Object.fromEntries(sets.map(({ name }) => [name, textOf(name)]))
+    })
+    const heirs = change.kind === "broker" ? topics.map(({ topic }) => topic) : []
+    const values = present(names.map((name) => valueEffect(seen, change, name)))
+    return {
+      change: withSet((name) => edits.get(name)!),
+      shown: withSet((name) => (isSecret(name) ? HIDDEN : edits.get(name)!)),
+      effects: present([
+        ...values,
+        heirs.length > 0 && {
+          kind: "value",
+          count: heirs.length,
+          text: `${counted(heirs.length, "topic")} will inherit the change: ${heirs.join(", ")}.`
+        },
+        ...losses.map(lossEffect)
+      ]),
+      warnings: present([
+        ...names.flatMap((name) => valueWarnings(name, change.set?.[name]?.toString().trim(), seen)),
+        ...lossWarnings(seen, change),
+        ...(change.kind === "topic" ? topicWarnings(change.name, seen) : []),
+        ...(seen.lowersSizes ? sizeWarnings(sets) : []),
+        replicaWarning(topics)
+      ]),
+      basis: basisOf(seen, change)
+    }
+  },
+  perform: (client, change) => alter(client, change, false)
+}

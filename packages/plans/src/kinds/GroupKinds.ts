@@ -1,0 +1,179 @@
+/** The plans for deleting a group, deleting its offsets and discarding its dead jobs. */
+import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { byTopicPartition, resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { countOf, keyOf, logsOf, placesOf, requirePartitions, type Span } from "../engine/Logs.ts"
+import {
+  type ChangeOf,
+  counted,
+  type Decision,
+  idFact,
+  type Kind,
+  type Look,
+  present
+} from "../engine/Plan.ts"
+import { deleteShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { deleteGroupAndRetries } from "@chronik-effect/queue/letters/GroupDeletion.ts"
+import { letterOf } from "@chronik-effect/queue/letters/Letters.ts"
+import * as Redrive from "@chronik-effect/queue/letters/Redrive.ts"
+import { loadMarks } from "@chronik-effect/queue/letters/RedriveLog.ts"
+import { scan } from "@chronik-effect/queue/topics/Pages.ts"
+import * as Effect from "effect/Effect"
+import { type GroupState, lookAtGroup, membersWarning, moversWarning, offsetsFact } from "./GroupState.ts"
+
+const SCAN_BYTES_MAX = 16 * 1024 * 1024
+
+interface Seen {
+  readonly state: GroupState
+  readonly offsets: ReadonlyArray<GroupAdmin.TopicPartition & { readonly from: number }> | undefined
+  readonly logs: ReadonlyArray<Span> | undefined
+}
+
+const lookAtOffsets = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  groupId: string,
+  isChosen: (place: GroupAdmin.TopicPartition) => boolean,
+  look: Look
+): Effect.fn.Return<Seen, ClientError> {
+  // A cluster that cannot be reached is an error, and no unknown.
+  yield* client.retry(() => client.metadata([]))
+  const state = yield* lookAtGroup(client, groupId, look)
+  // Kafka has types of groups that this client can list and delete, but not describe.
+  const all = state.type === "none" ? yield* look(`group ${groupId}`, GroupAdmin.listGroups(client)) : undefined
+  if (all?.every((one) => one.groupId !== groupId))
+    return yield* brokerError(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId}`)
+  if (state.type === undefined) return { state, offsets: undefined, logs: undefined }
+  const stored = yield* look(
+    `the offsets of group ${groupId}`,
+    storedOffsets(client, { groupId, isShare: state.type === "share" })
+  )
+  const offsets = stored
+    ?.filter(isChosen)
+    .map(({ topic, partition, offset }) => ({ topic, partition, from: offset }))
+    .sort(byTopicPartition)
+  return { state, offsets, logs: offsets && (yield* look(`the lag of group ${groupId}`, logsOf(client, offsets))) }
+})
+
+function lossOfOffsets({ offsets, logs = [] }: Seen, group: string): Omit<Decision<never>, "change"> {
+  const unread = countOf(logs.map((log, at) => ({ ...log, start: Math.max(log.start, offsets![at]!.from) })))
+  return {
+    effects: offsets?.map((one) => ({
+      kind: "offsets",
+      group,
+      ...one,
+      to: null,
+      text: `In ${keyOf(one)}, group ${group} will lose its offset ${one.from}.`
+    })) ?? [{ kind: "offsets", group, text: `Group ${group} will lose an unknown number of offsets.` }],
+    warnings: present([
+      moversWarning(group),
+      unread > 0 &&
+        `Group ${group} has ${counted(unread, "unread record")}. If it starts again, it will skip or repeat records.`
+    ]),
+    basis: offsetsFact(group, offsets)
+  }
+}
+
+export const deleteGroup: Kind<ChangeOf<"deleteGroup">, Seen, { readonly warning?: string }> = {
+  observe: (client, { group }, look) => lookAtOffsets(client, group, () => true, look),
+  decide: (seen, change) => {
+    const [{ group }, { state }] = [change, seen]
+    const { effects, warnings, basis } = lossOfOffsets(seen, group)
+    const retries = state.type === "share" ? ", with any retries that it has finished" : ""
+    return {
+      change,
+      effects: [{ kind: "offsets", group, text: `Group ${group} will be deleted${retries}.` }, ...effects],
+      warnings: present([
+        membersWarning(group, state),
+        ...warnings,
+        state.waiting &&
+          `The group has ${state.waiting}. Such jobs stay stored, and run if a worker uses this group ID again.`
+      ]),
+      basis
+    }
+  },
+  perform: (client, { group }) =>
+    Effect.map(deleteGroupAndRetries(client, group), (warning) => (warning ? { warning } : {}))
+}
+
+const scopeOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { group, topic, partitions }: ChangeOf<"deleteOffsets">
+) {
+  const metadata = yield* findTopic(client, topic)
+  const chosen = partitions ?? placesOf(metadata).map(({ partition }) => partition)
+  yield* requirePartitions(metadata, chosen)
+  const { isShare } = yield* resolveGroup(client, group, false)
+  if (!isShare || partitions === undefined) return { topicId: metadata.topicId, chosen, isShare }
+  const message = `The offsets of share group "${group}" can be deleted only for a whole topic. Leave out "partitions".`
+  return yield* clientError("unsupported", message)
+})
+
+export const deleteOffsets: Kind<ChangeOf<"deleteOffsets">, Seen & Effect.Success<ReturnType<typeof scopeOf>>> = {
+  observe: Effect.fnUntraced(function* (client, change, look) {
+    const scope = yield* scopeOf(client, change)
+    const chosen = new Set(scope.chosen.map((partition) => keyOf({ topic: change.topic, partition })))
+    return { ...scope, ...(yield* lookAtOffsets(client, change.group, (place) => chosen.has(keyOf(place)), look)) }
+  }),
+  decide: (seen, change) => {
+    const [{ group, topic }, { state, isShare }] = [change, seen]
+    const { effects, warnings, basis } = lossOfOffsets(seen, group)
+    return {
+      change: isShare ? change : { ...change, partitions: seen.chosen },
+      effects,
+      warnings: present([(isShare || state.subscribed.includes(topic)) && membersWarning(group, state), ...warnings]),
+      basis: { ...idFact(topic, seen.topicId), ...basis }
+    }
+  },
+  perform: (client, change) =>
+    Effect.flatMap(scopeOf(client, change), ({ chosen, isShare }) =>
+      isShare
+        ? deleteShareOffsets(client, change.group, change.topic)
+        : GroupAdmin.deleteOffsets(client, change.group, change.topic, chosen)
+    )
+}
+
+interface DeadJobs {
+  readonly letters: Redrive.Letters
+  readonly count: number
+  readonly isComplete: boolean
+}
+
+const requireSelection = (change: ChangeOf<"discard">): Effect.Effect<void, ClientError> =>
+  Redrive.selectsOneOrAll(change)
+    ? Effect.void
+    : Effect.fail(clientError("unsupported", 'Specify either "id" for one dead job, or "all": true.'))
+
+export const discard: Kind<ChangeOf<"discard">, DeadJobs, { readonly discarded: number }> = {
+  observe: Effect.fnUntraced(function* (client, change, look) {
+    yield* requireSelection(change)
+    const letters = yield* Redrive.selectLetters(client, change.group, change)
+    let count = 0
+    const counting = Effect.flatMap(loadMarks(client, change.group, letters.topic), (marks) =>
+      scan(
+        client,
+        letters.ranges.flatMap((range) => marks.remaining(range)),
+        (record) => void (letterOf(letters.group, record) && count++),
+        SCAN_BYTES_MAX
+      )
+    )
+    const isComplete = (yield* look("the number of dead jobs", counting)) === true
+    return { letters, count, isComplete }
+  }),
+  decide: ({ letters: { topic, topicId, endOffsets }, count, isComplete }, change) => {
+    const { group } = change
+    const jobs = `${isComplete ? "" : "At least "}${counted(count, "dead job")}`
+    const text = `${jobs} of group ${group} will be discarded, and can then no longer be redriven. Jobs that die later stay listed.`
+    return {
+      change: { ...change, deadLetter: topic, endOffsets },
+      effects:
+        isComplete && count === 0 ? [] : [{ kind: "jobs", group, topic, count: isComplete ? count : undefined, text }],
+      warnings: [],
+      basis: idFact(topic, topicId)
+    }
+  },
+  perform: (client, change) =>
+    Effect.flatMap(requireSelection(change), () => Redrive.discard(client, change.group, change))
+}

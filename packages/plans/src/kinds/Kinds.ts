@@ -1,0 +1,39 @@
+/** Every kind of change that goes through Kafka's protocol, by the name of its admin call. */
+import { abortTransaction } from "./AbortTransaction.ts"
+import { createAcls, deleteAcls } from "./Acls.ts"
+import { deleteUser, expireDelegationToken, setPassword } from "./Logins.ts"
+import { forgetNode, nodeRemoval } from "./Nodes.ts"
+import type { Change, ChangeOf, Kind } from "../engine/Plan.ts"
+import { alterQuotas } from "./Quotas.ts"
+import { reassign, setReplicationFactor, spreadReplicas } from "./Replicas.ts"
+import { resetPartition } from "./ResetPartition.ts"
+import { updateFeature } from "./Versions.ts"
+import { alterConfigs } from "./ConfigKind.ts"
+import { deleteGroup, deleteOffsets, discard } from "./GroupKinds.ts"
+import { resetGroup } from "./ResetKind.ts"
+import { addPartitions, deleteRecords, deleteTopic } from "./TopicKinds.ts"
+
+export const KINDS = {
+  deleteTopic,
+  deleteRecords,
+  addPartitions,
+  alterConfigs,
+  resetGroup,
+  deleteOffsets,
+  deleteGroup,
+  discard,
+  deleteUser,
+  setPassword,
+  createAcls,
+  deleteAcls,
+  alterQuotas,
+  expireDelegationToken,
+  reassign,
+  setReplicationFactor,
+  spreadReplicas,
+  removeNode: nodeRemoval("fewerReplicas"),
+  forgetNode,
+  resetPartition,
+  updateFeature,
+  abortTransaction
+} satisfies { readonly [Call in Change["call"]]?: Kind<ChangeOf<Call>, unknown, unknown> }

@@ -1,0 +1,76 @@
+/** The plans for removing a node, and for forgetting one. */
+import * as Effect from "effect/Effect"
+import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type ClusterStatus, clusterStatus, unregisterNode } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { leavingProblem, removalProblem, setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { type Basis, type ChangeOf, counted, fingerprint, type Kind, type PlanEffect } from "../engine/Plan.ts"
+import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
+
+interface Seen {
+  readonly status: ClusterStatus | undefined
+  readonly upgrade: SeenUpgrade
+}
+
+const basisOf = (status: ClusterStatus | undefined): Basis => ({
+  "the set of nodes": status && fingerprint(status.nodes.map(({ node }) => node)),
+  "the set of nodes that are up":
+    status && fingerprint(status.nodes.flatMap(({ node, alive }) => (alive ? [node] : [])))
+})
+
+function replicaEffects({ nodes, partitions }: ClusterStatus, node: number): ReadonlyArray<PlanEffect> {
+  const remaining = nodes.filter((one) => one.node !== node && one.alive).length
+  const held = partitions.filter(({ replicas }) => replicas.includes(node))
+  return Array.from(
+    Map.groupBy(held, ({ topic }) => topic),
+    ([topic, own]) => {
+      const lost = own.filter(({ replicas }) => replicas.length > remaining).length
+      const outcome = lost === 0 ? "Other nodes will take over." : `No running node can replace ${lost} of them.`
+      const text = `Topic ${topic} will lose ${counted(own.length, "replica")} on node ${node}. ${outcome}`
+      return { kind: "replicas", topic, count: own.length, text }
+    }
+  )
+}
+
+function removalWarnings(status: ClusterStatus, node: number): ReadonlyArray<string> {
+  const down = status.nodes.filter(({ alive }) => !alive).map((one) => one.node)
+  const mixUp = `These other nodes are down: ${down.join(", ")}. Check that node ${node} is the one to remove.`
+  return [down.length > 0 && !down.includes(node) ? mixUp : [], leavingProblem(status, node) ?? []].flat()
+}
+
+/** `option` is the caller's name for `fewerReplicas`. */
+export const nodeRemoval = (option: string): Kind<ChangeOf<"removeNode">, Seen> => ({
+  validate: (client, { node }) => setDesiredMembership(client, node, "leaving", true),
+  observe: Effect.fnUntraced(function* (client, { node, fewerReplicas }, look) {
+    const status = yield* fewerReplicas ? look("the node's replicas", clusterStatus(client)) : clusterStatus(client)
+    const problem = fewerReplicas ? undefined : status && removalProblem(status, node, option)
+    if (problem !== undefined) return yield* clientError("unsupported", problem)
+    return { status, upgrade: yield* lookAtUpgrade(client, look) }
+  }),
+  decide: ({ status, upgrade }, change) => ({
+    change,
+    effects: [
+      { kind: "replicas", text: `Node ${change.node} will leave the cluster.` },
+      ...(status ? replicaEffects(status, change.node) : [])
+    ],
+    warnings: [...(status ? removalWarnings(status, change.node) : []), ...upgradeWarnings(upgrade)],
+    basis: basisOf(status)
+  }),
+  perform: (client, { node }) => setDesiredMembership(client, node, "leaving")
+})
+
+export const forgetNode: Kind<ChangeOf<"forgetNode">, ClusterStatus | undefined> = {
+  observe: Effect.fnUntraced(function* (client, { node }, look) {
+    const status = yield* look("the nodes", clusterStatus(client))
+    const found = status?.nodes.find((one) => one.node === node)
+    if (status === undefined || (found?.alive === false && found.replicas === 0)) return status
+    const problem = found ? "is up or has replicas. Remove the node instead" : "is not registered"
+    return yield* clientError("unsupported", `Node ${node} ${problem}.`)
+  }),
+  decide: (status, change) => ({
+    change,
+    effects: [{ kind: "replicas", text: `The registration of node ${change.node} will be deleted.` }],
+    warnings: [],
+    basis: basisOf(status)
+  }),
+  perform: (client, { node }) => unregisterNode(client, node)
+}

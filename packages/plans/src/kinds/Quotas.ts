@@ -1,0 +1,96 @@
+/** The plan for changing the client quotas of one entity. */
+
+import { type ClientQuota, entityKey, type QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import * as Effect from "effect/Effect"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import * as QuotaAdmin from "@chronik-effect/client/admin/QuotaAdmin.ts"
+import { type ChangeOf, counted, type Kind, type PlanEffect } from "../engine/Plan.ts"
+import { entityText, type Logins, loginsOf, quotaWarnings } from "./QuotaWarnings.ts"
+
+type AlterQuotas = ChangeOf<"alterQuotas">
+
+interface Seen {
+  readonly quotas: ReadonlyArray<ClientQuota> | undefined
+  readonly logins: Logins
+}
+
+/** A lower rate was probably meant in a larger unit. */
+const BYTE_RATE_MIN = 1_000
+
+const entityOf = ({ entity }: AlterQuotas): QuotaEntity =>
+  (["client-id", "ip", "user"] as const).flatMap((type): QuotaEntity => {
+    const name = entity[type === "client-id" ? "clientId" : type]
+    return name === undefined ? [] : [[type, name]]
+  })
+
+const limitsOf = ({ set = {} }: AlterQuotas): ReadonlyArray<readonly [string, number]> =>
+  Object.entries(set).flatMap(([key, value]) => (value === undefined ? [] : [[key, value] as const]))
+
+function warningsOf({ quotas = [], logins }: Seen, set: ClientQuota, result: ClientQuota): ReadonlyArray<string> {
+  if (set.values.size === 0) return []
+  const others = quotas.filter(({ entity }) => entityKey(entity) !== entityKey(set.entity))
+  const after = [result, ...others]
+  // Comparing every other quota with every user would take quadratic time.
+  const withoutUsers = logins === "none" ? logins : "unknown"
+  const known = new Set(quotaWarnings(others, quotas, withoutUsers))
+  const tiny = [...set.values]
+    .filter(([key, value]) => key.endsWith("_byte_rate") && value < BYTE_RATE_MIN)
+    .map(([key, value]) => `${key}=${value} allows only ${counted(value, "byte")} per second. Check the unit.`)
+  return [...tiny, ...quotaWarnings([set], after, logins), ...quotaWarnings(others, after, withoutUsers)].filter(
+    (warning) => !known.has(warning)
+  )
+}
+
+function verbOf(from: number | null | undefined, to: number | null): string {
+  if (to === null) return from ? `(${from}) will be removed` : "will be removed"
+  return from ? `will be ${to < from ? "lowered" : "raised"} from ${from} to ${to}` : `will be set to ${to}`
+}
+
+const alter = (client: KafkaClient, change: AlterQuotas, validateOnly: boolean): Effect.Effect<void, ClientError> =>
+  QuotaAdmin.alterQuotas(
+    client,
+    {
+      entity: entityOf(change)
+        .toReversed()
+        .map(([entityType, entityName]) => ({ entityType, entityName })),
+      ops: [
+        ...limitsOf(change).map(([key, value]) => ({ key, value, remove: false })),
+        ...(change.reset ?? []).map((key) => ({ key, value: 0, remove: true }))
+      ]
+    },
+    validateOnly
+  )
+
+export const alterQuotas: Kind<AlterQuotas, Seen> = {
+  validate: (client, change) => alter(client, change, true),
+  observe: (client, _, look) =>
+    Effect.all({ quotas: look("the present quotas", QuotaAdmin.clientQuotas(client)), logins: loginsOf(client) }),
+  decide: (seen, change) => {
+    const [entity, limits] = [entityOf(change), limitsOf(change)]
+    const old = seen.quotas?.find((one) => entityKey(one.entity) === entityKey(entity))?.values
+    const steps = [...limits, ...(change.reset ?? []).map((key) => [key, null] as const)].map(([name, to]) => ({
+      name,
+      from: seen.quotas && (old?.get(name) ?? null),
+      to
+    }))
+    const effects = steps
+      .filter(({ from, to }) => from !== to)
+      .map(
+        (step): PlanEffect => ({
+          kind: "value",
+          ...step,
+          text: `The ${step.name} of ${entityText(entity)} ${verbOf(step.from, step.to)}.`
+        })
+      )
+    const values = new Map([...(old ?? []), ...limits])
+    for (const key of change.reset ?? []) values.delete(key)
+    return {
+      change,
+      effects,
+      warnings: warningsOf(seen, { entity, values: new Map(limits) }, { entity, values }),
+      basis: Object.fromEntries(steps.map(({ name, from }) => [`the ${name}`, seen.quotas && `${from ?? "none"}`]))
+    }
+  },
+  perform: (client, change) => alter(client, change, false)
+}

@@ -1,0 +1,150 @@
+/** The plans that move replicas: a reassignment, a new replication factor, and spreading all replicas. */
+import type { PlacedPartition } from "@chronik-effect/core/metadata/Spread.ts"
+import * as Effect from "effect/Effect"
+import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import * as ClusterAdmin from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { factorProblem } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { type ChangeOf, counted, type Decision, fingerprint, type Kind, type PlanEffect } from "../engine/Plan.ts"
+import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
+
+interface Seen<Status = ClusterAdmin.ClusterStatus | undefined> {
+  readonly status: Status
+  readonly topic: TopicMetadata | undefined
+  readonly upgrade: SeenUpgrade
+}
+
+type Nodes = ReadonlyArray<number>
+
+const nameOf = ({ topic, partition }: Omit<PlacedPartition, "replicas">): string => `${topic}-${partition}`
+const nodesText = (nodes: Nodes): string => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`
+
+/** Returns the replicas that each partition has once its present reassignment ends, so that progress changes nothing. */
+function settledReplicas(status: Seen["status"]): ReadonlyMap<string, Nodes> {
+  const leaving = new Map(status?.moves?.map((move) => [nameOf(move), move.removing]))
+  return new Map(
+    status?.partitions.map((one) => [
+      nameOf(one),
+      one.replicas.filter((node) => !leaving.get(nameOf(one))?.includes(node))
+    ])
+  )
+}
+
+function moveEffect(move: PlacedPartition, from: Nodes | undefined): PlanEffect {
+  const { topic, partition, replicas: to } = move
+  const lost = from?.filter((node) => !to.includes(node)) ?? []
+  const text =
+    `${nameOf(move)} will move ${from ? `from ${nodesText(from)} ` : ""}to ${nodesText(to)}.` +
+    (lost.length > 0 ? ` Its data on ${nodesText(lost)} will be deleted.` : "")
+  return { kind: "replicas", topic, partition, from: from?.join(), to: to.join(), text }
+}
+
+/** `advice` follows the warning about fewer replicas. */
+function decideMoves(
+  { status, topic, upgrade }: Seen,
+  moves: ReadonlyArray<PlacedPartition>,
+  advice: string
+): Omit<Decision<never>, "change"> {
+  const settled = settledReplicas(status)
+  const steps = moves.map((move) => ({ move, from: settled.get(nameOf(move)) }))
+  const changing = steps.filter(({ move, from }) => from?.join() !== move.replicas.join())
+  const down = status?.nodes.filter(({ alive }) => !alive).map(({ node }) => node) ?? []
+  const warnings = changing.flatMap(({ move: { topic, replicas }, from = [] }) => [
+    ...(replicas.length < from.length
+      ? [`In topic ${topic}, this leaves ${counted(replicas.length, "replica")} instead of ${from.length}. ${advice}`]
+      : []),
+    ...replicas
+      .filter((node) => status?.nodes.every((one) => one.node !== node) && !from.includes(node))
+      .map((node) => `The cluster does not list a node ${node}, so it may reject the reassignment.`),
+    ...down
+      .filter((node) => replicas.includes(node) && !from.includes(node))
+      .map((node) => `Node ${node} is down, so the reassignment cannot finish until it returns.`)
+  ])
+  return {
+    effects: changing.map(({ move, from }) => moveEffect(move, from)),
+    warnings: [...new Set(warnings), ...(changing.length > 0 ? upgradeWarnings(upgrade) : [])],
+    basis: {
+      "the id of the topic": topic?.topicId,
+      "the placement of the replicas": status && fingerprint(steps.map(({ from }) => from?.toSorted((a, b) => a - b)))
+    }
+  }
+}
+
+function decideCancel({ status, topic }: Seen, change: ChangeOf<"reassign">): Decision<ChangeOf<"reassign">> {
+  const moving = status?.moves
+    ?.filter((move) => move.topic === change.topic && (change.partitions?.includes(move.partition) ?? true))
+    .map(({ partition }) => partition)
+    .sort((a, b) => a - b)
+  const effectOf = (subject: string, partition?: number): PlanEffect => ({
+    kind: "replicas",
+    topic: change.topic,
+    partition,
+    text: `${subject} will be cancelled. The original replicas will be restored, and the new ones deleted.`
+  })
+  return {
+    change,
+    effects: moving?.map((partition) => effectOf(`The reassignment of ${change.topic}-${partition}`, partition)) ?? [
+      effectOf(`Any reassignment of ${change.topic}`)
+    ],
+    warnings: [],
+    basis: { "the id of the topic": topic?.topicId, "the partitions that are moving": moving && fingerprint(moving) }
+  }
+}
+
+const partitionsOf = (topic: TopicMetadata | undefined): ReadonlyArray<number> =>
+  topic?.partitions.map(({ partitionIndex }) => partitionIndex).sort((a, b) => a - b) ?? []
+
+export const reassign: Kind<ChangeOf<"reassign">, Seen, ReadonlyArray<ClusterAdmin.Rejected>> = {
+  observe: (client, { topic, partitions }, look) =>
+    Effect.all({
+      topic: partitions ? look(`topic ${topic}`, findTopic(client, topic)) : findTopic(client, topic),
+      status: look("the present replicas", ClusterAdmin.clusterStatus(client)),
+      upgrade: lookAtUpgrade(client, look)
+    }),
+  decide: (seen, change) => {
+    const { topic, replicas, partitions = partitionsOf(seen.topic) } = change
+    if (replicas === null) return decideCancel(seen, change)
+    const moves = partitions.map((partition) => ({ topic, partition, replicas }))
+    const advice = "The replicas are a list of node IDs. To choose their number, set the replication factor instead."
+    return { change: { ...change, partitions }, ...decideMoves(seen, moves, advice) }
+  },
+  perform: Effect.fnUntraced(function* (client, { topic, partitions, replicas }) {
+    const all = partitions ?? partitionsOf(yield* client.placement(topic, true))
+    if (replicas === null && partitions === undefined) return yield* ClusterAdmin.stopReassignments(client, topic, all)
+    return yield* ClusterAdmin.reassign(client, topic, all, replicas)
+  })
+}
+
+type Spread = ChangeOf<"setReplicationFactor" | "spreadReplicas">
+
+export interface SpreadResult {
+  readonly moves: number
+  readonly refused: ReadonlyArray<ClusterAdmin.Rejected>
+}
+
+const scopeOf = (change: Spread): ClusterAdmin.SpreadScope | undefined =>
+  change.call === "spreadReplicas" ? undefined : { topic: change.topic, factor: change.replicationFactor }
+
+const spreading = <C extends Spread>(): Kind<C, Seen<ClusterAdmin.ClusterStatus>, SpreadResult> => ({
+  observe: Effect.fnUntraced(function* (client, change, look) {
+    const only = scopeOf(change)
+    const topic = only && (yield* findTopic(client, only.topic))
+    const status = yield* ClusterAdmin.clusterStatus(client)
+    const problem = only && factorProblem(status, only.topic, only.factor)
+    if (problem !== undefined) return yield* clientError("unsupported", problem)
+    return { topic, status, upgrade: yield* lookAtUpgrade(client, look) }
+  }),
+  decide: (seen, change) => {
+    const moves = ClusterAdmin.spreadOf(seen.status, scopeOf(change), change.moves).moves
+    return { change: { ...change, moves }, ...decideMoves(seen, moves, "The topic will survive fewer failures.") }
+  },
+  perform: (client: KafkaClient, change: C): Effect.Effect<SpreadResult, ClientError> =>
+    Effect.map(ClusterAdmin.spreadReplicas(client, scopeOf(change), change.moves), ({ moves, refused }) => ({
+      moves: moves.length,
+      refused
+    }))
+})
+
+export const setReplicationFactor = spreading<ChangeOf<"setReplicationFactor">>()
+export const spreadReplicas = spreading<ChangeOf<"spreadReplicas">>()

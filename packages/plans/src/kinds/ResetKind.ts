@@ -1,0 +1,164 @@
+/** The plan for resetting the offsets of a group. */
+import { findTopic, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { lookUpGroup, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import {
+  type GroupRef,
+  planReset,
+  type ResetTarget,
+  resolveGroup,
+  storeOffsets
+} from "@chronik-effect/client/admin/GroupPositions.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { keyOf, requirePartitions } from "../engine/Logs.ts"
+import {
+  type ChangeOf,
+  counted,
+  idFact,
+  type Kind,
+  listed,
+  type PlanEffect,
+  present
+} from "../engine/Plan.ts"
+import { withoutRetryTopics } from "@chronik-effect/queue/topics/GroupTopics.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import { type GroupState, lookAtGroup, membersWarning, moversWarning, offsetsFact } from "./GroupState.ts"
+
+type Change = ChangeOf<"resetGroup">
+
+/** In milliseconds, such a time is before 1974. In seconds, it is after 1973. */
+const SECONDS = { min: 1e8, max: 1e11 }
+const CLOCK_SKEW_MS = 60_000
+
+export interface Move extends TopicPartition {
+  readonly from: number | null
+  readonly to: number
+}
+
+interface Moves {
+  readonly ref: GroupRef
+  readonly moves: ReadonlyArray<Move>
+}
+
+function targetOf(to: Change["to"]): ResetTarget {
+  if (typeof to === "string") return { _tag: to === "earliest" ? "Earliest" : "Latest" }
+  if ("offsets" in to) {
+    const offsets = new Map(to.offsets.map((one) => [keyOf(one), one.offset]))
+    return { _tag: "Each", offsetOf: (place) => offsets.get(keyOf(place))! }
+  }
+  if ("offset" in to) return { _tag: "Offset", offset: to.offset }
+  return "shift" in to ? { _tag: "Shift", by: to.shift } : { _tag: "Time", timestampMs: timestampOf(to.timeMs) }
+}
+
+/** Returns the moves of a reset. Each stays within its log, also if retention has passed the offset of a plan. */
+export const movesOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { group, to, topics, share = false }: Omit<Change, "call">
+): Effect.fn.Return<Moves, ClientError> {
+  if (topics?.length === 0 || topics?.some(({ partitions }) => partitions?.length === 0))
+    return yield* clientError(
+      "unsupported",
+      'A list of "topics" or "partitions" is empty. To reset all of them, leave out the list.'
+    )
+  const exact = typeof to === "object" && "offsets" in to ? to.offsets : undefined
+  if (exact && topics)
+    return yield* clientError("unsupported", '"to.offsets" names its partitions. Leave out "topics".')
+  const scopes = exact
+    ? Array.from(
+        Map.groupBy(exact, ({ topic }) => topic),
+        ([name, all]) => ({ name, partitions: all.map(({ partition }) => partition) })
+      )
+    : (topics ?? []).map(({ topic: name, partitions = [] }) => ({ name, partitions }))
+  for (const { name, partitions } of scopes)
+    if (partitions.length > 0) yield* requirePartitions(yield* findTopic(client, name), partitions)
+  const ref = yield* resolveGroup(client, group, share)
+  const resets = exact?.length === 0 ? [] : yield* planReset(client, ref, scopes, targetOf(to), withoutRetryTopics)
+  return {
+    ref,
+    moves: resets.map(({ topic, partition, from = null, offset }) => ({ topic, partition, from, to: offset }))
+  }
+})
+
+function effectOf(group: string, move: Move): PlanEffect {
+  const { from, to } = move
+  const count = Math.abs(to - (from ?? to))
+  const action =
+    from === null || from === to
+      ? `${from === null ? "start" : "stay"} at offset ${to}`
+      : `move from offset ${from} to ${to}, and ${to > from ? "skip" : "repeat"} ${counted(count, "record")}`
+  return { kind: "offsets", group, ...move, count, text: `In ${keyOf(move)}, group ${group} will ${action}.` }
+}
+
+function targetWarnings({ to, topics }: Change, moves: ReadonlyArray<Move>, nowMs: number): ReadonlyArray<string> {
+  const target = targetOf(to)
+  const moved = [...new Set(moves.filter((move) => move.from !== move.to).map(({ topic }) => topic))]
+  const outside = moves.filter((move) =>
+    target._tag === "Each" ? target.offsetOf(move) !== move.to : target._tag === "Offset" && target.offset !== move.to
+  )
+  return present([
+    topics === undefined &&
+      target._tag !== "Each" &&
+      moved.length > 1 &&
+      `No topic was named, so the reset moves all of these: ${listed(moved)}.`,
+    outside.length > 0 && `The offset is outside the log of ${listed(outside.map(keyOf))}, so the nearest one is used.`,
+    target._tag === "Time" &&
+      target.timestampMs > SECONDS.min &&
+      target.timestampMs < SECONDS.max &&
+      `The time ${target.timestampMs} is before 1974. If it is in seconds, multiply it by 1,000.`,
+    target._tag === "Time" &&
+      target.timestampMs > nowMs + CLOCK_SKEW_MS &&
+      "The time is in the future, so the group will skip every record until now. Check the date and the time zone."
+  ])
+}
+
+interface Seen extends Moves {
+  readonly state: GroupState
+  readonly nowMs: number
+  readonly ids: ReadonlyArray<readonly [topic: string, id: string]>
+}
+
+export const resetGroup: Kind<Change, Seen, ReadonlyArray<Move>> = {
+  observe: Effect.fnUntraced(function* (client, change, look) {
+    const { ref, moves } = yield* movesOf(client, change)
+    const { topics } = yield* client.retry(() => client.metadata([...new Set(moves.map(({ topic }) => topic))]))
+    const ids = topics.map(({ name, topicId }) => [name ?? "", topicId] as const)
+    const nowMs = yield* Clock.currentTimeMillis
+    return { ref, moves, ids, nowMs, state: yield* lookAtGroup(client, change.group, look) }
+  }),
+  decide: ({ ref, moves, ids, nowMs, state }, change) => {
+    const { call, group } = change
+    const offsets = moves.map(({ topic, partition, to }) => ({ topic, partition, offset: to }))
+    return {
+      change: { call, group, to: { offsets }, share: ref.isShare },
+      effects: moves.map((move) => effectOf(group, move)),
+      warnings: present([
+        membersWarning(group, state),
+        moversWarning(group),
+        ...targetWarnings(change, moves, nowMs),
+        state.waiting && `The group has ${state.waiting}, which a reset does not cancel. See "group jobs".`
+      ]),
+      basis: {
+        ...Object.fromEntries(ids.flatMap(([topic, id]) => Object.entries(idFact(topic, id)))),
+        [`the type of group ${group}`]: ref.isShare ? "share" : "consumer",
+        ...offsetsFact(group, moves)
+      }
+    }
+  },
+  perform: Effect.fnUntraced(function* (client, change) {
+    const { ref, moves } = yield* movesOf(client, change)
+    if (moves.length === 0) return moves
+    // The broker would return UNKNOWN_MEMBER_ID, which does not tell the user what to do.
+    const members = (yield* lookUpGroup(client, change.group))?.members.length ?? 0
+    if (members > 0) {
+      const reason = `it has ${counted(members, "active member")}. Stop its consumers first.`
+      return yield* clientError("unsupported", `Cannot reset the offsets of group "${change.group}": ${reason}`)
+    }
+    yield* storeOffsets(
+      client,
+      ref,
+      moves.map(({ topic, partition, to }) => ({ topic, partition, offset: to }))
+    )
+    return moves
+  })
+}

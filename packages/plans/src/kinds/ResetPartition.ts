@@ -1,0 +1,150 @@
+/**
+ * The plan for resetting a partition without an intact replica. New records reuse the lost offsets, so the reset also
+ * moves back the groups that would otherwise skip those records. A repair keeps all offsets, and moves no group.
+ */
+import { REPAIR_PREFIX, restartOffsetIn } from "@chronik-effect/core/protocol/ResetElection.ts"
+import * as Effect from "effect/Effect"
+import { EARLIEST, findTopic, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { listGroups, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type GroupRef, resolveGroup, storedOffsets, storeOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import * as ResetAdmin from "@chronik-effect/client/admin/ResetAdmin.ts"
+import { type ChangeOf, fingerprint, type Kind, type Look, type PlanEffect } from "../engine/Plan.ts"
+
+type Reset = ChangeOf<"resetPartition">
+
+interface Reader {
+  readonly group: string
+  readonly offset: number
+  readonly isActive: boolean
+}
+
+interface Seen {
+  readonly message: string
+  readonly topicId: string | undefined
+  readonly readers: ReadonlyArray<Reader>
+  /** Whether the offsets of all groups could be read. */
+  readonly isComplete: boolean
+}
+
+export interface ResetResult {
+  readonly message: string
+  /** One sentence for each group that could not be moved. */
+  readonly warnings: ReadonlyArray<string>
+}
+
+export class ResetRejected extends ClientError {
+  readonly reason: string
+  constructor({ topic, partition }: Reset, reason: string) {
+    super({ kind: "unsupported", code: 0, retriable: false, message: `Cannot reset ${topic}-${partition}. ${reason}` })
+    this.reason = reason
+  }
+}
+
+/** The fact in a plan's basis that holds the cluster's description of the loss. */
+export const LOSS = "the loss"
+
+const GROUPS_AT_ONCE = { concurrency: 16 }
+
+const INTERNAL: ReadonlyMap<string, string> = new Map([
+  ["__consumer_offsets", "The groups that are stored in this partition lose their committed offsets."],
+  [
+    "__transaction_state",
+    'The transactional producers that are stored in this partition must restart. Their open transactions block read_committed consumers until you abort them: see "transaction find-hanging".'
+  ]
+])
+const LOST_DISK =
+  'If a lost disk returns after the reset, the partition does not use its records. "salvage" can read them.'
+
+const remedy = ({ topic, partition }: Reset, group: string): string =>
+  `run "group reset ${group} --topic ${topic}:${partition} --to-earliest --execute"`
+
+const request = (client: KafkaClient, change: Reset, execute: boolean): Effect.Effect<string, ClientError> =>
+  Effect.flatMap(ResetAdmin.resetPartition(client, change.topic, change.partition, execute), ({ accepted, message }) =>
+    accepted ? Effect.succeed(message) : Effect.fail(new ResetRejected(change, message))
+  )
+
+const offsetOf = (client: KafkaClient, group: GroupRef, change: Reset): Effect.Effect<number, ClientError> =>
+  Effect.map(
+    storedOffsets(client, group),
+    (all) => all.find(({ topic, partition }) => topic === change.topic && partition === change.partition)?.offset ?? -1
+  )
+
+/** Finds the groups whose offset is beyond `restart`. */
+const readersOf = Effect.fnUntraced(function* (client: KafkaClient, change: Reset, restart: number, look: Look) {
+  const read = Effect.fnUntraced(function* (group: string, isShare: boolean) {
+    const offset = yield* offsetOf(client, { groupId: group, isShare }, change)
+    if (offset <= restart) return []
+    return [{ group, offset, isActive: Boolean((yield* lookUpGroup(client, group))?.members.length) }]
+  })
+  const groups = yield* look("the groups", listGroups(client))
+  const found = yield* Effect.forEach(
+    groups ?? [],
+    ({ groupId, groupType }) => look("the offsets of all groups", read(groupId, groupType === "share")),
+    GROUPS_AT_ONCE
+  )
+  return { readers: found.flatMap((one) => one ?? []), isComplete: groups !== undefined && !found.includes(undefined) }
+})
+
+const rewind = Effect.fnUntraced(function* (client: KafkaClient, change: Reset, message: string, groupId: string) {
+  const { topic, partition } = change
+  const offset = restartOffsetIn(message) ?? (yield* listOffset(client, topic, partition, EARLIEST))
+  const group = yield* resolveGroup(client, groupId, false)
+  if ((yield* offsetOf(client, group, change)) > offset)
+    yield* storeOffsets(client, group, [{ topic, partition, offset }])
+})
+
+export const resetPartition: Kind<Reset, Seen, ResetResult> = {
+  observe: Effect.fnUntraced(function* (client, change, look) {
+    const topicId = (yield* look(`topic ${change.topic}`, findTopic(client, change.topic)))?.topicId
+    const message = yield* request(client, change, false)
+    if (message.startsWith(REPAIR_PREFIX) || INTERNAL.has(change.topic))
+      return { message, topicId, readers: [], isComplete: true }
+    return { message, topicId, ...(yield* readersOf(client, change, restartOffsetIn(message) ?? 0, look)) }
+  }),
+  decide: ({ message, topicId, readers, isComplete }, change) => {
+    const { topic, partition } = change
+    const notes = message.startsWith(REPAIR_PREFIX) ? [] : [INTERNAL.get(topic) ?? [], LOST_DISK].flat()
+    const to = restartOffsetIn(message)
+    const moves = readers.map(({ group, offset: from }): PlanEffect => {
+      const text = `Group ${group} will move from offset ${from} to ${to ?? "the start"}, so that it skips no new records.`
+      return { kind: "offsets", topic, partition, group, from, to, text }
+    })
+    const groups = readers.map(({ group }) => group)
+    const active = readers.filter(({ isActive }) => isActive)
+    return {
+      change: { ...change, execute: true, groups },
+      effects: [
+        { kind: "records", topic, partition, text: [`${topic}-${partition}:`, message, ...notes].join(" ") },
+        ...moves
+      ],
+      warnings: [
+        ...active.map(({ group }) => `Group ${group} cannot be moved while it has members. Stop them first.`),
+        ...(isComplete
+          ? []
+          : [`A group that is not listed may skip new records. Afterward, ${remedy(change, "GROUP")}.`])
+      ],
+      basis: {
+        [`the id of topic ${topic}`]: topicId,
+        [LOSS]: message,
+        "the set of groups to move": isComplete ? fingerprint(groups) : undefined
+      }
+    }
+  },
+  perform: Effect.fnUntraced(function* (client, change) {
+    const message = yield* request(client, change, true)
+    const failures = yield* Effect.forEach(
+      message.startsWith(REPAIR_PREFIX) ? [] : (change.groups ?? []),
+      (group) =>
+        Effect.match(rewind(client, change, message, group), {
+          onSuccess: () => [],
+          onFailure: (error) => [
+            `Group ${group} was not moved, and may skip new records (${error.message}). Stop it, and ${remedy(change, group)}.`
+          ]
+        }),
+      GROUPS_AT_ONCE
+    )
+    return { message, warnings: failures.flat() }
+  })
+}

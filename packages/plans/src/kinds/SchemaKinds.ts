@@ -1,0 +1,92 @@
+/** The plans for changes in a schema registry. */
+import { type ChangeOf, counted, type Kind, listed, present } from "../engine/Plan.ts"
+import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
+import { RegistryError, segmentOf } from "@chronik-effect/client/registry/RegistryCalls.ts"
+import type { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
+
+type Deletion = ChangeOf<"deleteSubject" | "deleteSchemaVersion">
+type SchemaKind<C, Seen, Result = void> = Kind<C, Seen, Result, RegistryClient, RegistryError>
+
+interface Versions {
+  readonly versions: ReadonlyArray<number> | undefined
+  /** The schema id of the last of them. After a permanent deletion, a version's number is used again. */
+  readonly lastId: number | undefined
+}
+
+const VERSION_NOT_FOUND = 40402
+
+const versionOf = (change: Deletion): number | undefined =>
+  change.call === "deleteSubject" ? undefined : change.version
+
+const deletion: SchemaKind<Deletion, Versions, { readonly versions: ReadonlyArray<number> }> = {
+  observe: Effect.fnUntraced(function* (registry, change, look) {
+    const [{ subject, permanent = false }, version] = [change, versionOf(change)]
+    const url = `/subjects/${yield* segmentOf(subject)}/versions${permanent ? "?deleted=true" : ""}`
+    const all = yield* Effect.catchIf(
+      registry.call("GET", url, Schema.Array(Schema.Int)),
+      // Not every registry lists the versions that are soft-deleted.
+      ({ kind }) => kind === "rejected" || (kind === "missing" && permanent),
+      (error) => look(`the versions of ${subject}`, Effect.fail(error))
+    )
+    if (version !== undefined && !permanent && all?.includes(version) === false) {
+      const message = `Version ${version} not found. Subject ${subject} has the versions ${listed(all.map(String))}.`
+      return yield* new RegistryError({ kind: "missing", code: VERSION_NOT_FOUND, message })
+    }
+    const versions = version === undefined ? all?.toSorted((a, b) => a - b) : [version]
+    const last =
+      versions && (yield* look(`the schema of ${subject}`, registry.version(subject, versions.at(-1), permanent)))
+    return { versions, lastId: last?.id }
+  }),
+  decide: ({ versions, lastId }, change) => {
+    const { subject, permanent } = change
+    const which = versions ? `${counted(versions.length, "version")} (${listed(versions.map(String))})` : "all versions"
+    const text = `Subject ${subject} will lose ${which}${permanent ? " permanently" : ". Existing records can still be decoded"}.`
+    return {
+      change,
+      effects: [{ kind: "schemas", name: subject, count: versions?.length, text }],
+      warnings: present([
+        permanent &&
+          `Records that use a deleted schema of ${subject} can no longer be decoded, unless another subject has it.`
+      ]),
+      basis: { [`the versions of ${subject}`]: versions?.join(), [`the schema id of ${subject}`]: lastId?.toString() }
+    }
+  },
+  perform: (registry, change) =>
+    Effect.map(registry.delete(change.subject, versionOf(change), change.permanent ?? false), (versions) => ({
+      versions
+    }))
+}
+
+const checksOf = (level: string): ReadonlyArray<string> =>
+  level
+    .replace("FULL", "BACKWARD_FORWARD")
+    .split("_")
+    .filter((check) => check !== "NONE")
+
+const scopeOf = (subject: string | null): string =>
+  subject === null ? "default compatibility level" : `compatibility level of ${subject}`
+
+type Level = { readonly compatibility: string; readonly inherited: boolean } | undefined
+
+const setCompatibility: SchemaKind<ChangeOf<"setCompatibility">, Level> = {
+  observe: (registry, { subject }, look) =>
+    look(`the ${scopeOf(subject)}`, registry.compatibility(subject ?? undefined)),
+  decide: (level, change) => {
+    const [{ subject, compatibility: to }, from] = [change, level?.compatibility]
+    const was = level && `${level.inherited ? "the default " : ""}${from}`
+    const text = `The ${scopeOf(subject)} will change from ${was ?? "an unknown value"} to ${to}.`
+    const isWeaker = from === undefined ? to === "NONE" : checksOf(from).some((check) => !checksOf(to).includes(check))
+    return {
+      change,
+      effects: was === to ? [] : [{ kind: "value", name: subject ?? undefined, from, to, text }],
+      warnings: present([
+        isWeaker && `With ${to}, the registry will accept schemas that it rejects now, and that can break consumers.`
+      ]),
+      basis: { [`the ${scopeOf(subject)}`]: was }
+    }
+  },
+  perform: (registry, { subject, compatibility }) => registry.setCompatibility(subject ?? undefined, compatibility)
+}
+
+export const SCHEMA_KINDS = { deleteSubject: deletion, deleteSchemaVersion: deletion, setCompatibility }

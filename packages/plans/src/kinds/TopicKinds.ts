@@ -1,0 +1,231 @@
+/** The plans for deleting a topic, deleting records and adding partitions. */
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import {
+  countOf,
+  keyOf,
+  logsOf,
+  lookAtTopic,
+  offsetsAt,
+  placesOf,
+  requirePartitions,
+  type Span,
+  spansBefore
+} from "../engine/Logs.ts"
+import {
+  type ChangeOf,
+  counted,
+  idFact,
+  type Kind,
+  listed,
+  type PlanEffect,
+  present
+} from "../engine/Plan.ts"
+import { lookAtReaders, type Reader, unreadWarning } from "../engine/Readers.ts"
+import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { countWaiting, waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
+import { retryTopicOf, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { configsOf, ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import { roleOf, roleWarning } from "./TopicRoles.ts"
+
+const RECENT_MS = 600_000
+
+interface TopicSeen {
+  readonly metadata: TopicMetadata | undefined
+  readonly logs: ReadonlyArray<Span> | undefined
+}
+
+interface TopicUse extends TopicSeen {
+  readonly readers: ReadonlyArray<Reader>
+  /** The records that are older than `RECENT_MS`. */
+  readonly old: ReadonlyArray<Span> | undefined
+  readonly waiting: number | undefined
+}
+
+function waitingFor(
+  client: KafkaClient,
+  topic: string,
+  readers: ReadonlyArray<Reader>
+): Effect.Effect<number, ClientError> {
+  if (topic.startsWith(WAIT_PREFIX)) return Effect.map(waitingIn(client, topic), ({ count }) => count)
+  const retries = readers.filter(({ isShare }) => isShare).map(({ group }) => retryTopicOf(group, topic))
+  const count = countWaiting(client, [topic, ...retries])
+  // Most topics are no queues, and their users may not describe the topics of one.
+  return retries.length === 0 ? ifAllowed(count, 0) : count
+}
+
+export const deleteTopic: Kind<ChangeOf<"deleteTopic">, TopicUse> = {
+  observe: Effect.fnUntraced(function* (client, { topic, topicId }, look) {
+    const metadata = yield* lookAtTopic(client, topic, look)
+    if (metadata && topicId !== undefined && topicId !== metadata.topicId)
+      return yield* clientError(
+        "stale",
+        `Topic ${topic} was deleted and created again. Nothing was changed. Make a new plan.`
+      )
+    const logs = metadata && (yield* look(`the records of ${topic}`, logsOf(client, placesOf(metadata))))
+    const readers = yield* lookAtReaders(client, topic, look)
+    const waiting = yield* look(`the jobs that wait for ${topic}`, waitingFor(client, topic, readers))
+    const sinceMs = Math.max(0, (yield* Clock.currentTimeMillis) - RECENT_MS)
+    const filled = logs?.filter(({ start, end }) => start < end)
+    const old = filled && (yield* look(`the recent writes to ${topic}`, spansBefore(client, filled, sinceMs)))
+    return { metadata, logs, readers, old, waiting }
+  }),
+  decide: ({ metadata, logs, readers, old, waiting }, { call, topic, topicId = metadata?.topicId }) => {
+    const count = logs && countOf(logs)
+    const records = count === undefined ? "all of its records" : `its ${counted(count, "record")}`
+    const active = readers.filter(({ isActive }) => isActive).map(({ group }) => group)
+    const recent = logs && old ? countOf(logs) - countOf(old) : 0
+    const jobs = counted(waiting ?? 0, "delayed or retrying job")
+    return {
+      change: { call, topic, topicId },
+      effects: present<PlanEffect>([
+        {
+          kind: "records",
+          topic,
+          count,
+          text: `Topic ${topic} will be deleted with ${records}, and any that arrive until then.`
+        },
+        ...readers.map(
+          ({ group, offsets: { size } }) =>
+            size > 0 && {
+              kind: "offsets",
+              topic,
+              group,
+              count: size,
+              text: `Group ${group} will lose its offsets in ${topic}.`
+            }
+        ),
+        !!waiting && { kind: "jobs", topic, count: waiting, text: `${jobs} will end with the topic.` }
+      ]),
+      warnings: present([
+        roleWarning(topic),
+        old === undefined && `It is unknown whether topic ${topic} is still in use.`,
+        active.length > 0 && `These groups are reading ${topic} now: ${listed(active)}.`,
+        unreadWarning(readers, logs ?? []),
+        recent > 0 && `Topic ${topic} received ${counted(recent, "record")} in the last ${durationInWords(RECENT_MS)}.`,
+        !!waiting && `Topic ${topic} belongs to a queue with ${jobs}.`
+      ]),
+      basis: idFact(topic, metadata?.topicId)
+    }
+  },
+  perform: (client, { topic, topicId }) => Admin.deleteTopic(client, topic, topicId)
+}
+
+type Offsets = NonNullable<ChangeOf<"deleteRecords">["offsets"]>
+
+function offsetsOf({ partition, offset, offsets }: ChangeOf<"deleteRecords">): Effect.Effect<Offsets, ClientError> {
+  if (partition !== undefined && offsets === undefined)
+    return Effect.succeed([{ partition, offset: offset ?? Admin.LATEST }])
+  const isDistinct = new Set(offsets?.map((one) => one.partition)).size === offsets?.length
+  if (isDistinct && partition === undefined && offset === undefined) return Effect.succeed(offsets)
+  return Effect.fail(
+    clientError("unsupported", 'Specify either one "partition", or "offsets" with each partition once.')
+  )
+}
+
+const forbidsDeletion = (client: KafkaClient, topic: string): Effect.Effect<boolean, ClientError> =>
+  Effect.map(
+    configsOf(client, topic),
+    (configs) => configs.get("cleanup.policy") === "compact" && !configs.get(IMPORT_SOURCE)
+  )
+
+interface RecordsSeen extends TopicSeen {
+  readonly isForbidden: boolean | undefined
+  readonly offsets: Offsets
+  readonly readers: ReadonlyArray<Reader>
+}
+
+export const deleteRecords: Kind<ChangeOf<"deleteRecords">, RecordsSeen, { readonly startOffsets: Offsets }> = {
+  observe: Effect.fnUntraced(function* (client, change, look) {
+    const { topic } = change
+    const asked = (yield* offsetsOf(change)).map((one) => ({ topic, ...one }))
+    const metadata = yield* lookAtTopic(client, topic, look)
+    if (metadata)
+      yield* requirePartitions(
+        metadata,
+        asked.map(({ partition }) => partition)
+      )
+    const open = asked.filter(({ offset }) => offset === Admin.LATEST)
+    const ends = new Map((yield* offsetsAt(client, open, Admin.LATEST)).map((end, at) => [open[at]!.partition, end]))
+    const offsets = asked.map(({ partition, offset }) => ({ partition, offset: ends.get(partition) ?? offset }))
+    const logs = yield* look(`the records of ${topic}`, logsOf(client, asked))
+    for (const [at, log] of (logs ?? []).entries()) {
+      const { offset } = offsets[at]!
+      if (offset >= 0 && offset <= log.end) continue
+      const what = `Deleting records of ${keyOf(log)} below ${offset}`
+      return yield* brokerError(ErrorCode.OFFSET_OUT_OF_RANGE, what, `Use an offset from ${log.start} to ${log.end}.`)
+    }
+    const isForbidden = yield* look(`the cleanup.policy of ${topic}`, forbidsDeletion(client, topic))
+    return { metadata, logs, offsets, isForbidden, readers: yield* lookAtReaders(client, topic, look) }
+  }),
+  decide: ({ metadata, logs, offsets, isForbidden, readers }, { call, topic }) => {
+    const effects = offsets.flatMap(({ partition, offset: to }, at) => {
+      const from = logs?.[at]?.start
+      const count = from === undefined ? undefined : Math.max(0, to - from)
+      const records = count === undefined ? "The records" : counted(count, "record")
+      const text = `${records} of ${topic}-${partition} below offset ${to} will be deleted.`
+      return count === 0 ? [] : [{ kind: "records", topic, partition, count, from, to, text }]
+    })
+    const deleted = (logs ?? []).map((log, at) => ({ ...log, end: offsets[at]!.offset }))
+    const total = logs?.length === metadata?.partitions.length ? countOf(logs ?? []) : 0
+    const empties = total > 0 && logs?.every(({ start, end }, at) => start === end || offsets[at]!.offset === end)
+    return {
+      change: { call, topic, offsets },
+      effects,
+      warnings: present([
+        effects.length > 0 && roleWarning(topic),
+        isForbidden && `The broker will reject this change, because the cleanup.policy of ${topic} lacks "delete".`,
+        unreadWarning(readers, deleted),
+        empties && `This change empties topic ${topic}, which has ${counted(total, "record")}.`
+      ]),
+      basis: idFact(topic, metadata?.topicId)
+    }
+  },
+  perform: Effect.fnUntraced(function* (client, change) {
+    const startOffsets: Array<Offsets[number]> = []
+    const withProgress = ({ kind, code, retriable, message }: ClientError): ClientError => {
+      const done = listed(startOffsets.map(({ partition }) => String(partition)))
+      return new ClientError({
+        kind,
+        code,
+        retriable,
+        message: done ? `${message} (finished partitions: ${done})` : message
+      })
+    }
+    for (const { partition, offset } of yield* offsetsOf(change)) {
+      const deletion = Admin.deleteRecords(client, change.topic, partition, offset)
+      startOffsets.push({ partition, offset: yield* Effect.mapError(deletion, withProgress) })
+    }
+    return { startOffsets }
+  })
+}
+
+export const addPartitions: Kind<ChangeOf<"addPartitions">, TopicSeen> = {
+  validate: (client, { topic, partitions }) => Admin.addPartitions(client, topic, partitions, true),
+  observe: Effect.fnUntraced(function* (client, { topic }, look) {
+    const metadata = yield* lookAtTopic(client, topic, look)
+    return { metadata, logs: metadata && (yield* look(`the records of ${topic}`, logsOf(client, placesOf(metadata)))) }
+  }),
+  decide: ({ metadata, logs }, change) => {
+    const { topic, partitions: to } = change
+    const from = metadata?.partitions.length
+    const text = `Topic ${topic} will grow${from ? ` from ${from}` : ""} to ${counted(to, "partition")}, and cannot shrink again.`
+    return {
+      change,
+      effects: [{ kind: "partitions", topic, from, to, text }],
+      warnings: present([
+        roleOf(topic)
+          ? `The internal topic ${topic} depends on its partition count, so its records may no longer be found.`
+          : countOf(logs ?? []) > 0 &&
+            `Topic ${topic} has records. New records of a key can go to another partition, and be read before the older ones.`
+      ]),
+      basis: { ...idFact(topic, metadata?.topicId), [`the partition count of ${topic}`]: from?.toString() }
+    }
+  },
+  perform: (client, { topic, partitions }) => Admin.addPartitions(client, topic, partitions)
+}

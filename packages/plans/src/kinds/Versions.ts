@@ -1,0 +1,71 @@
+/** The plans for ending an upgrade and for changing a feature flag, and the risk of moving replicas in an upgrade. */
+import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
+import * as Effect from "effect/Effect"
+import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
+import * as FeatureAdmin from "@chronik-effect/client/admin/FeatureAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { ChangeOf, Kind, Look, PlanEffect } from "../engine/Plan.ts"
+
+/** Undefined if no node has reported its release. */
+export type SeenUpgrade = Pick<UpgradeStatus, "format" | "targetFormat" | "older" | "unknown"> | undefined
+
+export const lookAtUpgrade = (client: KafkaClient, look: Look): Effect.Effect<SeenUpgrade> =>
+  look(
+    "whether an upgrade is in progress",
+    Effect.flatMap(clusterHealth(client), ({ upgrade, unchecked }) =>
+      unchecked.length === 0
+        ? Effect.succeed(upgrade)
+        : Effect.fail({ message: 'That needs "describe-configs" on the cluster.' })
+    )
+  )
+
+/** The releases that can lose records report no version, and can be members only while the cluster has the base format. */
+export function upgradeWarnings(upgrade: SeenUpgrade): ReadonlyArray<string> {
+  const nodes = upgrade?.format === FORMAT_BASE ? [...upgrade.older, ...upgrade.unknown] : []
+  if (nodes.length === 0) return []
+  return [
+    `An upgrade is in progress, and these nodes run an older release or do not respond: ${nodes.join(", ")}. A controller ` +
+      "of data format 13 or lower can lose acknowledged records when it moves replicas. Upgrade all nodes first."
+  ]
+}
+
+/** Kafka's protocol cannot end an upgrade, so the caller supplies `perform`. */
+export const finishUpgrade: Omit<Kind<ChangeOf<"finishUpgrade">, SeenUpgrade>, "perform"> = {
+  observe: (client, _, look) => lookAtUpgrade(client, look),
+  decide: (seen, change) => {
+    const [from, to] = [seen?.format, seen?.targetFormat]
+    const text =
+      `${seen ? `The data format will rise from ${from} to ${to}` : "Any upgrade in progress will end"}. ` +
+      "No node will be able to return to the previous release."
+    return {
+      change,
+      effects: seen && from === to ? [] : [{ kind: "value", name: "format", from, to, text }],
+      warnings: [],
+      basis: { "the data format": from?.toString(), "the newest supported format": to?.toString() }
+    }
+  }
+}
+
+export const updateFeature: Kind<ChangeOf<"updateFeature">, number | undefined> = {
+  validate: (client, { feature, level, downgrade = false }) =>
+    FeatureAdmin.updateFeature(client, feature, level, downgrade, true),
+  observe: (client, { feature }, look) =>
+    Effect.map(
+      look("the feature flags", FeatureAdmin.listFeatures(client)),
+      (features) => features?.find((one) => one.feature === feature)?.level
+    ),
+  decide: (from, change) => {
+    const { feature: name, level: to } = change
+    const text = `The feature ${name} will change ${from === undefined ? "" : `from level ${from} `}to level ${to}.`
+    const effect: PlanEffect = { kind: "value", name, from, to, text }
+    return {
+      change,
+      effects: from === to ? [] : [effect],
+      warnings: to < (from ?? 0) ? [`Clients that need level ${from} of ${name} will stop working.`] : [],
+      basis: { [`the level of ${name}`]: from?.toString() }
+    }
+  },
+  perform: (client, { feature, level, downgrade = false }) =>
+    FeatureAdmin.updateFeature(client, feature, level, downgrade)
+}

@@ -1,0 +1,133 @@
+/**
+ * Outgoing HTTP requests with large bodies, over connections that are kept alive. A transfer may take any time while it makes
+ * progress. Redirects are never followed, and request bodies are not copied.
+ */
+import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http"
+import { codeOf, reasonOf } from "../runtime/Thrown.ts"
+import { Data, Effect, type Scope } from "effect"
+import { countDownloaded } from "../memory/HeapGarbage.ts"
+import { makeConnections, type Outgoing } from "./HttpProxy.ts"
+
+/** Some proxies never send `100 Continue`. */
+const CONTINUE_MS = 1_000
+
+/** With the header `expect`, the body waits for the server's consent. */
+export interface Transfer extends Outgoing {
+  /** Not used after the effect has ended. */
+  readonly body: ReadonlyArray<Uint8Array>
+  /** The unit of progress. It also limits what TLS encrypts at once. */
+  readonly sliceBytes: number
+  /** The time for each step: a slice in either direction, or the wait for the response. */
+  readonly stallMs: number
+  readonly responseBytesMax: (status: number) => number
+}
+
+export interface Transferred {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+/** `code` is `timeout`, `oversized`, `proxy STATUS`, or the code of a Node.js error. */
+export class TransferFailed extends Data.TaggedError("TransferFailed")<{ readonly code: string }> {}
+
+export type HttpPool = (transfer: Transfer) => Effect.Effect<Transferred, TransferFailed>
+
+export const makeHttpPool = (ca?: string): Effect.Effect<HttpPool, never, Scope.Scope> =>
+  Effect.map(
+    Effect.acquireRelease(
+      Effect.sync(() => makeConnections(ca)),
+      ({ close }) => Effect.sync(close)
+    ),
+    (connections) => (transfer) =>
+      Effect.callback((resume) => {
+        const tunnel = transfer.proxy && new AbortController()
+        return Effect.sync(run(connections.request(transfer, tunnel?.signal), tunnel, transfer, resume))
+      })
+  )
+
+/** Returns a function that cancels the transfer. */
+const run = (
+  request: ClientRequest,
+  tunnel: AbortController | undefined,
+  transfer: Transfer,
+  resume: (result: Effect.Effect<Transferred, TransferFailed>) => void
+): (() => void) => {
+  let hasEnded = false
+  const end = (isReusable = false): void => {
+    if (hasEnded) return
+    hasEnded = true
+    clearTimeout(deadline)
+    clearTimeout(consent)
+    if (isReusable) return
+    request.destroy()
+    tunnel?.abort()
+  }
+  const fail = (code: string): void => {
+    end()
+    resume(Effect.fail(new TransferFailed({ code })))
+  }
+  const onError = (error: unknown): void => fail(codeOf(error) ?? reasonOf(error))
+  const deadline = setTimeout(() => fail("timeout"), transfer.stallMs)
+  const slices = slicesOf(transfer)
+  const send = (error?: Error | null): void => {
+    if (hasEnded || error) return
+    deadline.refresh()
+    const parts = slices.next().value
+    if (parts === undefined) request.end()
+    else for (const part of parts) request.write(part, part === parts.at(-1) ? send : undefined)
+  }
+  const start = (): void => {
+    clearTimeout(consent)
+    request.off("continue", start)
+    send()
+  }
+  const consent = transfer.headers.expect === undefined ? undefined : setTimeout(start, CONTINUE_MS)
+  request.on("error", onError).on("continue", start)
+  request.on("response", (response: IncomingMessage) => {
+    const { statusCode: status = 0, headers } = response
+    const bytesMax = transfer.responseBytesMax(status)
+    const length = Number(headers["content-length"])
+    // Joining the chunks at the end would hold a large object in memory twice.
+    const whole = length <= bytesMax ? Buffer.allocUnsafe(length) : undefined
+    const chunks: Array<Buffer> = []
+    let bytes = 0
+    deadline.refresh()
+    response.on("error", onError).on("data", (chunk: Buffer) => {
+      if ((bytes % transfer.sliceBytes) + chunk.length >= transfer.sliceBytes) deadline.refresh()
+      bytes += chunk.length
+      if (bytes > bytesMax) fail("oversized")
+      else if (whole === undefined) chunks.push(chunk)
+      else whole.set(chunk, bytes - chunk.length)
+      countDownloaded(chunk.length)
+    })
+    response.on("end", () => {
+      // A server can respond before it has read the whole body.
+      end(request.writableEnded)
+      const body = whole?.subarray(0, bytes) ?? Buffer.concat(chunks.splice(0))
+      // The agent takes the connection back in the next tick.
+      process.nextTick(resume, Effect.succeed({ status, headers, body }))
+    })
+    if (length > bytesMax) fail("oversized")
+  })
+  if (consent === undefined) start()
+  return () => end()
+}
+
+function* slicesOf({ body, sliceBytes }: Transfer): Generator<ReadonlyArray<Uint8Array>, undefined> {
+  let parts: Array<Uint8Array> = []
+  let room = sliceBytes
+  for (const chunk of body) {
+    for (let position = 0; position < chunk.length; ) {
+      const part = chunk.subarray(position, position + room)
+      parts.push(part)
+      position += part.length
+      room -= part.length
+      if (room > 0) continue
+      yield parts
+      parts = []
+      room = sliceBytes
+    }
+  }
+  if (parts.length > 0) yield parts
+}

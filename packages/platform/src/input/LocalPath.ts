@@ -1,0 +1,71 @@
+/**
+ * Reads a path that names a place to store data. The file system would treat `s3://bucket/data` as a relative path,
+ * and the data would silently stay on the local disk.
+ */
+
+import { existsSync } from "node:fs"
+import { fileURLToPath } from "node:url"
+import { reasonOf } from "../runtime/Thrown.ts"
+import { isUrl, parseLocation } from "@chronik-effect/transfer/objects/Location.ts"
+import { usage } from "../terminal/CliFailure.ts"
+import { warn } from "../terminal/Output.ts"
+
+/**
+ * Matches a scheme, which may be nested as in `s3:https://`. One letter is a Windows drive. One slash is enough, because
+ * programs that join paths remove the second.
+ */
+const URL_START = /^\s*([a-z][a-z\d+.-]+)(?::[a-z][a-z\d+.-]*)*:[/\\]/i
+
+/**
+ * Returns a path as it is, and converts a `file:` URL. Throws for any other URL. `name` says where the text came from.
+ * The error shows only the scheme, because a URL may contain credentials.
+ */
+export function localPath(text: string, name: string, fail: (message: string) => Error = usage): string {
+  const scheme = URL_START.exec(text)?.[1]
+  if (scheme === undefined) return text
+  // Earlier releases took a URL as a relative path, and their data must keep opening.
+  if (existsSync(text)) {
+    warn(
+      `${name} looks like a URL (${scheme}://), but its data is on the local disk, below "./${scheme}:". ` +
+        'To confirm that, put "./" before it.'
+    )
+    return `./${text}`
+  }
+  if (scheme.toLowerCase() !== "file") {
+    throw fail(
+      `${name} is a URL (${scheme}://), but only local directories are supported. Use a local directory or a mounted ` +
+        "volume. To move files to or from a bucket or a server, use that service's own tool."
+    )
+  }
+  try {
+    if (/[?#]/.test(text)) throw new Error('write "?" as %3F and "#" as %23')
+    return fileURLToPath(text.trim())
+  } catch (error) {
+    throw fail(`${name} is not a valid file URL: ${reasonOf(error)}. Use a path, or a URL such as file:///var/data.`)
+  }
+}
+
+/** Like `localPath`, but returns the URL of a bucket as it is. It rejects a URL that names a local directory. */
+export function backupPath(text: string): string {
+  if (!URL_START.test(text)) {
+    if (!isUrl(text)) return text
+    warn(
+      'The backup location is a local directory. To confirm that, put "./" before it. A bucket URL starts with s3://.'
+    )
+    return `./${text}`
+  }
+  if (existsSync(text)) {
+    throw usage(
+      'An earlier release has written a backup with this URL to the local disk. To use that backup, put "./" before the URL. ' +
+        "To use the URL, run the command in another directory."
+    )
+  }
+  const parsed = parseLocation(text)
+  if (parsed._tag === "Success" && parsed.success._tag === "Bucket") return text.trim()
+  if (parsed._tag === "Success" || /^\s*file:/i.test(text)) return localPath(text, "The backup directory")
+  throw usage(`The backup location is not valid. ${parsed.failure}`)
+}
+
+/** Like `localPath`, for an argument of a library function. */
+export const localPathArgument = (text: string, name: string): string =>
+  localPath(text, name, (message) => new TypeError(message))

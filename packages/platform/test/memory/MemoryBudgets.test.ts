@@ -1,0 +1,34 @@
+import { expect, it } from "vitest"
+import { divideMemory, memoryWarning } from "../../src/memory/MemoryBudgets.ts"
+
+const MIB = 2 ** 20
+
+it("gives a host with 2 GiB the full budgets", () => {
+  expect(divideMemory(2048 * MIB)).toMatchObject({
+    requestBytes: 256 * MIB,
+    responseBytes: 256 * MIB,
+    registryBodyBytes: 64 * MIB,
+    ringChunks: 5,
+    leasedRingChunks: 4,
+    readBuffers: 16,
+    indexBytes: 24 * MIB,
+    cleanerBytes: 128 * MIB,
+    replicationBytes: 64 * MIB,
+    garbageBytes: Number.POSITIVE_INFINITY
+  })
+})
+
+it.each([64, 256])("leaves room for the largest batch with %d MiB", (mib) => {
+  const budgets = divideMemory(mib * MIB)
+  expect(budgets).toMatchObject({ requestBytes: 32 * MIB, responseBytes: 32 * MIB, ringChunks: 2, tlsThreads: 0 })
+  expect(budgets.replicationBytes).toBeGreaterThan(16 * MIB)
+})
+
+it("limits the partitions in fetch sessions by memory", () => {
+  expect([256, 1024, 4096].map((mib) => divideMemory(mib * MIB).fetchTargets)).toEqual([65_536, 262_144, 262_144])
+})
+
+it("warns only below the minimum", () => {
+  expect(memoryWarning(128 * MIB)).toContain("has 128 MiB of memory, but needs at least 256 MiB")
+  expect([memoryWarning(256 * MIB), memoryWarning(256e6)]).toEqual([undefined, undefined])
+})

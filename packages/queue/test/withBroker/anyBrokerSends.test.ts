@@ -1,0 +1,84 @@
+/** What a job keeps from `send` on: its id and its value. */
+import { randomBytes, randomUUID } from "node:crypto"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { JobQueue } from "../../src/effect.ts"
+import { withWait } from "../../src/topics/JobHeaders.ts"
+import { Effect, Schema } from "effect"
+import { expect, it, vi } from "vitest"
+import { anyBroker, setUp } from "./Fixture.ts"
+
+const broker = await anyBroker()
+const down = () => Promise.reject(new Error("down"))
+const UUID = /^[\da-f]{8}-[\da-f]{4}-[1-8][\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/
+
+it.each([0, 1])("a job with a delay of %i has one id in its attempts, its letter and its redrive", async (delayMs) => {
+  const t = await setUp(broker)
+  const { id } = await t.queue.send(t.topic, "a", { delayMs })
+  expect(id).toMatch(UUID)
+  await t.work(() => t.started.length <= 2 && down(), { retry: { delaysMs: [250] } })
+  expect(await t.deadLetters(1)).toMatchObject([{ id }])
+  await t.queue.redrive(t.topic)
+  await t.untilStarted(3)
+  expect(t.started.map((job) => [job.id, job.headers])).toEqual(Array(3).fill([id, {}]))
+})
+
+it("equal jobs have different ids, also with forwarded headers", async () => {
+  const t = await setUp(broker)
+  const sent = await t.send("a", "a")
+  sent.push(await t.queue.send(t.topic, "a", { headers: { "__queue.id": sent[0]!.id } }))
+  await t.work()
+  await t.untilStarted(3)
+  expect([...new Set(t.started.map(({ id }) => id))].sort()).toEqual(sent.map(({ id }) => id).sort())
+})
+
+it("a due time in the past means now", async () => {
+  const t = await setUp(broker)
+  expect(await t.queue.send(t.topic, "a", { delayMs: -5_000 })).toMatchObject({ offset: 0 })
+  await expect(t.queue.send(t.topic, "a", { delayMs: Number.NaN })).rejects.toThrow("delayMs")
+})
+
+it.each(["CreateTime", "LogAppendTime"])("a job without room for its id still has one, with %s", async (type) => {
+  const t = await setUp(broker)
+  const value = randomBytes(2_000)
+  await t.create(1, { "max.message.bytes": `${buildBatch([{ value }]).length}`, "message.timestamp.type": type })
+  const { id } = await t.queue.send(t.topic, value)
+  await expect(t.queue.send(t.topic, randomBytes(2_001))).rejects.toThrow("MESSAGE_TOO_LARGE")
+  await t.work(down, { format: "bytes", retry: { delaysMs: [250] } })
+  await t.untilStarted(2)
+  expect(id).toMatch(UUID)
+  expect(t.started).toMatchObject([{ id }, { id }])
+})
+
+it("a delayed job without room for its id runs, with a warning", async () => {
+  using warn = vi.spyOn(process, "emitWarning").mockReturnValue()
+  const t = await setUp(broker)
+  const value = randomBytes(2_000)
+  const waiting = withWait({ key: null, value, headers: [] }, { delayMs: 1, sinceMs: 0 })
+  await t.create(1, { "max.message.bytes": `${buildBatch([waiting]).length}` })
+  await t.queue.send(t.topic, value, { delayMs: 1 })
+  expect(warn.mock.calls.join()).toContain("barely fits")
+  await t.work(() => {}, { format: "bytes" })
+  await t.untilStarted(1)
+})
+
+it("a random default is the same in each attempt", async () => {
+  const t = await setUp(broker)
+  const validate = (input: unknown) => ({ value: { key: randomUUID(), ...Object(input) } })
+  const topic = t.queue.topic(t.topic, { "~standard": { validate } })
+  const { id } = await topic.send({})
+  await topic.work((job) => t.started.push(job) && down(), { retry: { delaysMs: [0] }, onError: () => {} })
+  await t.untilStarted(2)
+  expect(t.started[1]).toMatchObject({ id, value: t.started[0]!.value })
+})
+
+it("a random default that an Effect schema omits is stored", async () => {
+  const t = await setUp(broker)
+  const key = Schema.String.pipe(Schema.withDecodingDefaultKey(Effect.sync(randomUUID), { encodingStrategy: "omit" }))
+  await JobQueue.use((queue) => queue.topic(t.topic, Schema.Struct({ key })).send({ key: "" })).pipe(
+    Effect.provide(JobQueue.layer(broker)),
+    Effect.runPromise
+  )
+  await t.work()
+  await t.untilStarted(1)
+  expect(t.started[0]!.value).toEqual({ key: expect.stringMatching(UUID) })
+})

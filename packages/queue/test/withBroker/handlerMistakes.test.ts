@@ -1,0 +1,43 @@
+/** A handler's choice of an outcome survives the usual slips. */
+import { JobQueue } from "../../src/effect.ts"
+import { RejectJob, RetryJob } from "../../src/index.ts"
+import { Effect, Schema } from "effect"
+import { expect, it } from "vitest"
+import { anyBroker, setUp } from "./Fixture.ts"
+
+const broker = await anyBroker()
+
+it("retries a job whose handler returns RetryJob instead of throwing it", async () => {
+  const t = await setUp(broker)
+  await t.send("a")
+  await t.work(({ attempt }) => attempt === 1 && new RetryJob("busy"))
+  await t.untilConfirmed("release a#1", "accept a#2")
+})
+
+it("keeps the reason of a RetryJob whose delay is invalid", async () => {
+  const t = await setUp(broker)
+  await t.send("a")
+  await t.work(() => Promise.reject(new RetryJob("Status 429", { delayMs: Number.NaN })), { retry: { attempts: 1 } })
+  const [letter] = await t.deadLetters(1)
+  expect(letter!.headers["__queue.error"]).toMatch(/not NaN.*Status 429/)
+})
+
+it("obeys a RetryJob and a RejectJob that are thrown inside Effect.tryPromise", async () => {
+  const t = await setUp(broker)
+  await t.send("a")
+  const errors = [new RetryJob("busy", { delayMs: 0 }), new RejectJob("gone")]
+  const letters = await JobQueue.use((queue) =>
+    queue
+      .topic(t.topic, Schema.String)
+      .work(({ attempt }) => Effect.tryPromise(() => Promise.reject(errors[attempt - 1])), {
+        retry: { delaysMs: [3_600_000], attempts: 3 },
+        onError: () => Effect.void
+      })
+  ).pipe(
+    Effect.andThen(Effect.promise(() => t.deadLetters(1))),
+    Effect.scoped,
+    Effect.provide(JobQueue.layer(broker)),
+    Effect.runPromise
+  )
+  expect(letters).toMatchObject([{ headers: { "__queue.error": "gone" } }])
+})

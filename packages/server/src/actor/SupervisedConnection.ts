@@ -1,0 +1,18 @@
+/** Puts the connections of a node's own Kafka clients into its supervision tree. */
+import type { StartWatch } from "@chronik-effect/client/connection/ConnectionWatch.ts"
+import { supervise } from "./Supervisor.ts"
+
+export const superviseConnection: StartWatch = (connection) => {
+  // The node's own client reaches it in process, under a placeholder host in the `.invalid` domain.
+  const broker = connection.address.includes(".invalid:") ? "this node" : connection.address
+  return supervise(
+    {
+      name: `client connection to ${broker}`,
+      part: "clients",
+      waits: { deferred: "a request to send" },
+      waitsFor: () => (connection.isWaiting ? `${broker} has not responded` : undefined),
+      restart: "never"
+    },
+    connection.watch
+  )
+}

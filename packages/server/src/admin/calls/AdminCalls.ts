@@ -1,0 +1,112 @@
+/**
+ * Runs admin calls on an `effect/rpc` server, independent of the transport. Each HTTP request is a separate RPC client.
+ *
+ * Responses go through `respond`, which completes when the reader has capacity. This backpressure slows a stream to the
+ * speed of its reader, so nothing piles up in between.
+ */
+
+import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { Context, Effect, type Layer, Option, Queue, type Scope } from "effect"
+import { type Rpc, type RpcGroup, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
+import { nodeRegistry } from "../handlers/NodeRegistry.ts"
+import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
+import { rejectionOf, withEffectiveInput } from "./InvalidCalls.ts"
+import { WarnCaller } from "../handlers/PlanHandlers.ts"
+import type { OpenStreams } from "../handlers/RecordHandlers.ts"
+import type { Fault } from "./Responses.ts"
+
+export interface Caller {
+  readonly respond: (message: RpcMessage.FromServerEncoded) => Effect.Effect<void>
+  /** Called for an unknown call or an invalid payload, before the response is sent. */
+  readonly invalid?: (message: string) => void
+  /** Called when all calls have completed. */
+  readonly done: () => void
+  /** Further services for the handlers. */
+  readonly context?: Context.Context<never>
+}
+
+export interface AdminCalls {
+  /** Handles the messages in order. Call `disconnect` when the responses are no longer needed. */
+  readonly submit: (caller: Caller, messages: ReadonlyArray<RpcMessage.FromClientEncoded>) => { disconnect: () => void }
+}
+
+/** The calls of one `RpcGroup`, as the admin port serves them. */
+export interface CallGroup {
+  readonly rpcs: ReadonlyMap<string, Rpc.AnyWithProps>
+  /** The read-only calls. */
+  readonly views: ReadonlyMap<string, Rpc.Any>
+  readonly calls: Effect.Effect<AdminCalls, Fault>
+}
+
+/** Runs an RPC server for the group until the scope closes. */
+export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rpc.AnyWithProps, R>(
+  group: RpcGroup.RpcGroup<Rpcs>,
+  layer: Layer.Layer<Rpc.ToHandler<Rpcs>, never, R>
+) {
+  const callers = new Map<number, Caller>()
+  const disconnects = yield* Queue.make<number>()
+  let receive!: (clientId: number, message: RpcMessage.FromClientEncoded) => Effect.Effect<void>
+  const protocol = yield* RpcServer.Protocol.make((write) => {
+    receive = write
+    return Effect.succeed({
+      disconnects,
+      send: (id, message) => callers.get(id)?.respond(message) ?? Effect.void,
+      end: (id) => Effect.sync(() => callers.get(id)?.done()),
+      clientIds: Effect.sync(() => new Set(callers.keys())),
+      initialMessage: Effect.succeed(Option.none()),
+      supportsAck: false,
+      supportsTransferables: false,
+      supportsSpanPropagation: true,
+      supportsNotifications: true,
+      codecFor: RpcSerialization.ndjson.codecFor
+    })
+  })
+  yield* RpcServer.make(group, {
+    spanPrefix: "admin",
+    disableFatalDefects: true,
+    onInvalidRequest: ({ clientId, message }) => Effect.sync(() => callers.get(clientId)?.invalid?.(message))
+  }).pipe(
+    Effect.provideService(RpcServer.Protocol, protocol),
+    Effect.provide(layer),
+    Effect.forkScoped({ startImmediately: true })
+  )
+  const run = Effect.runForkWith(yield* Effect.context<never>())
+  let next = 0
+  return {
+    submit: (caller, messages) => {
+      const id = next++
+      const warnings = new Map<RpcMessage.RequestEncoded["id"], { readonly warning: string }>()
+      const respond: Caller["respond"] = (message) =>
+        caller.respond(message._tag === "Exit" ? { ...message, ...warnings.get(message.requestId) } : message)
+      callers.set(id, { ...caller, respond })
+      const handle = (message: RpcMessage.FromClientEncoded) => {
+        const warn = (warning: string): void => {
+          if (message._tag === "Request") warnings.set(message.id, { warning })
+        }
+        const rejection = rejectionOf(group.requests, message)
+        return rejection === undefined
+          ? Effect.provideService(receive(id, withEffectiveInput(group.requests, message)), WarnCaller, warn)
+          : caller.respond(rejection)
+      }
+      run(
+        Effect.forEach([...messages, { _tag: "Eof" } as const], handle, { discard: true }).pipe(
+          Effect.provideContext(caller.context ?? Context.empty())
+        )
+      )
+      return {
+        disconnect: () => {
+          if (callers.delete(id)) Queue.offerUnsafe(disconnects, id)
+        }
+      }
+    }
+  } satisfies AdminCalls
+})
+
+/** Serves the calls with the node's own permissions. */
+export const makeAdminCalls = (
+  streams: OpenStreams = { count: 0 }
+): Effect.Effect<AdminCalls, never, HandlerServices | Scope.Scope> =>
+  serveCalls(
+    AdminRpcs,
+    AdminRpcs.toLayer(Effect.flatMap(nodeRegistry, (registry) => handlersFor(undefined, registry, streams)))
+  )

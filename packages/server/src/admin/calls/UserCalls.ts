@@ -1,0 +1,125 @@
+/**
+ * Runs the admin calls of users, on an RPC server of their own that has no handler with the node's permissions.
+ *
+ * Each call gets new handlers and a new Kafka client with the user's principal and host, so nothing is shared between
+ * users or outlives the call. A change that has started completes, but a stream ends as soon as its user loses access.
+ */
+import { type AdminError, Forbidden, Unauthorized, withDenials } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { principalText } from "@chronik-effect/core/security/Principal.ts"
+import { Clock, Context, Effect, Queue, type Scope, Stream } from "effect"
+import { RpcGroup, RpcSchema } from "effect/rpc"
+import { AccessControl } from "../../access/AccessControl.ts"
+import { nodeRegistry } from "../handlers/NodeRegistry.ts"
+import { BuiltInRegistry, type RegistryTransport } from "@chronik-effect/client/registry/RegistryTransport.ts"
+import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { type AdminCalls, serveCalls } from "./AdminCalls.ts"
+import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
+import { isDenial } from "../caller/InternalClient.ts"
+import type { OpenStreams } from "../handlers/RecordHandlers.ts"
+import type { AdminUser } from "./Login.ts"
+import { allowsOf, CONTROL, denialMessage, furtherNeedsOf, INSPECT, type Need, needsOf } from "../caller/Permissions.ts"
+
+class CurrentUser extends Context.Service<CurrentUser, AdminUser>()("chronik/admin/CurrentUser") {}
+
+type Denied = Forbidden | Unauthorized
+
+/** Fails unless the user's credentials are still valid and the user has the permissions. */
+export const demand = Effect.fnUntraced(function* (
+  user: AdminUser,
+  tag: string,
+  needs: ReadonlyArray<Need>
+): Effect.fn.Return<void, Denied> {
+  if (!user.isValid() || (user.expiresMs ?? Number.POSITIVE_INFINITY) <= (yield* Clock.currentTimeMillis)) {
+    const message = `${principalText(user.principal)} was removed, has a new password, or has an expired token.`
+    return yield* new Unauthorized({ message })
+  }
+  const { authorizer, audit } = yield* AccessControl
+  const allows = allowsOf(authorizer, user)
+  const missing = needs.find((need) => !allows(need))
+  if (missing === undefined) return
+  audit?.logDenial(user, `admin.${tag}`, missing)
+  return yield* new Forbidden({ message: denialMessage(user, missing, authorizer !== undefined) })
+})
+
+/** Repeats a check after each change of the metadata, and when the user's token expires. */
+const watch = Effect.fnUntraced(function* (
+  { expiresMs = Number.POSITIVE_INFINITY }: AdminUser,
+  check: Effect.Effect<void, Denied>
+) {
+  const { subscribe } = yield* MetadataStore
+  const changes = yield* Queue.sliding<void>(1)
+  yield* Effect.acquireRelease(
+    Effect.sync(() => subscribe(() => void Queue.offerUnsafe(changes, undefined))),
+    (unsubscribe) => Effect.sync(unsubscribe)
+  )
+  while (true) {
+    yield* check
+    yield* Effect.timeoutOption(Queue.take(changes), expiresMs - (yield* Clock.currentTimeMillis))
+  }
+}, Effect.scoped)
+
+/** An external registry sees only the node's credentials, so using them takes an explicit permission. */
+const withNodeCredentials =
+  (user: AdminUser, tag: string, transport: RegistryTransport): RegistryTransport =>
+  (request) =>
+    Effect.matchEffect(demand(user, tag, [request.method === "GET" || tag === "CheckSchema" ? INSPECT : CONTROL]), {
+      onSuccess: () => transport(request),
+      onFailure: ({ message }) => Effect.succeed({ status: 403, body: JSON.stringify({ error_code: 40301, message }) })
+    })
+
+/** Checks a call. `result` is its Effect or Stream, and `explain` turns a denial by the broker into `Forbidden`. */
+const prepare = Effect.fnUntraced(function* <Result>(tag: AdminRpc["_tag"], input: unknown, streams: OpenStreams) {
+  const user = yield* CurrentUser
+  const check = demand(user, tag, needsOf(tag, input, user))
+  yield* check
+  const [known, builtIn] = [yield* nodeRegistry, yield* BuiltInRegistry]
+  const send = builtIn ?? (known && withNodeCredentials(user, tag, known.transport))
+  let registryStatus = 0
+  const transport: RegistryTransport = (request) =>
+    Effect.tap(send!(request, user), ({ status }) => Effect.sync(() => (registryStatus = status)))
+  const handlers = yield* handlersFor(user, known && { ...known, transport }, streams)
+  const explain = (error: AdminError): Effect.Effect<never, AdminError | Denied> => {
+    const { _tag, code, message } = error
+    if (!isDenial(code)) {
+      return Effect.fail(_tag === "InvalidInput" && registryStatus === 403 ? new Forbidden({ message }) : error)
+    }
+    const needs = furtherNeedsOf(tag, input)
+    const further = needs ? ` The call needs ${needs}.` : ""
+    const text = `${principalText(user.principal)} lacks a permission.${further} ${message}`
+    return Effect.andThen(check, Effect.fail(new Forbidden({ message: text, code })))
+  }
+  return { result: (handlers[tag] as (input: unknown) => Result)(input), explain, revoked: watch(user, check) }
+})
+
+const handlerOf =
+  ({ _tag, successSchema }: AdminRpc, streams: OpenStreams) =>
+  (input: unknown) =>
+    RpcSchema.isStreamSchema(successSchema)
+      ? Stream.unwrap(
+          Effect.map(
+            prepare<Stream.Stream<unknown, AdminError>>(_tag, input, streams),
+            ({ result, explain, revoked }) =>
+              Stream.interruptWhen(
+                Stream.catch(result, (error) => Stream.fromEffect(explain(error))),
+                revoked
+              )
+          )
+        )
+      : Effect.flatMap(prepare<Effect.Effect<unknown, AdminError>>(_tag, input, streams), ({ result, explain }) =>
+          Effect.catch(result, explain)
+        )
+
+export const makeUserCalls = (
+  streams: OpenStreams
+): Effect.Effect<(user: AdminUser) => AdminCalls, never, HandlerServices | Scope.Scope> => {
+  const rpcs = [...AdminRpcs.requests.values()]
+  const group = RpcGroup.make(...rpcs.map(withDenials))
+  // The handlers are derived from the group, so the signature of each call is of no use here.
+  const handlers = Object.fromEntries(
+    rpcs.map((rpc) => [rpc._tag, handlerOf(rpc, streams)])
+  ) as unknown as Effect.Success<ReturnType<typeof handlersFor>>
+  return Effect.map(serveCalls(group, group.toLayer(handlers)), ({ submit }) => (user) => ({
+    submit: (caller, messages) => submit({ ...caller, context: Context.make(CurrentUser, user) }, messages)
+  }))
+}

@@ -1,0 +1,22 @@
+/** Admin handlers for the waiting jobs and the dead jobs of a share group. */
+
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { LIMIT_MAX, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
+import { redrive } from "@chronik-effect/queue/letters/Redrive.ts"
+import { Effect } from "effect"
+import { discard } from "@chronik-effect/plans/kinds/GroupKinds.ts"
+import type { InternalClient } from "../caller/InternalClient.ts"
+import { inTurn } from "./Turns.ts"
+
+/** A group's redrives take turns, because without transactions, two would both send each job. */
+export const jobHandlers = (kafka: InternalClient) => ({
+  Jobs: ({ group, limit, deadLetter }: Input<"Jobs">) =>
+    limit !== undefined && (limit < 0 || limit > LIMIT_MAX)
+      ? Effect.fail(new InvalidInput({ message: `"limit" must be from 0 to ${LIMIT_MAX}, but is ${limit}.` }))
+      : kafka((client) => listJobs(client, group, { limit, deadLetter })),
+  Redrive: ({ group, ...options }: Input<"Redrive">) =>
+    kafka((client) => inTurn(`group ${group}`, redrive(client, group, options))),
+  Discard: (request: Input<"Discard">) =>
+    kafka((client) => inTurn(`group ${request.group}`, discard.perform(client, { ...request, call: "discard" })))
+})

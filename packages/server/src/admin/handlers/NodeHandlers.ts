@@ -1,0 +1,41 @@
+/** Admin handlers for this node's fibers and metrics. */
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+import { Effect } from "effect"
+import { Fibers } from "../../observe/Fibers.ts"
+import type { Sample } from "../../observe/MetricPage.ts"
+import { type MetricServices, metricsMatching } from "../metrics/Metrics.ts"
+
+const FIBERS_SHOWN = 100
+
+const sampleOf = ({ labels, value, sum, buckets }: Sample) => ({
+  labels: Object.fromEntries(Object.entries(labels).map(([name, label]) => [name, String(label)])),
+  value,
+  ...(sum === undefined ? {} : { sum }),
+  ...(buckets === undefined
+    ? {}
+    : {
+        buckets: buckets.map(({ atMost, count }) => ({ atMost: Number.isFinite(atMost) ? atMost : null, count }))
+      })
+})
+
+export const nodeHandlers = Effect.gen(function* () {
+  const fibers = yield* Fibers
+  const context = yield* Effect.context<MetricServices>()
+  const clock = yield* Effect.clockWith(Effect.succeed)
+  return {
+    Fibers: ({
+      search,
+      limit = FIBERS_SHOWN
+    }: {
+      readonly search?: string | undefined
+      readonly limit?: number | undefined
+    }) => Effect.suspend(() => inSlices(fibers.listing({ search, limit: Math.max(0, limit) }))),
+    Metrics: ({ search = "" }: { readonly search?: string | undefined }) =>
+      Effect.map(Effect.provideContext(metricsMatching(search), context), (page) => ({
+        atMs: clock.currentTimeMillisUnsafe(),
+        metrics: page.families
+          .filter(({ name }) => name.includes(search))
+          .map(({ name, kind, help, samples }) => ({ name, kind, help, samples: samples.map(sampleOf) }))
+      }))
+  }
+})

@@ -1,0 +1,153 @@
+/** Admin handlers that make and apply plans with the caller's identity, and the warnings for calls without a plan. */
+
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { abortIfHanging } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
+import { Attempts } from "@chronik-effect/plans/engine/Attempts.ts"
+import { applyOnce, prepare, warningsOf } from "@chronik-effect/plans/engine/Engine.ts"
+import { type Change, fingerprint, type Kind } from "@chronik-effect/plans/engine/Plan.ts"
+import { finishUpgrade } from "@chronik-effect/plans/kinds/Versions.ts"
+import type { ResourceError } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { Clock, Context, Effect } from "effect"
+import { capitalize } from "effect/String"
+import { KINDS } from "@chronik-effect/plans/kinds/Kinds.ts"
+import { SCHEMA_KINDS } from "@chronik-effect/plans/kinds/SchemaKinds.ts"
+import type { NodeRegistry } from "./NodeRegistry.ts"
+import { Upgrade } from "../../cluster/Upgrade.ts"
+import { NodeConfig } from "../../config/NodeConfig.ts"
+import { adminErrorOf, type InternalClient } from "../caller/InternalClient.ts"
+import { fromRegistry, withRegistry } from "./SchemaHandlers.ts"
+import { inTurn } from "./Turns.ts"
+import { upgradeHandlers } from "./UpgradeHandlers.ts"
+
+type Use<A> = <Target, E>(
+  kind: Kind<Change, unknown, unknown, Target, E>,
+  target: Target
+) => Effect.Effect<A, E | ClientError>
+
+/** Runs a function with the kind of a call, and with the client that this kind works on. */
+type WithKind = <A>(call: Change["call"], use: Use<A>) => Effect.Effect<A, typeof ResourceError.Type>
+
+const isSchemaCall = (call: string): call is keyof typeof SCHEMA_KINDS => Object.hasOwn(SCHEMA_KINDS, call)
+
+const kindsOver = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  registry: NodeRegistry | undefined,
+  unrestricted: InternalClient = kafka
+) {
+  const { FinishUpgrade } = upgradeHandlers(yield* Upgrade)
+  const perform = () =>
+    Effect.mapError(FinishUpgrade(), ({ _tag, message }) =>
+      clientError(_tag === "Unavailable" ? "timeout" : "unsupported", message)
+    )
+  const abortTransaction = abortIfHanging(yield* Effect.orDie(unrestricted(Effect.succeed)))
+  const kinds = { ...KINDS, abortTransaction, finishUpgrade: { ...finishUpgrade, perform } }
+  const withKind: WithKind = (call, use) => {
+    if (!isSchemaCall(call)) return kafka((client) => use(kinds[call], client))
+    return Effect.flatMap(withRegistry(registry, Effect.succeed), (client) =>
+      Effect.mapError(use(SCHEMA_KINDS[call], client), (error) =>
+        error._tag === "ClientError" ? adminErrorOf(error) : fromRegistry(error)
+      )
+    )
+  }
+  return withKind
+})
+
+/** Plans for the same resource take turns, so that the second one sees what the first one has changed. */
+function resourceOf(change: Change): string {
+  if ("group" in change) return `group ${change.group}`
+  if ("topic" in change) return `topic ${change.topic}`
+  if ("subject" in change) return `subject ${change.subject}`
+  return change.call === "alterConfigs" ? `${change.kind} ${change.name}` : "cluster"
+}
+
+/** Consumers restore the basis of these plans when they read up to their old offsets again. */
+const REPEATABLE: ReadonlyArray<Change["call"]> = ["resetGroup", "deleteOffsets", "deleteGroup"]
+const UNKNOWN_PLAN =
+  "This plan may have been applied already: it is from before a restart, or an old plan of another node. Nothing was " +
+  "changed. Make a new plan."
+
+/** Each call of a user has new handlers, so the attempts belong to the node. */
+const attemptsByNode = new WeakMap<object, Attempts>()
+
+export const planHandlers = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  registry: NodeRegistry | undefined,
+  user: Requester | undefined,
+  unrestricted: InternalClient
+) {
+  const [withKind, node] = [yield* kindsOver(kafka, registry, unrestricted), yield* NodeConfig]
+  const clock = yield* Clock.Clock
+  const attempts = attemptsByNode.get(node) ?? new Attempts(node.nodeId, makeUuid(runtime.randomBytes(16)))
+  attemptsByNode.set(node, attempts)
+  return {
+    Plan: (change: Change) =>
+      withKind(change.call, (kind, target) =>
+        Effect.map(prepare(kind, target, change), ({ plan }) => ({
+          ...plan,
+          id: attempts.nextId(clock.currentTimeMillisUnsafe())
+        }))
+      ),
+    ApplyPlan: (plan: Input<"ApplyPlan">) => {
+      const { id, change } = plan
+      const key = JSON.stringify([user?.principal, id, resourceOf(change), fingerprint(change)])
+      const isUnknown = attempts.find(key) === undefined && attempts.mayHaveMissed(id, clock.currentTimeMillisUnsafe())
+      if (isUnknown && REPEATABLE.includes(change.call))
+        return Effect.fail(adminErrorOf(clientError("stale", UNKNOWN_PLAN)))
+      return inTurn(
+        resourceOf(change),
+        withKind(change.call, (kind, target) => applyOnce(kind, target, plan, attempts, key))
+      )
+    }
+  }
+})
+
+type Handler = (request: { readonly dryRun?: boolean } | undefined) => Effect.Effect<unknown, unknown>
+
+/** The call `resetPartition` describes its own loss. */
+const WARNED = Object.keys({ ...KINDS, ...SCHEMA_KINDS }).filter((call) => call !== "resetPartition")
+
+/** Adds a warning to the response of the present call. */
+export const WarnCaller = Context.Reference<((warning: string) => void) | undefined>("chronik/admin/WarnCaller", {
+  defaultValue: () => undefined
+})
+
+/** The node's observation can name groups and topics that a user may not see. */
+const FOR_USER = `The node's log has the reasons. To see them before a change, call "plan".`
+
+/**
+ * Makes each destructive call report the warnings that its plan would have shown. The clients must be the node's, so that
+ * the audit log shows no denial of something that the user never asked for.
+ */
+export const withWarnings = Effect.fnUntraced(function* <Handlers extends object>(
+  handlers: Handlers,
+  kafka: InternalClient,
+  registry: NodeRegistry | undefined,
+  user: Requester | undefined
+) {
+  const withKind = yield* kindsOver(kafka, registry)
+  const warning = (call: string, handler: Handler): Handler =>
+    Effect.fnUntraced(function* (request) {
+      if (request?.dryRun) return yield* handler(request)
+      // A change is the name of a call with the request of that call.
+      const change = { ...request, call } as Change
+      const warnings = yield* withKind(change.call, (kind, target) => warningsOf(kind, target, change))
+      const result = yield* handler(request)
+      if (warnings.length === 0) return result
+      const [doubt, reasons] = [`The admin call ${call} may be a mistake.`, printable(warnings.join(" "))]
+      const warnCaller = yield* WarnCaller
+      warnCaller?.(`${doubt} ${user === undefined ? reasons : FOR_USER}`)
+      yield* Effect.logWarning(`${doubt} ${reasons}`)
+      return result
+    })
+  const wrapped = WARNED.map((call) => [
+    capitalize(call),
+    warning(call, Reflect.get(handlers, capitalize(call)) as Handler)
+  ])
+  const all: Handlers = { ...handlers, ...Object.fromEntries(wrapped) }
+  return all
+})

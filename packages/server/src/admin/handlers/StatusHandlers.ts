@@ -1,0 +1,44 @@
+/** The admin handler for `Status`, which describes this node and lists the nodes of its cluster. */
+import type { BrokerImage, EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { principalText } from "@chronik-effect/core/security/Principal.ts"
+import { Effect } from "effect"
+import { NodeConfig } from "../../config/NodeConfig.ts"
+import { VERSION } from "../../config/Version.ts"
+import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { ADMIN_LISTENER, AdminPort } from "../../network/AdminPort.ts"
+
+const addressOf = ({ host, port }: EndpointImage): string => `${host.includes(":") ? `[${host}]` : host}:${port}`
+
+const nodeOf = ({ nodeId, endpoints, fenced }: BrokerImage) => {
+  const admin = endpoints.find(({ listener }) => listener === ADMIN_LISTENER)
+  return {
+    node: nodeId,
+    kafka: endpoints[0] === undefined ? "" : addressOf(endpoints[0]),
+    ...(admin === undefined ? {} : { admin: addressOf(admin) }),
+    fenced
+  }
+}
+
+export const statusHandlers = Effect.fnUntraced(function* (user: Requester | undefined) {
+  const { nodeId, durability } = yield* NodeConfig
+  const { image } = yield* MetadataStore
+  const { startedAtMs } = yield* AdminPort
+  const clock = yield* Effect.clockWith(Effect.succeed)
+  return {
+    Status: () =>
+      Effect.sync(() => {
+        const { clusterId, brokers } = image()
+        return {
+          version: VERSION,
+          node: nodeId,
+          clusterId,
+          startedAtMs,
+          nowMs: clock.currentTimeMillisUnsafe(),
+          durability,
+          ...(user && { principal: principalText(user.principal) }),
+          nodes: [...brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map(nodeOf)
+        }
+      })
+  }
+})

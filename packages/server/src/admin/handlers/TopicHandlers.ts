@@ -1,0 +1,113 @@
+/**
+ * Admin handlers for topics. They read from this node's copy of the cluster metadata, and make changes through the
+ * Kafka protocol.
+ */
+
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { MetadataImage, PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
+import { Effect } from "effect"
+import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { Partitions } from "../../replication/Partitions.ts"
+import { textsOf } from "./ConfigHandlers.ts"
+import { type InternalClient, pageOf } from "../caller/InternalClient.ts"
+import { diskSizes, recordCounts } from "./TopicUsage.ts"
+import { type Allows, onCluster, onTopic } from "../caller/Permissions.ts"
+
+const CONCURRENCY = 16
+
+/** Kafka does not mark the schema registry's topic as internal, but it holds no user records either. */
+const isUserTopic = ({ name, internal }: TopicImage): boolean => !internal && name !== SCHEMAS_TOPIC
+
+const nameOf = ({ name }: TopicImage): string => name
+
+const lacksReplicas = ({ isr, replicas, adding }: PartitionImage): boolean =>
+  isr.length < replicas.length - adding.length
+
+/** Returns a lookup of the requested figures that only other nodes know. */
+const measure = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  { brokers }: MetadataImage,
+  topics: ReadonlyArray<TopicImage>,
+  { records, diskUsage }: Input<"Topics">
+) {
+  const nodes = [...brokers.values()].filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId)
+  const [counts, sizeOf] = yield* Effect.all(
+    [records ? recordCounts(kafka, topics) : Effect.undefined, diskUsage ? diskSizes(kafka, nodes) : Effect.undefined],
+    { concurrency: 2 }
+  )
+  return (topic: TopicImage) => ({ ...(counts && { records: counts.get(topic.name) ?? null }), ...sizeOf?.(topic) })
+})
+
+export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient, allows: Allows) {
+  const { image } = yield* MetadataStore
+  const partitions = yield* Partitions
+
+  const seesSizes = allows(onCluster("DESCRIBE"))
+  const summaryOf = ({ name, topicId, internal, partitions: all }: TopicImage) => ({
+    topic: name,
+    id: topicId,
+    internal,
+    partitions: all.length,
+    replicationFactor: all[0]?.replicas.length ?? 0,
+    underReplicated: all.filter(lacksReplicas).length,
+    offline: all.filter(({ leader }) => leader < 0).length,
+    bytesHere: seesSizes
+      ? all.reduce((sum, { partition }) => sum + (partitions.find(name, partition)?.store.sizeBytes ?? 0), 0)
+      : -1
+  })
+
+  const positionOf = (client: KafkaClient, topic: TopicImage, { partition, leader, ...image }: PartitionImage) =>
+    Effect.gen(function* () {
+      const at = (timestamp: number) =>
+        leader < 0 ? Effect.succeed(null) : Admin.listOffset(client, topic.name, partition, timestamp)
+      return {
+        partition,
+        leader,
+        leaderEpoch: image.leaderEpoch,
+        replicas: image.replicas,
+        inSync: image.isr,
+        startOffset: yield* at(Admin.EARLIEST),
+        ...(isTiered(topic) && { localStartOffset: yield* at(Admin.EARLIEST_LOCAL) }),
+        endOffset: yield* at(Admin.LATEST)
+      }
+    })
+
+  return {
+    Topics: (request: Input<"Topics">) =>
+      Effect.gen(function* () {
+        const all = [...image().topics()].filter(({ name }) => allows(onTopic("DESCRIBE", name)))
+        const { hideInternal = false, search } = request
+        const { page, leftOut } = yield* pageOf(hideInternal ? all.filter(isUserTopic) : all, nameOf, request)
+        const internal = all.filter((topic) => !isUserTopic(topic))
+        const hidden = hideInternal ? { hidden: (yield* pageOf(internal, nameOf, { search, limit: 0 })).leftOut } : {}
+        const usageOf = yield* measure(kafka, image(), page, { ...request, diskUsage: seesSizes && request.diskUsage })
+        const topics = page.map((topic) => ({ ...summaryOf(topic), ...usageOf(topic) }))
+        return { topics, leftOut, ...hidden }
+      }),
+    Topic: ({ topic: name }: { readonly topic: string }) =>
+      Effect.gen(function* () {
+        const topic = image().topic(name)
+        if (topic === undefined) return yield* new NotFound({ message: `Topic "${name}" does not exist.` })
+        const positions = yield* kafka((client) =>
+          Effect.forEach(topic.partitions, (one) => positionOf(client, topic, one), { concurrency: CONCURRENCY })
+        )
+        const { topicId: id, internal } = topic
+        const configs = allows(onTopic("DESCRIBE_CONFIGS", name)) ? topic.configs : []
+        return { topic: name, id, internal, partitions: positions, configs: Object.fromEntries(configs) }
+      }),
+    CreateTopic: (request: Input<"CreateTopic">) => {
+      const { topic: name, configs = {}, ...sizes } = request
+      return kafka
+        .request((client) => Admin.createTopic(client, { name, ...sizes, configs: new Map(textsOf(configs)) }))
+        .pipe(Effect.map(({ partitions, replicationFactor }) => ({ partitions, replicationFactor })))
+    },
+    DeleteTopic: ({ topic }: Input<"DeleteTopic">) => kafka((client) => Admin.deleteTopic(client, topic)),
+    AddPartitions: ({ topic, partitions: count }: { readonly topic: string; readonly partitions: number }) =>
+      kafka((client) => Admin.addPartitions(client, topic, count))
+  }
+})

@@ -1,0 +1,201 @@
+/**
+ * Measures the size of topics, and finds the consumers of a topic. The console polls both, so each request to a broker
+ * covers many partitions or groups.
+ */
+
+import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { describeLogDir } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { assignmentOf, type GroupListing, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { filtering, grouping } from "@chronik-effect/core/base/Work.ts"
+import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
+import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
+import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
+import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
+import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
+import { Array as Arrays, Effect } from "effect"
+import type { InternalClient } from "../caller/InternalClient.ts"
+
+/** The number of partitions per request. It bounds how long one request occupies a broker. */
+const BATCH_SIZE = 500
+/** The response has every offset of each group. */
+const GROUPS_PER_REQUEST = 128
+/** How long a count waits for one batch. A leader that is down must not delay the counts of the other topics for long. */
+const COUNT_TIMEOUT_MS = 5_000
+/** The last version of OffsetFetch that identifies topics by name. */
+const OFFSETS_BY_NAME = 9
+/** A listed group may have been deleted since or be closed to the user, or share groups may be disabled. */
+const HARMLESS: ReadonlySet<number> = new Set([
+  ErrorCode.NONE,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.GROUP_AUTHORIZATION_FAILED,
+  ErrorCode.UNSUPPORTED_VERSION
+])
+
+const keyOf = (topic: string, partition: number): string => `${topic} ${partition}`
+
+/** Returns the number of offsets in each partition, and omits a partition for which the broker returns an error. */
+const sizesAt = Effect.fnUntraced(function* (connection: Connection, places: ReadonlyArray<TopicPartition>) {
+  const offsetsAt = Effect.fnUntraced(function* (timestamp: number) {
+    const topics = [...Map.groupBy(places, ({ topic }) => topic)].map(([name, all]) => ({
+      name,
+      partitions: all.map(({ partition }) => ({ partitionIndex: partition, timestamp }))
+    }))
+    const response = yield* connection.request(ListOffsetsApi, { replicaId: -1, topics })
+    return response.topics.flatMap(({ name, partitions }) =>
+      partitions
+        .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
+        .map(({ partitionIndex, offset }) => [keyOf(name, partitionIndex), offset] as const)
+    )
+  })
+  // The start is read first, so that it cannot overtake the end.
+  const starts = new Map(yield* offsetsAt(EARLIEST))
+  return (yield* offsetsAt(LATEST)).flatMap(([key, end]) =>
+    starts.has(key) ? [[key, end - starts.get(key)!] as const] : []
+  )
+})
+
+/** Returns the record count of each topic. A topic is missing if the size of one of its partitions is unknown. */
+export const recordCounts = Effect.fnUntraced(function* (kafka: InternalClient, topics: ReadonlyArray<TopicImage>) {
+  const places = topics.flatMap(({ name, partitions }) =>
+    partitions.filter(({ leader }) => leader >= 0).map(({ partition, leader }) => ({ topic: name, partition, leader }))
+  )
+  const sizes = new Map<string, number>()
+  const askLeader = Effect.fnUntraced(function* (leader: number, led: ReadonlyArray<TopicPartition>) {
+    for (const batch of Arrays.chunksOf(led, BATCH_SIZE)) {
+      yield* pace
+      const found = yield* kafka
+        .request((client) => client.atBroker(leader, (connection) => sizesAt(connection, batch)))
+        .pipe(Effect.timeout(COUNT_TIMEOUT_MS))
+      for (const [key, size] of found) sizes.set(key, size)
+    }
+  })
+  yield* Effect.forEach(
+    Map.groupBy(places, ({ leader }) => leader),
+    ([leader, led]) =>
+      Effect.catch(askLeader(leader, led), (error) =>
+        Effect.logDebug(`Cannot count the records on node ${leader}.`, error)
+      ),
+    { concurrency: "unbounded", discard: true }
+  )
+  const counts = new Map<string, number>()
+  for (const { name, partitions } of topics) {
+    const known = partitions.flatMap(({ partition }) => sizes.get(keyOf(name, partition)) ?? [])
+    if (known.length < partitions.length) continue
+    counts.set(
+      name,
+      known.reduce((sum, size) => sum + size, 0)
+    )
+  }
+  return counts
+})
+
+/** Asks the nodes for the sizes of their replicas, and returns a lookup of each topic's sum. */
+export const diskSizes = Effect.fnUntraced(function* (kafka: InternalClient, nodes: ReadonlyArray<number>) {
+  const sums = new Map<string, number>()
+  const responded = new Set<number>()
+  const ask = Effect.fnUntraced(function* (node: number) {
+    const { topics } = yield* kafka
+      .request((client) => describeLogDir(client, node))
+      .pipe(Effect.timeout(COUNT_TIMEOUT_MS))
+    for (const { name, partitions } of topics) {
+      for (const { partitionSize } of partitions) sums.set(name, (sums.get(name) ?? 0) + partitionSize)
+      yield* pace
+    }
+    responded.add(node)
+  })
+  yield* Effect.forEach(
+    nodes,
+    (node) => Effect.catch(ask(node), (error) => Effect.logDebug(`Cannot measure the topics on node ${node}.`, error)),
+    { concurrency: "unbounded", discard: true }
+  )
+  return ({ name, partitions }: TopicImage) => ({
+    diskBytes: sums.get(name) ?? 0,
+    missingNodes: [...new Set(partitions.flatMap(({ replicas }) => replicas))].filter((node) => !responded.has(node))
+  })
+})
+
+/** Returns the ids of the groups that have committed an offset in the topic. */
+const committedIn = Effect.fnUntraced(function* (
+  connection: Connection,
+  groups: ReadonlyArray<GroupListing>,
+  topic: string
+) {
+  const request = { groups: groups.map(({ groupId }) => ({ groupId, topics: null })) }
+  const response = yield* connection.requestIn(OffsetFetchApi, OFFSETS_BY_NAME, request)
+  const failed = response.groups.find(({ errorCode }) => !HARMLESS.has(errorCode))
+  if (failed !== undefined) return yield* brokerError(failed.errorCode, `Group ${failed.groupId}`)
+  return response.groups.filter(({ topics }) => topics.some(({ name }) => name === topic)).map(({ groupId }) => groupId)
+})
+
+/** Returns the ids of the share groups that have state for the topic, which precedes any assignment. */
+const sharing = Effect.fnUntraced(function* (
+  connection: Connection,
+  groups: ReadonlyArray<GroupListing>,
+  topic: string
+) {
+  const request = { groups: groups.map(({ groupId }) => ({ groupId, topics: null })) }
+  const response = yield* connection.request(DescribeShareGroupOffsetsApi, request)
+  const failed = response.groups.find(({ errorCode }) => !HARMLESS.has(errorCode))
+  if (failed !== undefined) return yield* brokerError(failed.errorCode, `Group ${failed.groupId}`)
+  return response.groups
+    .filter(({ topics }) => topics.some(({ topicName }) => topicName === topic))
+    .map(({ groupId }) => groupId)
+})
+
+/** Returns the ids of the groups with a member that is assigned a partition of the topic. */
+const assignedIn = Effect.fnUntraced(function* (
+  connection: Connection,
+  groups: ReadonlyArray<GroupListing>,
+  topic: string
+) {
+  const idsOf = (type: string) =>
+    groups
+      .filter(({ groupType, groupState }) => groupType === type && groupState !== "Empty")
+      .map(({ groupId }) => groupId)
+  const classic = yield* connection.request(DescribeGroupsApi, { groups: idsOf("classic") })
+  const consumer = yield* connection.request(ConsumerGroupDescribeApi, { groupIds: idsOf("consumer") })
+  return [
+    ...classic.groups.filter(
+      ({ protocolType, members }) =>
+        protocolType === "consumer" &&
+        members.some(({ memberAssignment }) => assignmentOf(memberAssignment).some((one) => one.topic === topic))
+    ),
+    ...consumer.groups.filter(({ members }) =>
+      members.some(({ assignment }) => assignment.topicPartitions.some(({ topicName }) => topicName === topic))
+    )
+  ].map(({ groupId }) => groupId)
+})
+
+/** Returns the groups that have committed an offset, or are assigned a partition, in the topic. */
+export const consumersOf = (
+  client: KafkaClient,
+  topic: string
+): Effect.Effect<ReadonlyArray<GroupListing>, ClientError> =>
+  client
+    .atEach(
+      Effect.fnUntraced(function* (connection) {
+        const { errorCode, groups } = yield* connection.request(ListGroupsApi, {})
+        if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing groups")
+        const found = new Set<string>()
+        const byKind = yield* inSlices(grouping(groups, ({ groupType }) => groupType === "share"))
+        const [share = [], other = []] = [byKind.get(true), byKind.get(false)]
+        for (const batch of Arrays.chunksOf(share, GROUPS_PER_REQUEST)) {
+          yield* pace
+          for (const groupId of yield* sharing(connection, batch, topic)) found.add(groupId)
+        }
+        for (const batch of Arrays.chunksOf(other, GROUPS_PER_REQUEST)) {
+          yield* pace
+          for (const groupId of yield* committedIn(connection, batch, topic)) found.add(groupId)
+          for (const groupId of yield* assignedIn(connection, batch, topic)) found.add(groupId)
+        }
+        return yield* inSlices(filtering(groups, ({ groupId }) => found.has(groupId)))
+      })
+    )
+    .pipe(Effect.map((parts) => parts.reduce((all, part) => all.concat(part), [])))

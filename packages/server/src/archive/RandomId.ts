@@ -1,6 +1,0 @@
-/** The random parts of the archive's names. */
-import { runtime } from "@chronik-effect/client/io/Runtime.ts"
-
-/** Returns 64 random bits in hexadecimal. */
-export const randomId = (): string =>
-  Array.from(runtime.randomBytes(8), (byte) => byte.toString(16).padStart(2, "0")).join("")

@@ -1,0 +1,201 @@
+/**
+ * The archiver: the actor that starts the rounds while its node leads the metadata log, and reports their results. All
+ * its state is in the store and the metadata, so after a defect it opens the journal again.
+ */
+
+import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { Deferred, Effect, Exit } from "effect"
+import type { Behavior } from "../../actor/Actor.ts"
+import type { Alarm } from "../../actor/Alarm.ts"
+import { withBackoff } from "../../actor/Supervisor.ts"
+import { oldestPack } from "@chronik-effect/transfer/archive/Survey.ts"
+import type { Partitions } from "../../replication/Partitions.ts"
+import { hasNothingToClaim, openAdopted } from "../timeline/AdoptedTimeline.ts"
+import { CopyWatch, markReadOnly } from "./CopyWatch.ts"
+import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
+import { type ArchiveCall, Nodes } from "../journal/Nodes.ts"
+import type { OffloadParts } from "./Offload.ts"
+import { openJournal } from "../timeline/Opening.ts"
+import { ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
+import { randomId } from "../service/RandomId.ts"
+import { READ_ONLY } from "../service/ReadOnly.ts"
+import { type Round, type RoundResult, Rounds } from "./Rounds.ts"
+
+/** Every message starts a round. `reply` gets null once the archive is complete, or else the reason why it is not. */
+export interface ArchiverMessage {
+  readonly reply?: Deferred.Deferred<string | null>
+}
+
+const RETRY_MS_MIN = 100
+const WARNING_INTERVAL_MS = 600_000
+/** A failover causes a few failed rounds, which are not reported. */
+const SILENT_FAILURES = 4
+
+interface Parts extends OffloadParts {
+  readonly nodeId: number
+  readonly awaitsRestore: () => boolean
+  readonly isReadOnly: boolean
+  readonly holdsUpgrade: () => boolean
+  readonly partitions: Partitions["Service"]
+  /** Delays a new cluster's first round, whose documents would otherwise have an old format. */
+  readonly awaitFirstFormat: Effect.Effect<unknown>
+  readonly call: ArchiveCall
+  /** Sends this actor a message. */
+  readonly alarm: Alarm
+}
+
+export class Archiver implements Behavior<ArchiverMessage> {
+  readonly name = "archiver"
+  readonly part = "archive"
+  readonly capacity = 1_024
+  readonly wake = "afterCallback"
+  readonly restart = withBackoff
+  readonly #parts: Parts
+  readonly #copies: CopyWatch
+  readonly #replies: Array<Deferred.Deferred<string | null>> = []
+  #rounds: Rounds | undefined
+  /** The start of the oldest round whose records are not all archived. */
+  #waitingSinceMs: number | undefined
+  #failures = 0
+  #warnedMs: number | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#copies = new CopyWatch(parts)
+  }
+
+  /** Undefined unless this node is the cluster's archiver. */
+  get journal(): JournalWriter | undefined {
+    return this.#rounds?.journal
+  }
+
+  receive({ reply }: ArchiverMessage): undefined {
+    if (reply !== undefined) this.#replies.push(reply)
+  }
+
+  afterRound(): Effect.Effect<unknown> | undefined {
+    const { metadata, alarm, nowMs, lagMaxMs } = this.#parts
+    const dueMs = nowMs() + lagMaxMs / 2
+    const isUnfinished = this.#parts.awaitsRestore() || hasNothingToClaim(metadata.image())
+    alarm.stop()
+    if (metadata.shared?.log.leads() === false || isUnfinished) {
+      this.#rounds = undefined
+      this.#waitingSinceMs = undefined
+      this.#reply(isUnfinished ? "The cluster is still being restored." : new Unconfirmed().message)
+      return void alarm.set(dueMs)
+    }
+    if (this.#parts.isReadOnly) {
+      this.#reply(READ_ONLY)
+      alarm.set(dueMs)
+      return Effect.catch(markReadOnly(this.#parts), ({ message }) => Effect.logDebug(message))
+    }
+    return Effect.map(
+      Effect.gen(() => this.#round()),
+      ({ outcome }) => {
+        const backoffMs = Math.min(RETRY_MS_MIN * 2 ** (this.#failures - 1), lagMaxMs / 4)
+        alarm.set(outcome === "failed" ? nowMs() + Math.max(RETRY_MS_MIN, backoffMs) : dueMs)
+      }
+    )
+  }
+
+  reject({ reply }: ArchiverMessage): void {
+    if (reply !== undefined) Deferred.doneUnsafe(reply, Exit.succeed("The archiver is busy or has stopped."))
+  }
+
+  onDefect(): void {
+    const { alarm, nowMs, lagMaxMs } = this.#parts
+    this.#rounds = undefined
+    this.#reply("The archiver has failed. The node's log has the cause.")
+    alarm.set(nowMs() + lagMaxMs / 2)
+  }
+
+  waitsFor(): string | undefined {
+    return this.#waitingSinceMs === undefined ? undefined : `${this.#parts.store.location} lacks the next restore point`
+  }
+
+  waitingMicros(): number {
+    return (this.#parts.nowMs() - (this.#waitingSinceMs ?? this.#parts.nowMs())) * 1_000
+  }
+
+  *#round(): Effect.fn.Return<RoundResult> {
+    const { metadata, call, nodeId, nowMs, wallMs } = this.#parts
+    if (this.#rounds === undefined && ownershipsOf(metadata.image()).length === 0) yield* this.#parts.awaitFirstFormat
+    const nodes = new Nodes(randomId(), metadata, call)
+    const [startedMs, pollStartMs] = [wallMs(), nowMs()]
+    this.#waitingSinceMs ??= pollStartMs
+    const fingerprint = yield* nodes.poll(nodeId)
+    const pollMs = nowMs() - pollStartMs
+    const report = (result: RoundResult) =>
+      Effect.suspend(() => nodes.report({ ...this.#summary(), ...result, pollMs }))
+    const onProgress = report({ outcome: "progress", problem: null })
+    const isAwaited = this.#replies.length > 0
+    const isLastAttempt = isAwaited && this.#failures >= SILENT_FAILURES
+    const round = { nodes, fingerprint, startedMs, onProgress, isAwaited, isLastAttempt }
+    const result = yield* Effect.gen(() => this.#run(round)).pipe(
+      Effect.withSpan("archive round"),
+      Effect.catch((error) => Effect.succeed(this.#failed(error)))
+    )
+    this.#failures = result.problem === null ? 0 : this.#failures + 1
+    const isFinal = result.outcome !== "failed" || this.#failures > SILENT_FAILURES
+    yield* report(isFinal ? result : { ...result, problem: null })
+    if (isFinal) yield* this.#log(result.problem)
+    if (result.outcome !== "failed" && this.#rounds?.isCheckpointDue) {
+      const { journal } = this.#rounds
+      yield* Effect.catch(
+        Effect.gen(() => journal.writeCheckpoint()),
+        ({ message }) => Effect.logWarning(`The archive's checkpoint will be retried. ${message}`)
+      )
+    }
+    if (result.problem === null) this.#waitingSinceMs = undefined
+    if (isFinal) this.#reply(result.problem)
+    return result
+  }
+
+  *#run(round: Round): Effect.fn.Return<RoundResult, JournalError> {
+    const { homes } = round.nodes
+    this.#rounds ??= new Rounds(
+      this.#parts,
+      (yield* openAdopted(this.#parts)) ??
+        (yield* openJournal(this.#parts, homes, this.#parts.partitions, this.#parts.holdsUpgrade()))
+    )
+    yield* this.#copies.beforeRound(this.#rounds.journal, homes)
+    return yield* this.#rounds.run(round)
+  }
+
+  #failed(error: JournalError): RoundResult {
+    if (error._tag !== "StoreError") this.#rounds = undefined
+    const isRoutine = error._tag === "Unconfirmed" || error.reason === "damaged"
+    if (!isRoutine) this.#failures = Math.max(this.#failures, SILENT_FAILURES)
+    return { outcome: "failed", problem: error.message }
+  }
+
+  #summary() {
+    const { journal } = this
+    const oldest = journal && oldestPack(journal.timeline.id, journal.catalog.logs)
+    return {
+      timeline: journal?.timeline.id ?? null,
+      pointTimeMs: journal?.ownership.pointTimeMs ?? null,
+      bytes: journal?.catalog.logs.reduce((sum, { extents }) => sum + bytesOf(extents), 0) ?? 0,
+      copying: journal?.draft.copying ?? [],
+      warnings: journal?.warnings.all ?? [],
+      released: this.#rounds?.offload.released ?? {},
+      ...(oldest && { oldestPack: oldest.key }),
+      isLost: journal !== undefined && (journal.hasLosses || journal.ownership.completeMs === undefined)
+    }
+  }
+
+  #log(problem: string | null): Effect.Effect<void> {
+    const [nowMs, warnedMs] = [this.#parts.nowMs(), this.#warnedMs]
+    if (problem === null) {
+      this.#warnedMs = undefined
+      return warnedMs === undefined ? Effect.void : Effect.logInfo("The archive is current again.")
+    }
+    if (warnedMs !== undefined && nowMs - warnedMs < WARNING_INTERVAL_MS) return Effect.void
+    this.#warnedMs = nowMs
+    return Effect.logWarning(`The archive is falling behind. ${problem}`)
+  }
+
+  #reply(problem: string | null): void {
+    for (const reply of this.#replies.splice(0)) Deferred.doneUnsafe(reply, Exit.succeed(problem))
+  }
+}

@@ -1,0 +1,33 @@
+/** With `archive.read.only`, a node serves its tiers, and never changes the store. */
+import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
+import { Effect } from "effect"
+import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import type { ArchiveService } from "./Archive.ts"
+
+export const READ_ONLY: string =
+  "The archive is read-only, so nothing new is backed up or offloaded. Unless this is a rehearsal, restart all nodes " +
+  "without archive.read.only."
+
+const reject = (): Effect.Effect<never, StoreError> =>
+  Effect.fail(new StoreError({ reason: "rejected", message: READ_ONLY }))
+
+export const readOnlyStore = (store: ObjectStore): ObjectStore => ({
+  location: store.location,
+  get: (key, range) => store.get(key, range),
+  list: (prefix, after) => store.list(prefix, after),
+  put: reject,
+  remove: reject
+})
+
+/** Returns a service that claims no backup, and for which nothing waits. */
+export const readOnlyArchive = (archive: ArchiveService): ArchiveService => ({
+  ...archive,
+  status: (): ArchiveStatus => ({
+    ...archive.status(),
+    lagMs: null,
+    warnings: [...(archive.status().warnings ?? []), { kind: "read-only", message: READ_ONLY }]
+  }),
+  sync: Effect.fail(READ_ONLY),
+  trySync: () => Effect.void,
+  backlog: () => Effect.undefined
+})

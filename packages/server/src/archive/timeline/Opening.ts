@@ -1,0 +1,190 @@
+import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
+import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
+import { type HomeFacts, identityOf } from "@chronik-effect/core/archive/Homes.ts"
+import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import {
+  isFork,
+  type NoJournal,
+  type OpeningPlan,
+  type OwnJournal,
+  planOpening
+} from "@chronik-effect/core/archive/OpeningPlan.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { sourceTimeline } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
+import { Effect } from "effect"
+import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
+import { listEntries, readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
+import { mayHavePoint, readHistories } from "@chronik-effect/transfer/archive/Points.ts"
+import { type FoundTimeline, withUnlisted } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
+import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
+import type { Partitions } from "../../replication/Partitions.ts"
+import { forkJournal } from "./Fork.ts"
+import { CAUSES } from "./ForkNote.ts"
+import { claimTimeline } from "./Inheritance.ts"
+import { formatToWrite, type JournalError, type JournalParts, type JournalWriter } from "../journal/JournalWriter.ts"
+import { confirmSince, currentImage, listJournalEnd, type Ownership, ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
+import { randomId } from "../service/RandomId.ts"
+import { type OwnTimeline, resume, resumeTiers } from "./Resuming.ts"
+import { lacksTiers } from "../journal/TierCoverage.ts"
+
+type Timelines = ReadonlyArray<Timeline>
+
+/** Derives the lost documents of this cluster's timelines from its metadata. The next audit writes the current one. */
+const withOwnDocuments = (found: ReadonlyArray<FoundTimeline>, image: MetadataImage): ReadonlyArray<Timeline> => {
+  const timeOf = ({ head = "" }: Ownership): number => parseEntryName(head)?.timeMs ?? Number.MAX_VALUE
+  const own = ownershipsOf(image)
+    .toSorted((a, b) => timeOf(a) - timeOf(b))
+    .map(({ timeline }) => timeline)
+  const line = [sourceTimeline(image), ...own].filter((id) => found.some((one) => one.id === id))
+  return found.map((one) => {
+    if (!one.isUnreadable || !own.includes(one.id)) return one
+    const fork = ownershipsOf(image).find((left) => left.fork?.id === one.id)?.fork
+    const parent = line[line.indexOf(one.id) - 1]
+    const { document = fork } = ownershipsOf(image).find(({ timeline }) => timeline === one.id)!
+    return document ?? { id: one.id, clusterId: image.clusterId, ...(parent && { parent }) }
+  })
+}
+
+/** Returns the timeline that has the tiers, or else the cluster's newest one in this store. */
+const currentOf = (timelines: Timelines, image: MetadataImage): Omit<OwnTimeline, "end"> | undefined => {
+  const ownerships = new Map(ownershipsOf(image).map((one) => [one.timeline, one]))
+  const hasBegun = (id: string): boolean => ownerships.get(id)?.head !== undefined
+  const own = timelines.filter(({ id, origin }) => (isFork(origin) ? hasBegun(id) : ownerships.has(id)))
+  const tiered = tiersOf(image)[0]?.timeline
+  const id = tiered ?? own.find((one) => !own.some(({ parent }) => parent === one.id))?.id
+  if (id === undefined || (tiered !== undefined && !hasBegun(id))) return undefined
+  const lost: FoundTimeline = { id, clusterId: "", isUnreadable: true }
+  const timeline = own.find((one) => one.id === id) ?? withOwnDocuments([...timelines, lost], image).at(-1)!
+  return { timeline, before: ownerships.get(id)! }
+}
+
+const describeOwn = Effect.fnUntraced(function* (
+  parts: JournalParts,
+  image: MetadataImage,
+  { timeline, before, end }: OwnTimeline,
+  reported: HomeFacts["reported"]
+): Effect.fn.Return<OwnJournal, JournalError> {
+  const { homes: recorded, head = "", fork } = before
+  const { timeMs: writtenMs, sequence = 0 } = parseEntryName(head) ?? {}
+  // A snapshot of a running cluster knows its archiver, whose next entry looks uncommitted until it has a checkpoint.
+  const hasForeignEntries =
+    end.hasForeign || (yield* listEntries(parts.store, timeline.id, "checkpoints", sequence + 1)).length > 0
+  // Before format 3, a recovery leaves no mark but the new cluster id.
+  const isStaleSurvivor = recorded === undefined && hasForeignEntries && timeline.clusterId !== image.clusterId
+  return {
+    _tag: "Own",
+    canFork: (yield* formatToWrite(parts)) >= PAGED_FORMAT,
+    forking: isFork(fork?.origin) ? fork.origin : undefined,
+    identity: identityOf({ recorded, writtenMs, reported, nodeCount: image.brokers.size }),
+    isRelocated: before.location !== parts.store.location,
+    wasReadOnly: before.wasReadOnly === true,
+    wasRecovered: before.wasRecovered === true || isStaleSurvivor,
+    hasForeignEntries
+  }
+})
+
+const describeStore = Effect.fnUntraced(function* (
+  { store }: JournalParts,
+  image: MetadataImage,
+  timelines: Timelines
+): Effect.fn.Return<NoJournal["store"], JournalError> {
+  const wasUsed = ownershipsOf(image).some(({ location, head }) => location === store.location && head)
+  if (timelines.length === 0) return wasUsed && !isUrl(store.location) ? "unmounted" : "empty"
+  const source = sourceTimeline(image)
+  if (timelines.some(({ id }) => id === source)) return "source"
+  return source === undefined || (yield* readHistories(store)).some(mayHavePoint) ? "foreign" : "abandoned"
+})
+
+const create = Effect.fnUntraced(function* (
+  parts: JournalParts,
+  image: MetadataImage,
+  parent: string | undefined,
+  origin: "restore" | "repair" | "copy"
+): Effect.fn.Return<JournalWriter, JournalError> {
+  const all = ownershipsOf(image)
+  const unused = all.find(
+    ({ timeline, head, location }) =>
+      head === undefined && location === parts.store.location && !all.some(({ fork }) => fork?.id === timeline)
+  )
+  const hasOrigin = (yield* formatToWrite(parts)) >= PAGED_FORMAT
+  const descent = parent !== undefined && { parent, ...(hasOrigin && { origin }) }
+  return yield* claimTimeline(parts, image, {
+    id: unused?.timeline ?? randomId(),
+    clusterId: image.clusterId,
+    ...descent
+  })
+})
+
+/** Without a tier, the disks can replace a damaged timeline. */
+const resumeOrReplace = (
+  parts: JournalParts,
+  image: MetadataImage,
+  own: OwnTimeline
+): Effect.Effect<JournalWriter, JournalError> =>
+  Effect.catchTag(resume(parts, own), "ArchiveError", (error) =>
+    error.reason === "damaged"
+      ? confirmSince(parts.metadata, image).pipe(
+          Effect.andThen(Effect.logError(`${error.message} Everything is uploaded again.`)),
+          Effect.andThen(create(parts, image, own.timeline.id, "repair")),
+          Effect.tap((journal) => journal.warnOfLostPoints())
+        )
+      : Effect.fail(error)
+  )
+
+const obstacleOf = (
+  plan: Extract<OpeningPlan, { _tag: "Wait" | "Reject" }>,
+  location: string,
+  image: MetadataImage
+): JournalError => {
+  if (plan._tag === "Wait")
+    return new Unconfirmed(
+      plan.until === "nodes"
+        ? "The controller has a new or copied data directory, and archives nothing until a second node responds. Start all nodes with --archive."
+        : `${CAUSES[plan.origin]} So nothing is added to ${location} until the upgrade ends, and the cluster can start ` +
+            'its own timeline. "cluster status" shows what the upgrade is waiting for.'
+    )
+  if (plan.reason === "tiers") return lacksTiers(location, tiersOf(image))
+  const message =
+    plan.reason === "unmounted"
+      ? `${location} no longer has this cluster's archive. Mount its disk. If the archive is lost, give --archive another directory.`
+      : `${location} is the archive of another cluster, so this cluster has no backup. To get that cluster's data, ` +
+        "start with empty data directories and --restore-from. Otherwise give --archive an empty prefix."
+  return new ArchiveError({ reason: "rejected", message })
+}
+
+/** Makes this node the cluster's archiver. No earlier archiver can commit an entry afterward. */
+export const openJournal = Effect.fnUntraced(function* (
+  parts: JournalParts,
+  homes: HomeFacts["reported"],
+  partitions: Partitions["Service"],
+  holdsUpgrade: boolean = false
+): Effect.fn.Return<JournalWriter, JournalError> {
+  const { store, metadata } = parts
+  const image = yield* currentImage(metadata)
+  const known = ownershipsOf(image).map(({ timeline }) => timeline)
+  const timelines = withOwnDocuments(yield* withUnlisted(store, yield* readTimelines(store), known), image)
+  const hasTiers = tiersOf(image).length > 0
+  const current = currentOf(timelines, image)
+  const own = current && { ...current, end: yield* listJournalEnd(store, current.before) }
+  const found: OwnJournal | NoJournal = own
+    ? { ...(yield* describeOwn(parts, image, own, homes)), mayStartOver: holdsUpgrade && !hasTiers }
+    : { _tag: "None", hasTiers, store: yield* describeStore(parts, image, timelines) }
+  const plan = planOpening(found)
+  if (plan._tag === "Continue") return yield* (hasTiers ? resumeTiers : resumeOrReplace)(parts, image, own!)
+  yield* confirmSince(metadata, image)
+  if (plan._tag === "Wait" || plan._tag === "Reject") return yield* obstacleOf(plan, store.location, image)
+  if (plan._tag === "Fork") {
+    const recovered = found._tag === "Own" && found.wasRecovered ? partitions : undefined
+    return yield* forkJournal(parts, image, own!.before, plan.origin, recovered)
+  }
+  if (own !== undefined) {
+    yield* Effect.logWarning(`${CAUSES.copy} While the upgrade is held, everything is uploaded again.`)
+    return yield* create(parts, image, own.timeline.id, "copy")
+  }
+  const source = timelines.find(({ id }) => id === sourceTimeline(image))
+  for (const { id } of source === undefined ? timelines : [])
+    yield* Effect.logWarning(`Timeline ${id} in ${store.location} has no point. ${retireAdvice(store, id)}`)
+  return yield* create(parts, image, source?.id, "restore")
+})

@@ -1,0 +1,161 @@
+/**
+ * Fetch (key 1): reads record batches from partitions.
+ *
+ * A fetch reads the log by offset, up to the high watermark or the last stable offset. If it finds enough data or an
+ * error, or may not wait, the handler responds within the socket callback. Otherwise it becomes a delayed fetch, with
+ * one deadline and one byte threshold per partition (`core/purgatory`). The thresholds keep appends that are too small
+ * from waking the fetch. A woken fetch is checked once at the end of the event-loop tick, however many of its
+ * partitions advanced. Any other change to a partition (log start offset, leader, deletion) wakes all of its delayed
+ * fetches.
+ *
+ * **Cost:** a fetch skips the partitions that have not changed since its consumer last found them empty (`FetchTargets`).
+ * A consumer that names hundreds of partitions in each request is also paced (`FetchContext`), and so is one that
+ * reads much old data beside producers (`LateReads`).
+ *
+ * **Limits:** as in Kafka, `min.bytes` is capped at `max.bytes`, so a fetch never waits for more than it can return. If
+ * the per-partition limits add up to less than `min.bytes`, the fetch waits until it times out.
+ *
+ * **Bounds:** a response holds at most `RESPONSE_BYTES_MAX` bytes, whatever the client allows, but always at least one
+ * whole batch. It holds less if memory for responses is short. At most `COLD_READS_MAX` cold reads (reads that probably
+ * need the disk) run in the thread pool. The response bytes per event-loop iteration are limited too (`ResponseBudget`).
+ * Responses are therefore sent, or dropped if clients do not read them, before more are built.
+ *
+ * **Tiered topics:** archived records are served from memory. If they are not there yet, or the store fails, the partition
+ * counts as empty, and its download wakes the fetch. An error would make some clients stop reading their other partitions.
+ *
+ * **Quotas:** if a client has exhausted its quota, or this response would exhaust it, the client immediately gets an
+ * empty response that states how long its connection will be muted (KIP-219). This applies to every version. A
+ * throttled full fetch gets no session, as Kafka's clients expect. There is one exception: if the first batch alone is
+ * too large to ever fit the quota, it is sent to a client that is not currently over its quota.
+ *
+ * @see KIP-74 (sizes), KIP-227 (sessions), KIP-320 (epochs), KIP-392 (followers), KIP-516 (topic ids)
+ */
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
+import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { Context, Effect, type Scope, Semaphore } from "effect"
+import { Deadlines } from "../../actor/Deadlines.ts"
+import { NodeConfig } from "../../config/NodeConfig.ts"
+import { EventLoopTick, monotonicMicros } from "../../io/process/EventLoopTick.ts"
+import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import type { Request } from "../../network/RequestHandler.ts"
+import { Measures } from "../../observe/Measures.ts"
+import { FlightRecorder } from "../../observe/Recorder.ts"
+import { ClientQuotas } from "../../quota/ClientQuotas.ts"
+import { BatchProposer } from "../../replication/BatchProposer.ts"
+import { Partitions } from "../../replication/Partitions.ts"
+import { TieredLogs } from "../../replication/TieredLogs.ts"
+import { BUFFERS_KEPT } from "../../storage/segment/SegmentFileBuffers.ts"
+import { Wal } from "../../storage/wal/Wal.ts"
+import { makeRecordAccess } from "../access/RecordAccess.ts"
+import { closestReplicas } from "./ClosestReplica.ts"
+import { FetchSessions } from "./FetchSessions.ts"
+import type { HotHandler } from "../request/Handler.ts"
+import { makeCatchUp } from "../request/MetadataCatchUp.ts"
+import { DelayedFetches, PendingFetch, READ_COMMITTED, type Services } from "./PendingFetch.ts"
+import { bodyOf } from "../request/RequestBody.ts"
+import { ResponseBudget } from "./ResponseBudget.ts"
+
+/**
+ * Kafka caps a response at 55 MiB. This cap is lower, because a response stays in the broker's memory until a slow
+ * client has read it.
+ */
+const RESPONSE_BYTES_MAX = 16 * 1024 * 1024
+/**
+ * The maximum number of concurrent cold reads. It equals the number of pooled buffers, because any further read would
+ * need its own buffer while it waits for the disk.
+ */
+const COLD_READS_MAX = BUFFERS_KEPT
+const SESSION_EVICTION_MS = 120_000
+/** Producers count as active for this long after a commit. */
+const ACTIVE_MICROS = 50_000
+
+/** Returns Kafka's response to an invalid isolation level. Kafka has no specific error code for it. */
+const invalidIsolationResponse = (body: FetchRequest) => ({
+  errorCode: ErrorCode.UNKNOWN_SERVER_ERROR,
+  responses: body.topics.map(({ topic, topicId, partitions }) => ({
+    topic,
+    topicId,
+    partitions: partitions.map(({ partition }) => ({
+      partitionIndex: partition,
+      errorCode: ErrorCode.UNKNOWN_SERVER_ERROR,
+      highWatermark: -1,
+      records: new Uint8Array(0)
+    }))
+  }))
+})
+
+/** Returns how long a fetch may be delayed: as long as its client asked, unless the test kit shortens the wait. */
+export const FetchWaitMs: Context.Reference<(request: Request, body: FetchRequest) => number> = Context.Reference(
+  "chronik/FetchWaitMs",
+  { defaultValue: () => (_request, body) => body.maxWaitMs }
+)
+
+const SESSION_SLOTS = "max.incremental.fetch.session.cache.slots"
+
+export const make = Effect.gen(function* () {
+  const clock = yield* Effect.clockWith(Effect.succeed)
+  const { broker, archive } = yield* NodeConfig
+  const context = yield* Effect.context<Scope.Scope>()
+  const random = new Prng(clock.currentTimeMillisUnsafe())
+  const sessions = new FetchSessions(broker.integer(SESSION_SLOTS), SESSION_EVICTION_MS, () => random.uint32() >>> 1)
+  const turn = new EventLoopTick()
+  const { image } = yield* MetadataStore
+  const waitMs = yield* FetchWaitMs
+  const { times } = yield* BatchProposer
+  const services: Services = {
+    partitions: yield* Partitions,
+    tiered: yield* TieredLogs,
+    hasArchive: archive !== undefined,
+    hasProducers: () => monotonicMicros() - times.committedMicros < ACTIVE_MICROS,
+    producedBytes: (yield* Wal).batchBytes,
+    deadlines: yield* Deadlines,
+    delayed: new DelayedFetches(),
+    turn,
+    budget: new ResponseBudget(turn),
+    coldReads: yield* Semaphore.make(COLD_READS_MAX),
+    runningColdReads: 0,
+    quotas: yield* ClientQuotas,
+    sessions,
+    catchUp: yield* makeCatchUp,
+    measures: yield* Measures,
+    recorder: yield* FlightRecorder,
+    image,
+    access: yield* makeRecordAccess,
+    closestIn: closestReplicas(broker, image),
+    responseBytesMax: Math.min(broker.integer("fetch.max.bytes"), RESPONSE_BYTES_MAX),
+    runFork: (effect) => void Effect.runForkWith(context)(Effect.forkScoped(effect))
+  }
+  const handler: HotHandler = {
+    api: FetchApi,
+    closed: (connection) => {
+      services.delayed.abandon(connection)
+      sessions.forgetConnection(connection.id)
+    },
+    handleHot: (request) => {
+      const version = request.apiVersion
+      const body = codecOf(FetchRequest, version).decode(bodyOf(request))
+      if (body.isolationLevel !== 0 && body.isolationLevel !== READ_COMMITTED) {
+        return request.respond(
+          encodeResponseFrame(FetchApi, version, request.correlationId, invalidIsolationResponse(body))
+        )
+      }
+      const opened = sessions.open(
+        body.sessionId,
+        version >= 7 ? body.sessionEpoch : -1,
+        body.topics,
+        body.forgottenTopicsData,
+        version >= 13,
+        clock.currentTimeMillisUnsafe(),
+        request.connection.id
+      )
+      if (typeof opened === "number") {
+        return request.respond(encodeResponseFrame(FetchApi, version, request.correlationId, { errorCode: opened }))
+      }
+      new PendingFetch(services, request, body, opened).start(waitMs(request, body))
+    }
+  }
+  return handler
+})

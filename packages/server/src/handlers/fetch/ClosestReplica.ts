@@ -1,0 +1,41 @@
+/**
+ * Selects the replica that a consumer should read from (KIP-392): a replica in the consumer's rack that has the
+ * requested offset, if there is one.
+ *
+ * As in Kafka, `replica.selector.class` enables this. It takes Kafka's class name, so that existing configurations
+ * work. No other selector is supported.
+ */
+import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { Partition } from "../../replication/Partition.ts"
+
+const BY_RACK = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+
+/** Returns the node to read from instead of this one, or -1. A follower asks only for offsets below its local start. */
+type Closest = (partition: Partition, offset: number) => number
+
+const leader: Closest = () => -1
+
+/** Returns a function that creates the selector for a client's rack. */
+export const closestReplicas = (broker: BrokerConfig, image: () => MetadataImage): ((rack: string) => Closest) => {
+  if (broker.text("replica.selector.class") !== BY_RACK) return () => leader
+  return (rack) => (rack === "" ? leader : (partition, offset) => closest(image(), partition, offset, rack))
+}
+
+const closest = (image: MetadataImage, partition: Partition, offset: number, rack: string): number => {
+  const described = image.topicById(partition.topicId)?.partitions[partition.partition]
+  if (described === undefined) return -1
+  if (offset < partition.localStartOffset) return partition.leads ? -1 : described.leader
+  const isInRack = (node: number) => image.brokers.get(node)?.rack === rack
+  if (isInRack(described.leader)) return -1
+  let node = -1
+  let bestEndOffset = -1
+  for (const replica of described.isr) {
+    const broker = image.brokers.get(replica)
+    const end = partition.matchOffsetOf(replica)
+    if (broker?.fenced !== false || !isInRack(replica) || end < offset || end <= bestEndOffset) continue
+    node = replica
+    bestEndOffset = end
+  }
+  return node
+}

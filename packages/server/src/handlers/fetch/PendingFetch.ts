@@ -1,0 +1,481 @@
+/** One fetch, from its first read to its response. `01_Fetch.ts` describes the rules. */
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
+import { FetchApi, type FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { ByteWait, type ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
+import { NODE } from "@chronik-effect/core/security/Principal.ts"
+import { Cause, Effect, type Semaphore } from "effect"
+import { logAssertion } from "../../actor/Assertions.ts"
+import type { Deadline, Deadlines } from "../../actor/Deadlines.ts"
+import { afterMillis, type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../../io/process/EventLoopTick.ts"
+import type { Connection, Request } from "../../network/RequestHandler.ts"
+import { METRICS_CLIENT_ID, type MeasureSet } from "../../observe/Measures.ts"
+import type { Recorder } from "../../observe/Recorder.ts"
+import { type Handling, METADATA_CATCH_UP, type PartitionName, type PastWait, type Wait } from "../../observe/Waits.ts"
+import type { ClientQuotas } from "../../quota/ClientQuotas.ts"
+import type { Partition } from "../../replication/Partition.ts"
+import type { Partitions } from "../../replication/Partitions.ts"
+import type { TieredLogs } from "../../replication/TieredLogs.ts"
+import { type RecordAccess, readAccessCheck } from "../access/RecordAccess.ts"
+import type { closestReplicas } from "./ClosestReplica.ts"
+import { CurrentLeaders } from "../request/CurrentLeaders.ts"
+import type { FetchContext } from "./FetchContext.ts"
+import {
+  type PartitionRead,
+  partitionOf,
+  type ReadOptions,
+  readPartitions,
+  releaseReads,
+  requestMisses,
+  STEP_BYTES,
+  withoutRevoked
+} from "./FetchRead.ts"
+import { buildFetchResult, isLedElsewhere, makeIdle, withoutFalseGap } from "./FetchResult.ts"
+import type { FetchSessions } from "./FetchSessions.ts"
+import type { FetchTarget } from "./FetchTargets.ts"
+import { finishReads, isLate } from "./LateReads.ts"
+import { type CatchUp, isUnknownTopic } from "../request/MetadataCatchUp.ts"
+import type { ResponseBudget } from "./ResponseBudget.ts"
+
+export const READ_COMMITTED = 1
+/** The first version that can fetch from the closest replica (KIP-392). */
+const CLOSEST_FROM = 11
+/** The first version whose errors include the current leader (KIP-951). */
+const LEADERS_FROM = 16
+/** The last version that the Erlang client sends. */
+const BROD_VERSION_MAX = 10
+/** A fetch with nothing to return waits at least this long for the archive, so that its client does not spin. */
+const DOWNLOAD_WAIT_MS = 500
+/** An idle target wakes its fetch with any record, so a fetch that waits for more than this has no idle targets. */
+const IDLE_MIN_BYTES_MAX = 4_096
+
+export interface Services {
+  readonly partitions: Partitions["Service"]
+  readonly tiered: TieredLogs
+  readonly hasArchive: boolean
+  readonly hasProducers: () => boolean
+  readonly producedBytes: () => number
+  readonly deadlines: Deadlines["Service"]
+  readonly delayed: DelayedFetches
+  readonly turn: EventLoopTick
+  readonly budget: ResponseBudget
+  readonly coldReads: Semaphore.Semaphore
+  runningColdReads: number
+  readonly quotas: ClientQuotas["Service"]
+  readonly sessions: FetchSessions
+  readonly responseBytesMax: number
+  readonly image: () => MetadataImage
+  readonly closestIn: ReturnType<typeof closestReplicas>
+  readonly measures: MeasureSet
+  readonly recorder: Recorder
+  readonly runFork: (effect: Effect.Effect<void>) => void
+  readonly catchUp: CatchUp
+  readonly access: RecordAccess | undefined
+}
+
+const rejectionsOf = ({ access }: Services, { connection }: Request, isReplica: boolean) =>
+  access === undefined ? undefined : () => readAccessCheck(access, connection, isReplica)
+
+const LONG_POLL: Wait = { stage: "wait", by: "delayed fetches", text: "the client asked to wait for new records" }
+const COLD_READ: Wait = { stage: "read", by: "log", text: "the records are being read from disk" }
+const DOWNLOAD: Wait = { stage: "read", by: "archive", text: "the records are being downloaded from the archive" }
+const PAUSE: Wait = { stage: "gather", by: "delayed fetches", text: "Gathering records for a fetch of many partitions" }
+const BUDGET: Wait = { stage: "look", by: "response budget", text: "other fetch responses are being sent first" }
+
+export class PendingFetch implements EndOfTickTask, Handling {
+  pastWaits: ReadonlyArray<PastWait> | undefined = undefined
+  readonly #services: Services
+  readonly #request: Request
+  readonly #context: FetchContext
+  readonly #readOptions: ReadOptions
+  readonly #rackId: string
+  readonly #isReplica: boolean
+  readonly #mayIdle: boolean
+  #minBytes: number
+  readonly #maxBytes: number
+  #wait: ByteWait | undefined
+  #deadline: Deadline | undefined
+  /** Set if the last read lacked archived records. */
+  #downloads: ReadonlyArray<ReadableBytes> | undefined
+  #woken = false
+  #delayedMicros = 0
+  /** When the delayed fetch stopped waiting. */
+  #foundMicros = 0
+  #responded = false
+  #isCatchingUp = false
+  #isPaused = false
+  #wasPaused = false
+  #coldBytesMax = Number.POSITIVE_INFINITY
+
+  constructor(services: Services, request: Request, body: FetchRequest, context: FetchContext) {
+    let maxBytes = Math.min(body.maxBytes, services.responseBytesMax)
+    if (services.quotas.active.fetch) maxBytes = Math.min(maxBytes, services.quotas.fetchBytesMax(request))
+    this.#services = services
+    this.#request = request
+    request.handling = this
+    this.#context = context
+    this.#minBytes = body.minBytes
+    this.#rackId = body.rackId
+    this.#isReplica = Math.max(body.replicaId, body.replicaState.replicaId) >= 0
+    this.#mayIdle = body.minBytes <= IDLE_MIN_BYTES_MAX && context.size > 1
+    this.#maxBytes = maxBytes
+    this.#readOptions = {
+      partitions: services.partitions,
+      tiered: services.tiered,
+      hasArchive: services.hasArchive,
+      hasProducers: body.minBytes <= STEP_BYTES ? services.hasProducers : undefined,
+      runFork: services.runFork,
+      byId: request.apiVersion >= 13,
+      closest: request.apiVersion >= CLOSEST_FROM ? services.closestIn(body.rackId) : undefined,
+      committedOnly: body.isolationLevel === READ_COMMITTED,
+      accessCheck: rejectionsOf(services, request, this.#isReplica)
+    }
+  }
+
+  get isLongPoll(): boolean {
+    return this.#deadline !== undefined
+  }
+
+  awaitedPartition(): PartitionName | undefined {
+    const target = this.#context.first
+    if (target === undefined) return undefined
+    const topic = this.#readOptions.byId ? this.#services.image().topicById(target.topicId)?.name : target.topic
+    return topic === undefined ? undefined : { topic, partition: target.partition }
+  }
+
+  currentWait(): Wait {
+    if (this.#isCatchingUp) return METADATA_CATCH_UP
+    if (this.#isPaused) return PAUSE
+    if (this.isLongPoll && this.#downloads !== undefined) return DOWNLOAD
+    return this.isLongPoll ? LONG_POLL : this.#responded ? COLD_READ : BUDGET
+  }
+
+  start(maxWaitMs: number): void {
+    const pauseMs = Math.min(maxWaitMs, this.#context.pauseMs(this.#request.receivedAtMicros / 1000))
+    if (pauseMs > 0) this.#pause(pauseMs, maxWaitMs - pauseMs)
+    else if (this.#services.budget.hasCapacity) this.#run(maxWaitMs)
+    else this.#withinBudget(() => this.#run(maxWaitMs))
+  }
+
+  #pause(pauseMs: number, maxWaitMs: number): void {
+    this.#isPaused = this.#wasPaused = true
+    const fromMicros = monotonicMicros()
+    afterMillis(pauseMs, () => {
+      this.#isPaused = false
+      this.pastWaits = [{ ...PAUSE, fromMicros, toMicros: monotonicMicros() }]
+      this.#withinBudget(() => this.#run(maxWaitMs))
+    })
+  }
+
+  /**
+   * Runs `task` once the response budget allows it. The task may run outside the connection's callback, so an exception
+   * is caught here and closes the connection instead of crashing the process.
+   */
+  #withinBudget(task: () => void): void {
+    this.#services.budget.run(() => {
+      try {
+        task()
+      } catch (cause) {
+        this.#fail(cause instanceof Error ? (cause.stack ?? cause.message) : String(cause))
+      }
+    })
+  }
+
+  #fail(reason: string): void {
+    this.#responded = true
+    this.#cancelDelay()
+    this.#request.close(`a fetch request failed because of a bug in the broker; please report it: ${reason}`)
+  }
+
+  #run(maxWaitMs: number): void {
+    if (!this.#request.connection.isOpen) return this.#request.respondNothing()
+    const { quotas } = this.#services
+    const pauseMs = quotas.active.fetch ? quotas.fetchThrottleMs(this.#request) : 0
+    if (pauseMs > 0) return this.#respondThrottled(pauseMs)
+    const { catchUp } = this.#services
+    const reads = this.#read()
+    if (catchUp === undefined || !reads.some(({ errorCode }) => isUnknownTopic(errorCode)))
+      return this.#respondOrDelay(reads, maxWaitMs)
+    releaseReads(reads)
+    this.#isCatchingUp = true
+    catchUp(() => {
+      this.#isCatchingUp = false
+      this.pastWaits = [...(this.pastWaits ?? []), { ...METADATA_CATCH_UP, toMicros: monotonicMicros() }]
+      this.#withinBudget(() => this.#respondOrDelay(this.#read(), maxWaitMs))
+    })
+  }
+
+  /** Responds with the data that was found, or delays the fetch. */
+  #respondOrDelay(reads: ReadonlyArray<PartitionRead>, maxWaitMs: number): void {
+    if (!this.#request.connection.isOpen) {
+      releaseReads(reads)
+      return this.#request.respondNothing()
+    }
+    const waitMs = this.#downloads === undefined ? maxWaitMs : Math.max(maxWaitMs, DOWNLOAD_WAIT_MS)
+    // Local records must not wait longer than the client asked.
+    if (waitMs > maxWaitMs) this.#minBytes = 1
+    const missing = this.#missingBytes(reads)
+    if (waitMs <= 0 || missing <= 0) return this.#complete(reads)
+    this.#deadline = this.#services.deadlines.add(waitMs, () => this.#withinBudget(() => this.#complete(this.#read())))
+    this.#services.delayed.add(this.#request.connection, this)
+    this.#delayedMicros = monotonicMicros()
+    this.#delay(reads, missing)
+  }
+
+  /** Waits for `missing` more bytes in the partitions of `reads`. */
+  #delay(reads: ReadonlyArray<PartitionRead>, missing: number): void {
+    releaseReads(reads)
+    const wait = this.#wait ?? new ByteWait(() => this.#wake())
+    this.#wait = wait
+    this.#context.onChange(wait.wake)
+    for (const { partition, target, countedBytes, miss } of reads) {
+      // The first batch is returned whole however small the limit is, so a single new byte always justifies another
+      // read.
+      if (partition !== undefined)
+        wait.addPartition(
+          partition.readable(this.#readOptions.committedOnly),
+          miss ? 0 : remainingBytes(target, countedBytes)
+        )
+    }
+    if (this.#downloads !== undefined) for (const download of this.#downloads) wait.addPartition(download, 0)
+    wait.waitFor(missing)
+  }
+
+  /**
+   * Schedules another read for the end of the tick. A partition calls this when it has changed, while it is still
+   * processing its queued work.
+   */
+  #wake(): void {
+    if (this.#woken || this.#responded) return
+    this.#woken = true
+    this.#services.turn.add(this)
+  }
+
+  /** Cancels the fetch because its connection has closed. */
+  abandon(): void {
+    if (this.#responded) return
+    this.#responded = true
+    this.#cancelDelay()
+    this.#request.respondNothing()
+  }
+
+  onTickEnd(): void {
+    this.#withinBudget(() => this.#readAgain())
+  }
+
+  #readAgain(): void {
+    this.#woken = false
+    if (this.#responded) return
+    const reads = this.#read()
+    const missing = this.#missingBytes(reads)
+    if (missing <= 0) return this.#complete(reads)
+    this.#wait?.cancel()
+    this.#delay(reads, missing)
+  }
+
+  get #bytesMax(): number {
+    return Math.min(this.#maxBytes, this.#request.responseBytesMax, this.#coldBytesMax)
+  }
+
+  #dueTargets(): ReadonlyArray<FetchTarget> {
+    const { connection, apiVersion, receivedAtMicros } = this.#request
+    // The image has the ACLs, the configs and the tiers. An abandoned session must not keep an old image in memory.
+    const conditions = [
+      this.#services.image().offset,
+      connection.principal,
+      connection.host,
+      apiVersion,
+      this.#readOptions.committedOnly,
+      this.#rackId,
+      this.#isReplica,
+      this.#mayIdle
+    ]
+    return this.#context.due(conditions, receivedAtMicros / 1000)
+  }
+
+  #read(spans = this.#request.maySendAhead): ReadonlyArray<PartitionRead> {
+    const context = this.#context
+    const { committedOnly } = this.#readOptions
+    let reads = readPartitions(this.#readOptions, this.#dueTargets(), this.#bytesMax, spans)
+    if (this.#mayIdle && context.isHolder) reads = reads.filter((read) => !makeIdle(read, context, committedOnly))
+    this.#downloads = requestMisses(this.#readOptions, reads)
+    // If there are both file spans (ranges to send directly from a file) and cold reads, read again without spans. A
+    // span is valid only during this callback, but a cold read finishes later.
+    if (!reads.some(({ read }) => read?.span) || !reads.some(({ read }) => read?.cold)) return reads
+    releaseReads(reads)
+    return this.#read(false)
+  }
+
+  /** Returns how many more bytes the fetch needs. The result is 0 or less if it should respond now. */
+  #missingBytes(reads: ReadonlyArray<PartitionRead>): number {
+    if (this.#context.size === 0) return 0
+    let missing = Math.min(this.#minBytes, this.#bytesMax)
+    if (this.#downloads !== undefined) missing = Math.max(missing, 1)
+    for (const partitionRead of reads) missing -= partitionRead.countedBytes
+    return missing
+  }
+
+  #cancelDelay(): void {
+    this.#wait?.cancel()
+    this.#context.onChange(undefined)
+    if (this.#deadline === undefined) return
+    this.#services.deadlines.remove(this.#deadline)
+    this.#services.delayed.remove(this.#request.connection, this)
+    this.#deadline = undefined
+  }
+
+  #complete(reads: ReadonlyArray<PartitionRead>): void {
+    if (this.#responded) return releaseReads(reads)
+    this.#responded = true
+    if (this.#delayedMicros !== 0) this.#foundMicros = monotonicMicros()
+    this.#cancelDelay()
+    if (!reads.some(isLate)) return this.#respond(reads)
+    const { coldReads, runFork } = this.#services
+    // A fetch holds no buffers while it waits for its turn.
+    releaseReads(reads)
+    runFork(coldReads.withPermits(1)(Effect.suspend(() => this.#respondCold())))
+  }
+
+  /** Responds after the reads that take more than one callback. */
+  #respondCold(): Effect.Effect<void> {
+    if (!this.#request.connection.isOpen) return Effect.sync(() => this.#request.respondNothing())
+    // Cold reads count as unsent only when they finish, so each further one gets a smaller part of the same memory.
+    this.#coldBytesMax = Math.ceil(this.#request.responseBytesMax / ++this.#services.runningColdReads)
+    return Effect.suspend(() =>
+      finishReads(this.#readOptions, [...this.#read(false)], this.#bytesMax, this.#services.producedBytes)
+    ).pipe(
+      Effect.ensuring(Effect.sync(() => this.#services.runningColdReads--)),
+      Effect.map((all) => this.#respond(withoutRevoked(this.#readOptions, all))),
+      Effect.catchCause((cause) =>
+        Effect.map(logAssertion(cause), () => {
+          if (this.#request.connection.isOpen) this.#fail(Cause.pretty(cause))
+        })
+      )
+    )
+  }
+
+  /** Idle targets have no reads, so the trace of an empty fetch needs this lookup. */
+  #firstPartition(): Partition | undefined {
+    const { first } = this.#context
+    const found = first?.isIdle ? partitionOf(this.#readOptions, first) : undefined
+    return typeof found === "object" ? found : undefined
+  }
+
+  #record(now: number, errorCode: ErrorCode, partition: Partition | undefined): void {
+    const [delayed, found] = [this.#delayedMicros, this.#foundMicros]
+    const logId = partition === undefined ? -1 : partition.logId
+    this.#services.recorder.responded(
+      this.#request,
+      now,
+      errorCode,
+      delayed,
+      found,
+      0,
+      0,
+      found - delayed,
+      logId,
+      -1,
+      -1
+    )
+  }
+
+  #measure(bytes: number, errorCode: ErrorCode, partition: Partition | undefined): void {
+    const { measures } = this.#services
+    const now = monotonicMicros()
+    this.#context.responded(bytes, now / 1000)
+    this.#record(now, errorCode, partition)
+    measures.responded(FetchApi.key, now - this.#request.receivedAtMicros)
+    measures.rejected(FetchApi.key, errorCode)
+    measures.fetched(bytes, this.#delayedMicros === 0 ? 0 : now - this.#delayedMicros)
+  }
+
+  /** Sends an empty response that tells the client to retry after `pauseMs`. */
+  #respondThrottled(pauseMs: number): void {
+    const { apiVersion, correlationId } = this.#request
+    const { sessionId, incremental } = this.#context
+    this.#responded = true
+    this.#context.responded(0, 0)
+    this.#services.sessions.drop(this.#context)
+    this.#record(monotonicMicros(), ErrorCode.NONE, undefined)
+    const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
+    this.#request.respond(encodeResponseFrame(FetchApi, apiVersion, correlationId, response))
+  }
+
+  /** Returns how long the client must be throttled before it may receive the data in `reads`. */
+  #pauseMs(reads: ReadonlyArray<PartitionRead>): number {
+    let bytes = 0
+    for (const { read } of reads) bytes += read?.bytes ?? 0
+    return this.#services.quotas.fetched(this.#request, bytes)
+  }
+
+  #reportGathered(reads: ReadonlyArray<PartitionRead>): void {
+    let offsets = 0
+    let hasBacklog = false
+    for (const { target, partition, read, errorCode } of reads) {
+      if (partition === undefined || errorCode !== ErrorCode.NONE) continue
+      const next = read !== undefined && read.bytes > 0 ? read.nextOffset : target.fetchOffset
+      offsets += next - target.fetchOffset
+      hasBacklog ||= next < (this.#readOptions.committedOnly ? partition.lastStableOffset : partition.highWatermark)
+    }
+    this.#context.gathered(offsets, hasBacklog, this.#wasPaused)
+  }
+
+  #respond(reads: ReadonlyArray<PartitionRead>): void {
+    const { quotas } = this.#services
+    const pauseMs = quotas.active.fetch ? this.#pauseMs(reads) : 0
+    if (pauseMs > 0) {
+      releaseReads(reads)
+      return this.#respondThrottled(pauseMs)
+    }
+    const request = this.#request
+    const leaders =
+      request.apiVersion >= LEADERS_FROM && reads.some(isLedElsewhere)
+        ? new CurrentLeaders(this.#services.image(), request.connection.listener)
+        : undefined
+    const isConsumer = request.clientId !== METRICS_CLIENT_ID || request.connection.principal.type !== NODE
+    const { responses, leases, spans, bytes, errorCode } = buildFetchResult(
+      request.apiVersion <= BROD_VERSION_MAX && this.#context.size === 1 ? withoutFalseGap(reads) : reads,
+      this.#context,
+      this.#readOptions.committedOnly,
+      leaders,
+      isConsumer
+    )
+    this.#services.budget.charge(bytes)
+    if (this.#context.mayPause) this.#reportGathered(reads)
+    this.#measure(isConsumer ? bytes : 0, errorCode, reads[0]?.partition ?? this.#firstPartition())
+    const { sessionId } = this.#context
+    const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {
+      sessionId,
+      responses,
+      nodeEndpoints: leaders?.endpoints,
+      throttleTimeMs: quotas.active.time ? quotas.timeThrottleMs(request) : 0
+    })
+    if (spans === undefined) request.respond(parts, leases)
+    else spans.respond(request, parts, leases)
+  }
+}
+
+/** Returns how many more bytes a partition can contribute: its own limit minus the bytes that are already available. */
+const remainingBytes = (target: FetchTarget, availableBytes: number): number =>
+  Math.max(target.maxBytes, 1) - availableBytes
+
+/** The delayed fetches by connection, so that they can be canceled when the connection closes. */
+export class DelayedFetches {
+  readonly #byConnection = new Map<number, Set<PendingFetch>>()
+
+  add(connection: Connection, fetch: PendingFetch): void {
+    const known = this.#byConnection.get(connection.id)
+    if (known === undefined) this.#byConnection.set(connection.id, new Set([fetch]))
+    else known.add(fetch)
+  }
+
+  remove(connection: Connection, fetch: PendingFetch): void {
+    const known = this.#byConnection.get(connection.id)
+    if (known?.delete(fetch) === true && known.size === 0) this.#byConnection.delete(connection.id)
+  }
+
+  abandon(connection: Connection): void {
+    for (const fetch of this.#byConnection.get(connection.id) ?? []) fetch.abandon()
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * DescribeProducers (key 61): returns the producer state of partitions, which helps to debug hanging transactions and
+ * sequence errors.
+ *
+ * The last timestamp is the time at which this node appended the producer's last batch. The transaction start offset is
+ * -1 without an open transaction, and the coordinator epoch is -1 before the first marker. An invalid topic name gets
+ * INVALID_TOPIC_EXCEPTION.
+ * @see KIP-664
+ */
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+import { sorting, type Work } from "@chronik-effect/core/base/Work.ts"
+import { mostActive } from "@chronik-effect/core/log/ActiveProducers.ts"
+import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import {
+  DescribeProducersApi,
+  type DescribeProducersRequest,
+  type DescribeProducersResponse
+} from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
+import { Effect } from "effect"
+import { Partitions } from "../../replication/Partitions.ts"
+import { PartitionStores } from "../../storage/log/PartitionStores.ts"
+import type { Handler } from "../request/Handler.ts"
+
+type Response = DescribeProducersResponse["topics"][number]["partitions"][number]
+
+/**
+ * The maximum number of producers returned per partition. The API has no pagination, so a partition with more returns
+ * the most active ones.
+ */
+const PRODUCERS_MAX = 50_000
+
+export const make = Effect.gen(function* () {
+  const partitions = yield* Partitions
+  const { context } = yield* PartitionStores
+
+  function* describe(topic: string, partitionIndex: number): Work<Response> {
+    const rejected = (errorCode: ErrorCode, errorMessage: string | null): Response => ({
+      partitionIndex,
+      errorCode,
+      errorMessage,
+      activeProducers: []
+    })
+    const problem = topicNameProblem(topic)
+    if (problem !== undefined) return rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
+    const partition = partitions.readable(topic, partitionIndex)
+    if (typeof partition === "number") {
+      const message = partitions.knows(topic) ? null : "This server does not host this topic-partition."
+      return rejected(partition, message)
+    }
+    const { transactions } = partition.store.producers
+    const active = yield* mostActive(partition.store.producers, context.nowMillis(), PRODUCERS_MAX)
+    const described = yield* sorting(active, (a, b) => a.producerId - b.producerId)
+    const activeProducers = described.map((producer) => ({
+      producerId: producer.producerId,
+      producerEpoch: producer.epoch,
+      lastSequence: producer.lastSequence,
+      lastTimestamp: producer.lastAppendMillis,
+      coordinatorEpoch: transactions.coordinatorEpochOf(producer.producerId),
+      currentTxnStartOffset: transactions.firstOffsetOf(producer.producerId)
+    }))
+    return { partitionIndex, errorCode: ErrorCode.NONE, errorMessage: null, activeProducers }
+  }
+
+  const handler: Handler<DescribeProducersRequest, DescribeProducersResponse> = {
+    api: DescribeProducersApi,
+    handle: ({ topics }) =>
+      Effect.forEach(topics, ({ name, partitionIndexes }) =>
+        Effect.forEach(partitionIndexes, (index) => inSlices(describe(name, index))).pipe(
+          Effect.map((partitions) => ({ name, partitions }))
+        )
+      ).pipe(Effect.map((described) => ({ throttleTimeMs: 0, topics: described })))
+  }
+  return handler
+})

@@ -1,0 +1,219 @@
+/**
+ * TLS for accepted sockets: the certificate that a listener presents, and the client certificates that it requires.
+ *
+ * The certificate and key files are checked when a client connects, at most once per second. A renewed certificate is
+ * presented to the next client, and existing connections are unaffected. An unusable certificate is reported once, and
+ * the previous one stays in use.
+ *
+ * Node's TLS module does the work, and is loaded only if a listener needs it.
+ */
+import type * as net from "node:net"
+import type { SecureContextOptions, TLSSocket } from "node:tls"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+import { Data } from "effect"
+import type { NetSocket } from "../net/Net.ts"
+import { type Outcome, SecuredSocket } from "./SecuredSocket.ts"
+
+export type ClientCertificates = "optional" | "none" | "requested" | "required"
+
+/** The certificate, key and trusted CAs, as PEM. */
+export interface TlsFiles extends Pick<SecureContextOptions, "minVersion" | "maxVersion" | "ciphers"> {
+  readonly cert?: string | undefined
+  readonly key?: string | undefined
+  readonly ca?: string | undefined
+}
+
+export interface TlsSettings {
+  /** Reads the files. Called repeatedly, because they may change. Node's errors are passed on. */
+  readonly read: () => TlsFiles
+  /**
+   * Returns a version of the settings. When it changes, `read` is called for the next connection without the usual
+   * delay.
+   */
+  readonly generation?: () => unknown
+  /** Throws if `next` must not replace `current`. */
+  readonly checkRenewal?: (current: TlsFiles, next: TlsFiles) => void
+  readonly clients: ClientCertificates
+  readonly warn: (message: string) => void
+}
+
+const PEM_REMEDY = "Provide the certificate chain and key as PEM, and set ssl.key.password if the key is encrypted."
+
+export class CertificateRejected extends Data.TaggedError("CertificateRefused")<{
+  readonly reason: string
+  readonly remedy?: string
+}> {
+  override get message() {
+    return `The certificate of this node cannot be used: ${this.reason} ${this.remedy ?? PEM_REMEDY}`
+  }
+}
+
+export interface TlsServer {
+  readonly clients: ClientCertificates
+  /** Wraps a socket of a Kafka listener in TLS. The `onSecured` event reports the end of the handshake. */
+  readonly secure: (socket: NetSocket) => NetSocket
+  /** Like `secure`, but leaves a connection in plaintext unless it starts with a TLS handshake. */
+  readonly secureIfOffered: (socket: NetSocket) => NetSocket
+  /** Returns the certificate files in use: their current content if it is usable, or else their last usable content. */
+  readonly settings: () => TlsFiles
+  /** Throws if these files would be rejected as a replacement for the current ones. */
+  readonly check: (files: TlsFiles) => void
+  /**
+   * Wraps a socket of a port other than a Kafka listener in TLS. Calls back with the TLS socket only if the handshake
+   * succeeds.
+   */
+  readonly wrap: (socket: net.Socket, secured: (socket: TLSSocket) => void) => void
+}
+
+const RELOAD_CHECK_MICROS = 1_000_000
+const QUIET_MICROS = 1_000_000
+
+/** Creates a TLS server. Throws `CertificateRejected`. */
+export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }: TlsSettings): TlsServer => {
+  const { createSecureContext, createServer } = process.getBuiltinModule("node:tls")
+  const clientAuth = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
+  let presented = createOrReject(read)
+  const server = createOrReject(() => createServer({ ...presented, ...clientAuth }))
+  let seen = generation?.()
+  let lastWarning = ""
+  let checkedMicros = runtime.micros()
+  const reloadIfChanged = () => {
+    const now = runtime.micros()
+    if (now - checkedMicros < RELOAD_CHECK_MICROS && seen === generation?.()) return
+    seen = generation?.()
+    checkedMicros = now
+    try {
+      const fresh = read()
+      if (JSON.stringify(fresh) === JSON.stringify(presented)) return
+      checkRenewal?.(presented, fresh)
+      server.setSecureContext(fresh)
+      presented = fresh
+      lastWarning = ""
+    } catch (error) {
+      const { reason } = rejectionOf(error)
+      // Warn only once, although a missing file is checked repeatedly.
+      if (reason === lastWarning) return
+      lastWarning = reason
+      warn(`The certificate has changed but cannot be used, so the previous one is still in use: ${reason}`)
+    }
+  }
+  /** Pending handshakes, keyed by remote address, because Node does not say which plain socket a TLS socket wraps. */
+  const pending = new Map<string, Outcome>()
+  const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
+  const completeHandshake = (socket: TLSSocket, rejection: string | undefined) => {
+    const outcome = pending.get(addressOf(socket))
+    pending.delete(addressOf(socket))
+    if (outcome === undefined) socket.destroy()
+    else outcome(rejection === undefined ? socket : undefined, rejection ?? "")
+  }
+  server.on("secureConnection", (socket) =>
+    completeHandshake(socket, hasUntrustedCertificate(socket, clients) ? rejectionReason(socket) : undefined)
+  )
+  server.on("tlsClientError", (error, socket) => completeHandshake(socket, messageOf(error)))
+  server.on("tlsClientError", logRejections(warn))
+  const handshake = (socket: net.Socket, outcome: Outcome) => {
+    reloadIfChanged()
+    const address = addressOf(socket)
+    pending.set(address, outcome)
+    socket.on("close", () => pending.delete(address))
+    server.emit("connection", socket)
+  }
+  return {
+    clients,
+    secure: (socket) => new SecuredSocket(socket, handshake),
+    secureIfOffered: (socket) => new SecuredSocket(socket, ifOffered(handshake)),
+    settings: () => {
+      reloadIfChanged()
+      return presented
+    },
+    check: (files) => {
+      checkRenewal?.(presented, files)
+      createSecureContext(files)
+    },
+    wrap: (socket, secured) =>
+      handshake(socket, (done) => {
+        if (done !== undefined) secured(done)
+      })
+  }
+}
+
+/** The first byte of a TLS connection. A peer's first frame starts with 0, the high byte of its length. */
+const TLS_HANDSHAKE = 0x16
+
+const ifOffered =
+  (handshake: (socket: net.Socket, outcome: Outcome) => void) =>
+  (socket: net.Socket, outcome: Outcome<net.Socket>): void => {
+    socket.once("data", (first: Buffer) => {
+      socket.pause().unshift(first)
+      if (first[0] === TLS_HANDSHAKE) handshake(socket, outcome)
+      else outcome(socket.resume(), "")
+    })
+    socket.resume()
+  }
+
+const rejectionReason = (socket: TLSSocket): string => `its certificate was rejected: ${socket.authorizationError}`
+
+/**
+ * Logs rejected client certificates, at most once per second. If certificates are required, Node closes such a
+ * connection without notifying the client, and only the underlying socket still knows the address.
+ */
+const logRejections = (warn: TlsSettings["warn"]) => {
+  let quietUntilMicros = 0
+  return (_error: Error, socket: TLSSocket & { readonly _parent?: net.Socket }): void => {
+    if (!socket.authorizationError || runtime.micros() < quietUntilMicros) return
+    quietUntilMicros = runtime.micros() + QUIET_MICROS
+    warn(
+      `A connection from ${socket._parent?.remoteAddress ?? "an unknown address"} was closed: ${rejectionReason(socket)}.`
+    )
+  }
+}
+
+/**
+ * Returns whether the client presented an untrusted certificate, which only `optional` tolerates. The certificate is read
+ * even then, because that clears OpenSSL's error from the failed verification, which would otherwise close the connection.
+ */
+const hasUntrustedCertificate = (socket: TLSSocket, clients: ClientCertificates): boolean =>
+  clients !== "none" && !socket.authorized && socket.getPeerX509Certificate() !== undefined && clients !== "optional"
+
+const createOrReject = <A>(make: () => A): A => {
+  try {
+    return make()
+  } catch (error) {
+    throw rejectionOf(error)
+  }
+}
+
+export const rejectionOf = (error: unknown): CertificateRejected =>
+  error instanceof CertificateRejected
+    ? error
+    : new CertificateRejected({ reason: `${reasonOf(error).replace(/\.$/, "")}.` })
+
+/** Translates common OpenSSL errors into plain messages. */
+const messageOf = (error: Error): string => {
+  switch (codeOf(error)) {
+    case "ERR_SSL_WRONG_VERSION_NUMBER":
+    case "ERR_SSL_PACKET_LENGTH_TOO_LONG":
+    case "ERR_SSL_HTTP_REQUEST":
+      return (
+        "it does not use TLS, but this listener requires it: set the client's security.protocol to SSL or " +
+        "SASL_SSL (ssl: true)"
+      )
+    case "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE":
+      return "it presented no certificate, but this listener requires one"
+    case "ERR_SSL_TLSV1_ALERT_UNKNOWN_CA":
+    case "ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN":
+    case "ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE":
+      return "it does not trust this node's certificate: configure the client with the CA that signed it"
+    case "ECONNRESET":
+      return ""
+    default:
+      return `the TLS handshake failed: ${reasonOf(error)}`
+  }
+}
+
+/** Returns the CAs of NODE_EXTRA_CA_CERTS, which the node trusts when it calls a collector or an identity provider. */
+export const extraAuthorities = (): string | undefined =>
+  process.env.NODE_EXTRA_CA_CERTS
+    ? process.getBuiltinModule("node:tls").getCACertificates?.("extra").join("\n")
+    : undefined

@@ -1,0 +1,107 @@
+import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
+import { makeBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { make as makeCreate } from "../../../src/handlers/security/38_CreateDelegationToken.ts"
+import { make as makeRenew } from "../../../src/handlers/security/39_RenewDelegationToken.ts"
+import { make as makeExpire } from "../../../src/handlers/security/40_ExpireDelegationToken.ts"
+import { make as makeDescribe } from "../../../src/handlers/security/41_DescribeDelegationToken.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Effect, Result } from "effect"
+import { TestClock } from "effect/testing"
+import { ask, onCluster } from "../ClusterHarness.ts"
+
+const broker = Result.getOrThrow(
+  makeBrokerConfig("standalone", [
+    ["delegation.token.secret.key", "key"],
+    ["delegation.token.expiry.time.ms", "1000"],
+    ["delegation.token.max.lifetime.ms", "2500"]
+  ])
+)
+const [alice, bob, carol] = ["alice", "bob", "carol"].map(userPrincipal) as [Principal, Principal, Principal]
+
+const apis = Effect.gen(function* () {
+  const [create, renew, expire, show] = [yield* makeCreate, yield* makeRenew, yield* makeExpire, yield* makeDescribe]
+  return {
+    create: (who: Principal, renewers: ReadonlyArray<string> = [], type = "User") =>
+      ask(
+        create,
+        3,
+        {
+          ownerPrincipalName: null,
+          ownerPrincipalType: null,
+          renewers: renewers.map((principalName) => ({ principalType: type, principalName })),
+          maxLifetimeMs: -1
+        },
+        who
+      ),
+    renew: (hmac: Uint8Array, who: Principal) => ask(renew, 2, { hmac, renewPeriodMs: -1 }, who),
+    expire: (hmac: Uint8Array, who: Principal, ms = -1) => ask(expire, 2, { hmac, expiryTimePeriodMs: ms }, who),
+    ids: (who: Principal) =>
+      Effect.map(ask(show, 3, { owners: null }, who), ({ tokens }) => tokens.map((t) => t.tokenId))
+  }
+})
+
+describe("delegation tokens", () => {
+  it.effect("are created, renewed up to their maximum lifetime, and expired", () =>
+    onCluster({ config: { broker: broker.staticValues } }, ({ store }) =>
+      Effect.gen(function* () {
+        const { create, renew, expire, ids } = yield* apis
+        const token = yield* create(alice, ["bob"])
+        expect(token).toMatchObject({
+          errorCode: ErrorCode.NONE,
+          principalName: "alice",
+          tokenRequesterPrincipalName: "alice",
+          issueTimestampMs: 0,
+          expiryTimestampMs: 1000,
+          maxTimestampMs: 2500
+        })
+        expect(Uint8Array.from(token.hmac)).toEqual(tokenSecret("key", token.tokenId))
+        expect(store.image().delegationToken(token.tokenId)).toMatchObject({ owner: "User:alice" })
+        expect([yield* ids(alice), yield* ids(bob)]).toEqual([[token.tokenId], [token.tokenId]])
+
+        yield* TestClock.adjust(900)
+        expect(yield* renew(token.hmac, bob)).toMatchObject({ errorCode: ErrorCode.NONE, expiryTimestampMs: 1900 })
+        expect((yield* renew(token.hmac, carol)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH)
+        expect((yield* renew(Buffer.from("x"), bob)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_NOT_FOUND)
+        yield* TestClock.adjust(900)
+        expect(yield* renew(token.hmac, alice)).toMatchObject({ expiryTimestampMs: 2500 })
+        yield* TestClock.adjust(800)
+        expect((yield* renew(token.hmac, alice)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_EXPIRED)
+
+        const next = yield* create(bob)
+        expect(store.image().delegationToken(token.tokenId)).toBeUndefined()
+        expect(yield* expire(next.hmac, bob, 100)).toMatchObject({ errorCode: 0, expiryTimestampMs: 2700 })
+        expect(yield* expire(next.hmac, bob)).toMatchObject({ errorCode: ErrorCode.NONE })
+        expect(yield* ids(bob)).toEqual([])
+      })
+    )
+  )
+
+  it.effect("are not issued to anonymous or token-authenticated clients", () =>
+    onCluster({ config: { broker: broker.staticValues } }, () =>
+      Effect.gen(function* () {
+        const { create, ids } = yield* apis
+        for (const who of [anonymous, { ...alice, token: true }]) {
+          expect((yield* create(who)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
+        }
+        expect((yield* create(alice, ["x"], "Group")).errorCode).toBe(ErrorCode.INVALID_PRINCIPAL_TYPE)
+        expect(yield* ids(alice)).toEqual([])
+      })
+    )
+  )
+
+  it.effect("need the broker's secret key", () =>
+    onCluster({}, () =>
+      Effect.gen(function* () {
+        const { create, renew, expire } = yield* apis
+        const rejected = { errorCode: ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED, expiryTimestampMs: 0 }
+        expect(yield* create(alice)).toMatchObject({ ...rejected, issueTimestampMs: 0, maxTimestampMs: 0 })
+        expect(yield* renew(new Uint8Array(1), alice)).toMatchObject(rejected)
+        expect(yield* expire(new Uint8Array(1), alice)).toMatchObject(rejected)
+        const early = { errorCode: ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, expiryTimestampMs: -1 }
+        expect(yield* renew(new Uint8Array(1), anonymous)).toMatchObject(early)
+      })
+    )
+  )
+})

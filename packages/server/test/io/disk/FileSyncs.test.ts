@@ -1,0 +1,59 @@
+/**
+ * A write-back cannot be made to fail here, so this emulates the kernel: each open file description sees the error
+ * once.
+ */
+import * as fs from "node:fs"
+import { FileSyncs, weakSyncWarning } from "../../../src/io/disk/FileSyncs.ts"
+import { expect, onTestFinished, test, vi } from "vitest"
+import { onPlatform } from "../../../../../test/support/Platform.ts"
+
+vi.mock("node:fs", { spy: true })
+
+const failing = () => {
+  const told = new Set<number>()
+  const running: Array<() => void> = []
+  vi.mocked(fs.fdatasync).mockImplementation((descriptor, done) => {
+    running.push(() => {
+      const isNews = !told.has(descriptor)
+      told.add(descriptor)
+      done(isNews ? new Error("EIO") : null)
+    })
+  })
+  const descriptor = fs.openSync(import.meta.filename, "r")
+  onTestFinished(() => fs.closeSync(descriptor))
+  const syncs = new FileSyncs(descriptor)
+  const heard: Array<string> = []
+  return { running, heard, sync: (name: string) => syncs.sync((cause) => heard.push(`${name} ${cause?.message}`)) }
+}
+
+test.runIf(process.platform === "linux")("a sync hears of its lost bytes though a later one ends first", () => {
+  const { running, heard, sync } = failing()
+  sync("first")
+  sync("second")
+  for (const end of running.toReversed()) end()
+  expect(heard).toEqual(["second EIO", "first EIO"])
+})
+
+test.runIf(process.platform === "linux")("without a descriptor to spare the later one waits", () => {
+  const { running, heard, sync } = failing()
+  vi.mocked(fs.openSync).mockImplementationOnce(() => {
+    throw new Error("EMFILE")
+  })
+  sync("first")
+  sync("second")
+  while (running.length > 0) running.pop()!()
+  expect(heard).toEqual(["first EIO", "second undefined"])
+})
+
+test("on macOS the later one waits", () => {
+  const { running, heard, sync } = failing()
+  onPlatform("darwin", () => ["first", "second"].map(sync))
+  while (running.length > 0) running.pop()!()
+  expect(heard).toEqual(["first EIO", "second undefined"])
+})
+
+test("only Bun on macOS gets a warning about its syncs", () => {
+  expect(onPlatform("darwin", () => weakSyncWarning({ bun: "1" }))).toContain("a power loss may lose")
+  expect(onPlatform("darwin", () => weakSyncWarning())).toBeUndefined()
+  expect(onPlatform("linux", () => weakSyncWarning({ bun: "1" }))).toBeUndefined()
+})

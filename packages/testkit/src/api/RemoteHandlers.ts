@@ -1,0 +1,216 @@
+/** Serves the testing calls on the admin port. Each one runs the part of the kit that a test in this process would use. */
+import { mkdtemp } from "node:fs/promises"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import {
+  type ClientRequest,
+  Failed,
+  type FaultState,
+  type StoredRecord,
+  type TestingInput,
+  TestingRpcs,
+  TestingViews,
+  TimedOut,
+  WAIT_MS_MAX
+} from "@chronik-effect/core/admin/TestingRpcs.ts"
+import { checkArgument, integer } from "@chronik-effect/core/base/Arguments.ts"
+import { durationMs } from "../rules/Duration.ts"
+import type { FaultRule } from "../rules/FaultRule.ts"
+import type { LoggedRequest } from "../rules/LoggedRequest.ts"
+import { type CallGroup, serveCalls } from "@chronik-effect/server/admin/calls/AdminCalls.ts"
+import { evictMembers } from "../harness/Eviction.ts"
+import { waitForHits } from "../operations/FaultCalls.ts"
+import type { InstalledFault } from "../harness/FaultTable.ts"
+import { fillDisk } from "../harness/FullDisk.ts"
+import type { Harness } from "../harness/Harness.ts"
+import { saveSnapshot, takeSnapshot } from "../harness/Snapshot.ts"
+import type { TestNode } from "../harness/TestNode.ts"
+import { WaitTimeoutError, withWaitSignal } from "../operations/Wait.ts"
+import { Effect, type Scope } from "effect"
+import { verify } from "./FaultBuilder.ts"
+import { caughtUp } from "./Group.ts"
+import { makeKit } from "./KitParts.ts"
+import type { RecordsOptions, TopicRecord } from "./Records.ts"
+import type { RequestQuery } from "./Requests.ts"
+
+/** The library's function and parameter in a message, as in `requests(): filter.api must be`. A call has neither. */
+const LIBRARY_NAMES = /^[\w.]+\(\): (?:options\.|filter\.)?|(?<=^Cannot add the fault: )fault\.(?:action\.)?/
+
+/** The kit rejects a wrong argument with a `TypeError` or a `RangeError`. */
+const rejectionOf = (error: unknown): InvalidInput | Failed => {
+  const message = (error instanceof Error ? error.message : String(error)).replace(LIBRARY_NAMES, "")
+  return error instanceof TypeError || error instanceof RangeError
+    ? new InvalidInput({ message })
+    : new Failed({ message })
+}
+
+const attempt = <A>(run: () => A | Promise<A>): Effect.Effect<A, InvalidInput | Failed> =>
+  Effect.tryPromise({ try: async () => run(), catch: rejectionOf })
+
+const WARNINGS_MAX = 100
+
+/** Runs a wait with the timeout of its call, until the caller disconnects. */
+const waiting = <A>(timeout: number | string | undefined, run: (options: { timeout?: number }) => Promise<A>) =>
+  Effect.tryPromise({
+    try: async (signal) => {
+      if (timeout === undefined) return withWaitSignal(signal, () => run({}))
+      const ms = durationMs("timeout", timeout)
+      if (ms > WAIT_MS_MAX) throw new RangeError(`timeout must be at most ${WAIT_MS_MAX / 60_000} minutes.`)
+      return withWaitSignal(signal, () => run({ timeout: ms }))
+    },
+    catch: (error) =>
+      error instanceof WaitTimeoutError ? new TimedOut({ message: error.message }) : rejectionOf(error)
+  })
+
+const stateOf = ({ id, definition, hits, waiting, isArmed }: InstalledFault): FaultState => ({
+  id,
+  description: definition.description,
+  hits,
+  held: waiting.size,
+  active: isArmed
+})
+
+function faultById({ faults }: Harness, id: number): InstalledFault {
+  const fault = faults.all.find((one) => one.id === id)
+  if (fault !== undefined) return fault
+  throw new Error(`There is no fault ${id}. Resetting the broker or clearing its faults forgets them.`)
+}
+
+function ruleOf({ after, error, delay, disconnect, hold, evict, ...match }: TestingInput<"AddFault">): FaultRule {
+  const [action, ...others] = [
+    ...(error === undefined ? [] : [{ type: "error", error }]),
+    ...(delay === undefined ? [] : [{ type: "delay", ms: durationMs("delay", delay) }]),
+    ...Object.entries({ disconnect, hold, evict }).flatMap(([type, isSet]) => (isSet === true ? [{ type }] : []))
+  ]
+  if (action === undefined || others.length > 0) {
+    throw new TypeError("A fault needs exactly one action: error, delay, disconnect, hold or evict.")
+  }
+  // The fault table checks the names of the API and the error.
+  return { ...match, action, phase: after === true ? "after" : "before" } as FaultRule
+}
+
+const faultHandlers = (harness: Harness) => {
+  const remove = (fault: InstalledFault): FaultState => {
+    fault.remove()
+    return stateOf(fault)
+  }
+  return {
+    AddFault: (input: TestingInput<"AddFault">) => attempt(() => stateOf(harness.faults.add(ruleOf(input)))),
+    FillDisk: () => attempt(() => stateOf(fillDisk(harness))),
+    Faults: () => attempt(() => harness.faults.all.map(stateOf)),
+    RemoveFault: ({ id }: TestingInput<"RemoveFault">) => attempt(() => remove(faultById(harness, id))),
+    OpenGate: ({ id }: TestingInput<"OpenGate">) =>
+      attempt(() => {
+        const fault = faultById(harness, id)
+        if (fault.definition.rule?.action.type === "hold") return remove(fault)
+        throw new TypeError(`Fault ${id} [${fault.definition.description}] is not a gate. To end it, remove it.`)
+      }),
+    WaitForHits: ({ id, count = 1, timeout }: TestingInput<"WaitForHits">) =>
+      waiting(timeout, async (options) => {
+        checkArgument("waitForHits()", "count", count, integer(1))
+        const fault = faultById(harness, id)
+        await waitForHits(harness, fault, count, options.timeout)
+        return stateOf(fault)
+      })
+  }
+}
+
+const storedRecordOf = (record: TopicRecord): StoredRecord => {
+  const { keyBytes, valueBytes, headerBytes, decodedKey, decodedValue } = record
+  return {
+    ...record,
+    keyBytes,
+    valueBytes,
+    headerBytes,
+    ...(decodedKey && { decodedKey }),
+    ...(decodedValue && { decodedValue })
+  }
+}
+
+/** A replacer for `JSON.stringify`. It reads the value from its holder, because a `Buffer` has already become an object. */
+function asJson(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
+  const original = this[key]
+  if (original instanceof Uint8Array) return key === "records" ? undefined : Buffer.from(original).toString("base64")
+  if (key === "records" && Array.isArray(original) && original[0] instanceof Uint8Array) return undefined
+  return typeof value === "bigint" ? String(value) : value
+}
+
+const clientRequestOf = (request: LoggedRequest): ClientRequest => JSON.parse(JSON.stringify(request, asJson))
+
+/** In a call, an undefined field is an absent one. The kit checks the others. */
+const queryOf = (filter: object): RequestQuery =>
+  Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))
+
+const handlersOf = (node: TestNode) => {
+  const { harness } = node
+  const kit = makeKit(harness)
+  // The calls that warn cannot return their warnings, because released clients expect an empty result.
+  let warnings: ReadonlyArray<string> = []
+  const keep = (found: ReadonlyArray<string>): void => {
+    warnings = [...new Set([...warnings, ...found])].slice(-WARNINGS_MAX)
+  }
+  // The casts are safe, because the kit checks its arguments, and takes an undefined field as absent.
+  return TestingRpcs.of({
+    ...faultHandlers(harness),
+    TestingStatus: () =>
+      attempt(() =>
+        harness.inTurn(async () => {
+          if (node.running === undefined) throw new Error("The broker is stopped. Start or restart it.")
+          return {
+            bootstrap: node.running.bootstrap,
+            elapsedMs: kit.clock.elapsed,
+            ...(warnings.length > 0 && { warnings })
+          }
+        })
+      ),
+    ClearFaults: () => attempt(kit.faults.clear),
+    VerifyFaults: () => attempt(() => keep(verify(harness))),
+    Evict: ({ group, member }) => attempt(async () => ({ memberIds: await evictMembers(harness, group, member) })),
+    DisconnectAll: () => attempt(() => ({ connections: kit.faults.disconnectAll() })),
+    Reset: () =>
+      attempt(() => {
+        warnings = []
+        return kit.reset()
+      }),
+    Restart: ({ crash = false }) => Effect.asVoid(attempt(() => harness.inTurn(() => node.restart({ crash })))),
+    AdvanceClock: ({ by, transactions = false, timeout }) =>
+      waiting(timeout, async (options) => {
+        await kit.clock.advance(durationMs("by", by), { transactions, ...options })
+        return { elapsedMs: kit.clock.elapsed }
+      }),
+    // The caller cannot choose the path, because the admin port must not write to arbitrary places on the host.
+    Save: () =>
+      attempt(async () => saveSnapshot(await takeSnapshot(harness), await mkdtemp(join(tmpdir(), "chronik-saved-")))),
+    Requests: (filter) => attempt(() => kit.requests(queryOf(filter)).map(clientRequestOf)),
+    WaitForRequest: ({ timeout, ...filter }) =>
+      waiting(timeout, (options) => kit.waitForRequest(queryOf(filter), options).then(clientRequestOf)),
+    TopicRecords: ({ topic, ...which }) =>
+      attempt(async () => (await kit.topic(topic).records(which as RecordsOptions)).map(storedRecordOf)),
+    WaitForRecords: ({ topic, count, timeout, ...which }) =>
+      waiting(timeout, async (options) => {
+        const records = await kit.topic(topic).waitForRecords(count, { ...(which as RecordsOptions), ...options })
+        return records.map(storedRecordOf)
+      }),
+    WaitUntilReady: ({ group, members, timeout }) =>
+      waiting(timeout, (options) =>
+        kit.group(group).waitUntilReady(members === undefined ? options : { members, ...options })
+      ),
+    WaitUntilCaughtUp: ({ group, topic, timeout }) =>
+      waiting(timeout, (options) =>
+        caughtUp(harness, kit.group(group).id, topic === undefined ? options : { topic, ...options }).then(keep)
+      ),
+    WaitForDeliveries: ({ group, counts, timeout }) =>
+      waiting(timeout, (options) => kit.group(group).waitForDeliveries(counts, options)),
+    GroupDeliveries: ({ group }) => attempt(() => kit.group(group).deliveries()),
+    GroupLag: ({ group }) => attempt(async () => ({ lag: await kit.group(group).lag() }))
+  })
+}
+
+/** Serves the testing calls until the scope closes. */
+export const serveTestingCalls = (node: TestNode): Effect.Effect<CallGroup, never, Scope.Scope> =>
+  Effect.map(serveCalls(TestingRpcs, TestingRpcs.toLayer(handlersOf(node))), (calls) => ({
+    rpcs: TestingRpcs.requests,
+    views: TestingViews.requests,
+    calls: Effect.succeed(calls)
+  }))

@@ -1,0 +1,30 @@
+/** The schema registry's port of a test node. The first run binds it, so its URL stays the same until `close`. */
+import { type Context, Effect, Exit, Layer, Scope } from "effect"
+import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
+import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { RegistryPortLayer } from "@chronik-effect/server/SchemaRegistry.ts"
+
+export class LastingRegistryPort {
+  readonly #scope = Scope.makeUnsafe()
+  #bound: Context.Context<never> | undefined
+
+  /** Returns the port's layer for one run. */
+  readonly layerFor = (layer: RegistryPortLayer): RegistryPortLayer =>
+    layer === Layer.empty
+      ? layer
+      : Layer.effectContext(
+          Effect.gen({ self: this }, function* () {
+            // The port needs its own logger, because that of a run is silent after a crash.
+            this.#bound ??= yield* Layer.buildWithScope(
+              Layer.provide(layer, layerLogging(yield* NodeConfig)),
+              this.#scope
+            )
+            return this.#bound
+          })
+        )
+
+  /** Closes the port and its connections. */
+  close(): Promise<void> {
+    return Effect.runPromise(Scope.close(this.#scope, Exit.void))
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * `chronik-effect/testing`: a real broker inside the caller's process, for tests.
+ *
+ * ```ts
+ * import { startBroker } from "chronik-effect/testing"
+ * await using broker = await startBroker({ partitions: 3 })
+ * const kafka = new Kafka({ brokers: [broker.bootstrap] })
+ * ```
+ * The broker accepts clients once the promise resolves. By default it keeps its data in memory, logs nothing, and
+ * leaves nothing behind when it is closed. Any number of brokers can run at once, each on its own port.
+ *
+ * The API uses plain promises and no Effect types, so callers need not know Effect.
+ */
+
+export type {
+  ApiName,
+  ErrorName,
+  LoggedRequest,
+  RequestOf,
+  ResponseOf,
+  SentBatch,
+  SentRecord
+} from "./rules/LoggedRequest.ts"
+export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./api/Broker.ts"
+export { type ClientSettings, clientSettings } from "./api/ClientSettings.ts"
+export type { AdvanceOptions, Clock } from "./api/Clock.ts"
+export {
+  type Cluster,
+  type ClusterNode,
+  type ClusterOptions,
+  type ClusterRestartOptions,
+  type NodeIds,
+  type SettleOptions,
+  startCluster
+} from "./api/Cluster.ts"
+export type { Duration, WaitOptions } from "./api/Duration.ts"
+export type { Fault, FaultBuilder, Faults, Gate } from "./api/Faults.ts"
+export type {
+  CaughtUpOptions,
+  Deliveries,
+  Group,
+  GroupDescription,
+  GroupMember,
+  GroupPartition,
+  ReadyOptions
+} from "./api/Group.ts"
+export type { Kit } from "./api/Kit.ts"
+export type { BrokerOptions, KitOptions, TopicOptions } from "./api/Options.ts"
+export type {
+  DecodedData,
+  HeaderValue,
+  PartitionOffsets,
+  Produce,
+  ProducedRecord,
+  ProduceOptions,
+  RecordData,
+  RecordsOptions,
+  RecordToProduce,
+  RegisterSchema,
+  SchemaChoice,
+  SchemaOptions,
+  Topic,
+  TopicRecord,
+  WaitForRecordsOptions
+} from "./api/Records.ts"
+export {
+  type ConnectOptions,
+  connectBroker,
+  type RemoteBroker,
+  type RemoteFault,
+  type RemoteFaultBuilder,
+  type RemoteFaults,
+  type RemoteGate,
+  type RemoteRequest,
+  type RemoteTopic
+} from "./api/Remote.ts"
+export type { RequestFilter, RequestQuery, Requests } from "./api/Requests.ts"
+export type { SavedState, Snapshot } from "./api/Snapshot.ts"

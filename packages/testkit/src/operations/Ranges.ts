@@ -1,0 +1,62 @@
+/** Reads a partition's offsets and ranges of its records through the kit's own client. */
+
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { collectRecords } from "@chronik-effect/client/consume/Fetch.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readNext } from "@chronik-effect/client/consume/RangeReader.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { Effect } from "effect"
+
+const FETCH_BYTES_MAX = 1024 * 1024
+
+/** The offsets from `from` up to `end` (exclusive) of one partition. */
+export interface Range {
+  readonly topic: string
+  readonly partition: number
+  readonly from: number
+  readonly end: number
+  readonly committedOnly: boolean
+}
+
+/** Calls `visit` for each batch that overlaps a range, except markers and, with `committedOnly`, aborted batches. */
+export const visitRange = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { topic, partition, from, end, committedOnly }: Range,
+  visit: (bytes: Uint8Array, pos: number) => ClientError | undefined
+): Effect.fn.Return<void, ClientError> {
+  if (from >= end) return
+  const options = { maxBytes: FETCH_BYTES_MAX, isolationLevel: Number(committedOnly), skipsGap: true }
+  // A range may come from a consumer's position, which can be beyond an open transaction.
+  const readable = Math.min(end, yield* listOffset(client, topic, partition, LATEST, options.isolationLevel))
+  const { topicId } = yield* client.atAny(() => client.placement(topic, true))
+  for (const rest = { topic, topicId, partition, from, end: readable }; rest.from < rest.end; ) {
+    const { batches, nextOffset } = yield* readNext(client, rest, options)
+    for (const batch of batches) yield* visit(batch, 0) ?? Effect.void
+    rest.from = nextOffset
+  }
+})
+
+export const readRange = (client: KafkaClient, range: Range): Effect.Effect<Array<ReadRecord>, ClientError> =>
+  Effect.suspend(() => {
+    const records: Array<ReadRecord> = []
+    const collect = collectRecords(records, (offset) => offset >= range.from && offset < range.end)
+    return Effect.as(visitRange(client, range, collect), records)
+  })
+
+export interface Bounds {
+  readonly start: number
+  /** The last stable offset: where the oldest open transaction begins, or else `end`. */
+  readonly stable: number
+  readonly end: number
+}
+
+export const boundsOf = (client: KafkaClient, topic: string, partition: number): Effect.Effect<Bounds, ClientError> =>
+  Effect.all({
+    start: listOffset(client, topic, partition, EARLIEST),
+    stable: listOffset(client, topic, partition, LATEST, 1),
+    end: listOffset(client, topic, partition, LATEST)
+  })
+
+export const partitionsOf = ({ partitions }: TopicMetadata): ReadonlyArray<number> =>
+  partitions.map((_, index) => index)

@@ -1,0 +1,61 @@
+/** What the kit's waits do about jobs that wait for a retry. Those jobs are in no topic that their group reads. */
+import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { countWaiting, findDeadLetterTopic, waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
+import { splitWait } from "@chronik-effect/queue/topics/JobHeaders.ts"
+import { waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { scan } from "@chronik-effect/queue/topics/Pages.ts"
+import { WaitTimes } from "@chronik-effect/queue/topics/WaitTimes.ts"
+import { Clock, Effect } from "effect"
+import { appendSkip, awaitsMover, workerGroups } from "./ClockJobs.ts"
+import { type GroupView, lagAt, retryTopicsOf, totalLag, viewGroup } from "./Groups.ts"
+import type { Harness } from "../harness/Harness.ts"
+import { lookUpTopic } from "./Topics.ts"
+
+/** Counts the retries that a view's lag lacks: those that wait, and those that were moved since the view was taken. */
+export const pendingRetries = Effect.fnUntraced(function* (client: KafkaClient, view: GroupView) {
+  const topics = retryTopicsOf(view)
+  let count = yield* countWaiting(client, topics)
+  for (const topic of topics) {
+    if ((yield* lookUpTopic(client, topic)) === undefined) continue
+    const viewedEnd = view.positions.find((one) => one.topic === topic)?.end ?? 0
+    count += (yield* lagAt(client, { topic, partition: 0 }, viewedEnd)).lag
+  }
+  return count
+})
+
+/** Ends the backoff of an idle group's retries, unless the test has taken control of time by advancing the clock. */
+export const skipBackoff = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  harness: Harness,
+  view: GroupView
+): Effect.fn.Return<void, ClientError> {
+  if (harness.clock.elapsedMs > 0 || totalLag(view) > 0) return
+  for (const topic of retryTopicsOf(view)) {
+    const name = waitTopicOf(topic)
+    const { clock, jobs, count } = yield* waitingIn(client, name)
+    if (count === 0 || view.group.members.length === 0 || !(yield* awaitsMover(client, harness, name))) continue
+    const times = new WaitTimes()
+    const ends: Array<number> = []
+    yield* scan(client, clock, (record) => times.add(record))
+    yield* scan(client, jobs, (record) => ends.push(times.endOf(splitWait(record).wait)))
+    const nowMs = yield* Clock.currentTimeMillis
+    // A retry that is due, or that has run since the view was taken, may end the caller's wait.
+    if (ends.length === 0 || ends.some((endMs) => endMs <= nowMs)) continue
+    if ((yield* listOffset(client, topic, 0, LATEST)) !== view.positions.find((one) => one.topic === topic)?.end)
+      continue
+    yield* appendSkip(client, name, ends.reduce((a, b) => Math.max(a, b)) - nowMs + 1)
+  }
+})
+
+/** Returns the groups whose running workers write their dead letters to a topic. */
+export const deadLetterSources = Effect.fnUntraced(function* (client: KafkaClient, harness: Harness, topic: string) {
+  const views: Array<GroupView> = []
+  for (const group of workerGroups(harness)) {
+    if ((yield* findDeadLetterTopic(client, group, undefined)) !== topic) continue
+    const view = yield* viewGroup(client, harness, group)
+    if (view !== undefined) views.push(view)
+  }
+  return views
+})

@@ -1,0 +1,126 @@
+/** The loop behind every wait of the test kit. It checks a condition again only after a change. */
+
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { Deferred, Effect } from "effect"
+import { watchLogs } from "./Changes.ts"
+import type { Harness } from "../harness/Harness.ts"
+import { report } from "./Report.ts"
+
+/**
+ * The result of a wait, or a sentence that says what the check saw instead. A wait returns a doubtful result only after
+ * the clients have had a moment to change it.
+ */
+export type Outcome<A> = { readonly value: A; readonly isDoubtful?: boolean } | { readonly saw: string }
+
+export interface Wait<A> {
+  /** Completes the sentence "Timed out waiting for …". */
+  readonly what: string
+  /** The group that the report describes first. */
+  readonly group?: string | undefined
+  /** Default: `harness.waitTimeoutMs`. */
+  readonly timeoutMs?: number | undefined
+  /** If the check throws or fails, the wait rejects with that error, unless it is a retriable `ClientError`. */
+  readonly check: () => Outcome<A> | Effect.Effect<Outcome<A>, Error>
+}
+
+export class WaitTimeoutError extends Error {
+  override get name(): string {
+    return "WaitTimeoutError"
+  }
+}
+
+/** The first check may take this long even if the timeout is shorter, so that a timeout of 0 checks once. */
+const FIRST_CHECK_MS = 2_000
+/** After the default timeout, the report must be ready before a test runner gives up. */
+const LATE_REPORT_MS = 450
+/** A wait holds back a doubtful result for this long, or for half of its remaining time. */
+const DOUBT_MS = 500
+
+/** A wait may spend this long on checks before it begins to pause between them. */
+const UNPACED_MS = 50
+const PAUSE_PER_CHECK_MS = 3
+const PAUSE_MS_MAX = 250
+
+const nowMs = (): number => runtime.micros() / 1000
+
+/**
+ * Returns a function that computes the pause after a check. A check may read a whole topic, and would otherwise run
+ * after every request and starve the clients that it waits for. No pause reaches the timeout.
+ */
+function makePacer(deadlineMs: number): (checkMs: number) => number {
+  let spentMs = 0
+  return (checkMs) => {
+    const isPaced = spentMs > UNPACED_MS
+    spentMs += checkMs
+    return isPaced ? Math.min(checkMs * PAUSE_PER_CHECK_MS, PAUSE_MS_MAX, (deadlineMs - nowMs()) / 2 - checkMs) : 0
+  }
+}
+
+let callerSignal: AbortSignal | undefined
+
+/** Runs `start`. The waits that it begins before it returns are rejected when `signal` aborts. */
+export function withWaitSignal<A>(signal: AbortSignal, start: () => A): A {
+  callerSignal = signal
+  try {
+    return start()
+  } finally {
+    callerSignal = undefined
+  }
+}
+
+/** A wait outlasts a restart or a failover. */
+const isTemporary = (error: Error): boolean => error instanceof ClientError && error.retriable
+const asOutcome = ({ message }: Error): Effect.Effect<{ readonly saw: string }> => Effect.succeed({ saw: message })
+
+/** Resolves once the check has a value. Rejects with a report at the timeout, and at once if the harness is closed. */
+export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
+  harness.checkOpen()
+  const { what, timeoutMs = harness.waitTimeoutMs } = wait
+  const signal = callerSignal
+  const checkedOnce = Deferred.makeUnsafe<void>()
+  let saw = "The broker did not respond."
+  const deadlineMs = nowMs() + timeoutMs
+  const pauseAfter = makePacer(deadlineMs)
+  let hasDoubted = false
+  /** The last check's result, while it is held back. */
+  let doubtful: { readonly value: A } | undefined
+  const round = Effect.gen(function* () {
+    const startMs = nowMs()
+    const changed = harness.nextChange()
+    yield* watchLogs(harness)
+    const checked = wait.check()
+    const outcome = Effect.isEffect(checked) ? yield* Effect.catchIf(checked, isTemporary, asOutcome) : checked
+    if ("value" in outcome) {
+      if (outcome.isDoubtful !== true || hasDoubted) return outcome
+      hasDoubted = true
+      doubtful = outcome
+      yield* Deferred.succeed(checkedOnce, undefined)
+      return yield* Effect.as(Effect.sleep(Math.min(DOUBT_MS, (deadlineMs - nowMs()) / 2)), undefined)
+    }
+    doubtful = undefined
+    saw = outcome.saw
+    yield* Deferred.succeed(checkedOnce, undefined)
+    const pauseMs = pauseAfter(nowMs() - startMs)
+    if (pauseMs > 0) yield* Effect.sleep(pauseMs)
+    yield* changed
+    // A change is reported from inside the broker. Let the broker finish, and check once for a burst of changes.
+    return yield* Effect.as(Effect.yieldNow, undefined)
+  }).pipe(Effect.scoped)
+  const checking = Effect.repeat(round, { until: (found) => found !== undefined })
+  const closed = Effect.andThen(harness.closed, () =>
+    Effect.fail(new Error(`The broker was closed while waiting for ${what}. Is an "await" missing?`))
+  )
+  const timeout = Effect.sleep(timeoutMs).pipe(
+    Effect.andThen(Effect.timeoutOption(Deferred.await(checkedOnce), Math.max(0, FIRST_CHECK_MS - timeoutMs))),
+    Effect.map(() => doubtful)
+  )
+  const found = await Effect.runPromise(Effect.raceAllFirst([closed, checking, timeout]), { signal })
+  if (found !== undefined) return found.value
+  const withinMs = timeoutMs > FIRST_CHECK_MS ? LATE_REPORT_MS : undefined
+  const details = await report(harness, { group: wait.group, withinMs })
+  throw new WaitTimeoutError(
+    `Timed out after ${timeoutMs} ms waiting for ${printable(what)}. ${printable(saw)}\n\n${details}`
+  )
+}

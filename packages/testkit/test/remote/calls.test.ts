@@ -1,0 +1,330 @@
+/** One `serve --testing` process, controlled through JSON, the command line and `connectBroker`. */
+
+import { once } from "node:events"
+import { readdirSync, rmSync, statSync } from "node:fs"
+import { request } from "node:http"
+import { createRequire } from "node:module"
+import { text } from "node:stream/consumers"
+import { TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import { UNREAD_MS_MAX } from "@chronik-effect/server/io/http/HttpResponse.ts"
+import { Kafka, logLevel } from "kafkajs"
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest"
+import { clientSettings, connectBroker, type RemoteBroker } from "../../src/index.ts"
+import { commandLine, rowsOf } from "../../../cli/test/commands/CommandLine.ts"
+import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { type Served, serve } from "./TestingProcess.ts"
+
+/** Long enough for any wait on a busy host. */
+const PATIENT = { timeout: "1 minute" } as const
+
+let served: Served
+let broker: RemoteBroker
+
+beforeAll(async () => {
+  served = await serve("--testing", "--topic", "orders", "--topic", "payments:3")
+  broker = await connectBroker(served.admin)
+})
+beforeEach(() => broker.reset())
+afterAll(async () => {
+  expect(await served.stop("SIGINT")).toBe(0)
+})
+
+const testing = (...words: ReadonlyArray<string>) => commandLine("testing", ...words, "--admin", served.admin)
+const get = (path: string) => fetch(`http://${served.admin}${path}`)
+const kafka = () => new Kafka({ brokers: broker.brokers, logLevel: logLevel.NOTHING, ...clientSettings.kafkajs.client })
+const values = async () => (await broker.topic("orders").records()).map(({ value }) => value)
+
+async function send(value: string): Promise<void> {
+  const producer = kafka().producer(clientSettings.kafkajs.producer)
+  await producer.connect()
+  await producer.send({ topic: "orders", messages: [{ value }] }).finally(() => producer.disconnect())
+}
+
+async function consume(): Promise<void> {
+  const consumer = kafka().consumer({ ...clientSettings.kafkajs.consumer, groupId: "billing" })
+  onTestFinished(() => consumer.disconnect())
+  await consumer.subscribe({ topic: "orders", fromBeginning: true })
+  await consumer.run({ eachMessage: async () => {} })
+}
+
+describe("reset and restart", () => {
+  it("respond once the new node is ready, and the rest of the broker works as before", async () => {
+    await broker.produce("orders", { value: "book" })
+    await broker.restart({ crash: true })
+    expect(await values()).toEqual(["book"])
+    await broker.faults.on("Produce").disconnect()
+    await Promise.all([broker.reset(), broker.reset()])
+    for (const path of ["/ready", "/metrics", "/", "/api/Status"]) expect((await get(path)).status, path).toBe(200)
+    expect(await (await get("/api/Faults")).json()).toEqual([])
+    expect(await values()).toEqual([])
+    expect((await broker.adminClient.topic({ topic: "payments" })).partitions).toHaveLength(3)
+    expect((await commandLine("ready", "-b", served.bootstrap)).code).toBe(0)
+    expect(served.log()).not.toMatch(/"level":"(WARN|ERROR)"/)
+  })
+
+  it("end the streams of the old node", async () => {
+    await broker.produce("orders", { value: "book" })
+    const overJson = await get("/api/Records?topic=orders&follow=true&from=earliest")
+    const overRpc = broker.adminClient
+      .records({ topic: "orders", follow: true, from: "earliest" })
+      [Symbol.asyncIterator]()
+    await overRpc.next()
+    const ended = expect(overRpc.next()).rejects.toMatchObject({ _tag: "Unavailable" })
+    await broker.reset()
+    await ended
+    expect(await overJson.text()).toContain('{"failed":{"_tag":"Unavailable"')
+  })
+
+  it("do not wait for a client that has stopped reading", async () => {
+    // On a slow host, the broker would drop this client before the reset.
+    const patient = `const [timers, set] = [process.getBuiltinModule("node:timers"), setTimeout]
+      timers.setTimeout = setTimeout = (run, ms, ...rest) => set(run, ms === ${UNREAD_MS_MAX} ? 2 ** 30 : ms, ...rest)`
+    vi.stubEnv("NODE_OPTIONS", `--import=data:text/javascript,${encodeURIComponent(patient)}`)
+    const served = await serve("--testing", "--topic", "orders").finally(() => vi.unstubAllEnvs())
+    onTestFinished(async () => void (await served.stop("SIGKILL")))
+    const broker = await connectBroker(served.admin)
+    const records = Array.from({ length: 10 }, () => ({ value: "x".repeat(60_000) }))
+    for (let batch = 0; batch < 40; batch++) await broker.produce("orders", records)
+    const call = {
+      _tag: "Request",
+      id: "1",
+      tag: "Records",
+      payload: { topic: "orders", follow: true, from: "earliest" },
+      headers: []
+    }
+    const [response] = await once(
+      request(`http://${served.admin}/rpc`, { method: "POST" }).end(JSON.stringify(call)),
+      "response"
+    )
+    // Reading the topic twice takes long enough to fill the buffers of the unread response.
+    await broker.topic("orders").records()
+    await broker.topic("orders").records()
+    await broker.reset()
+    expect((await text(response)).slice(-200)).toContain('"_tag":"Interrupt"')
+  })
+})
+
+describe("connectBroker", () => {
+  it("injects an error, and shows it in the request log", async () => {
+    const fault = await broker.faults.on("Produce", { topic: "orders" }).times(2).error("NOT_LEADER_OR_FOLLOWER")
+    await expect(broker.faults.verify()).rejects.toThrow("never struck")
+    await send("book")
+    expect(await fault.hits()).toBe(2)
+    await broker.faults.verify()
+    const requests = await broker.requests({ api: "Produce" })
+    expect(requests.map(({ errors }) => errors.join())).toEqual([
+      "NOT_LEADER_OR_FOLLOWER",
+      "NOT_LEADER_OR_FOLLOWER",
+      ""
+    ])
+    expect(requests[2]).toMatchObject({ request: { acks: -1 }, batches: [{ records: [{ value: "book" }] }] })
+  })
+
+  it("prints the broker's warnings in the test's process", async () => {
+    using warned = vi.spyOn(console, "warn").mockReturnValue()
+    await broker.faults.on("Produce").times(7).delay(1)
+    await send("book")
+    await broker.faults.verify()
+    const consumer = kafka().consumer({ groupId: "late", ...clientSettings.kafkajs.consumer })
+    onTestFinished(() => consumer.disconnect())
+    await consumer.connect()
+    await consumer.subscribe({ topic: "orders" })
+    await consumer.run({ eachMessage: async () => {} })
+    await broker.group("late").waitUntilCaughtUp(PATIENT)
+    expect(warned.mock.calls.join("\n")).toMatch(/struck only 1.*\n.*Group "late"/)
+    await broker.reset()
+    expect(await (await get("/api/TestingStatus")).json()).not.toHaveProperty("warnings")
+  })
+
+  it("holds a response at a gate", async () => {
+    const gate = await broker.faults.on("Produce").after().hold()
+    const sent = send("book")
+    await gate.waitForHits(1, PATIENT)
+    expect(await values()).toEqual(["book"])
+    expect(await broker.requests({ api: "Produce" })).toMatchObject([{ outcome: "pending" }])
+    await gate.open()
+    await sent
+  })
+
+  it("fills and frees the disk", async () => {
+    const full = await broker.faults.fillDisk()
+    // The producer may run out of retries before the disk has space again.
+    const sent = Promise.allSettled([send("book")])
+    await full.waitForHits(1, PATIENT)
+    await full.remove()
+    await sent
+    await send("pen")
+    expect(await values()).toContain("pen")
+  })
+
+  it("works under fake timers", async () => {
+    // Only the bundle has its own timers.
+    const bundled: { connectBroker: typeof connectBroker } = createRequire(LAUNCHER)("../dist/testing.cjs")
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const { produce, topic, restart } = await bundled.connectBroker(served.admin)
+    await produce("orders", { value: "book" })
+    await restart()
+    expect(await topic("orders").waitForRecords(1, PATIENT)).toHaveLength(1)
+  })
+
+  it("writes and reads exact bytes, and lets them expire", async () => {
+    const waiting = broker.topic("payments").waitForRecords(1, { partition: 2, ...PATIENT })
+    const key = Uint8Array.of(0xff, 0)
+    await broker.produce("payments", { key, value: { cents: 5 }, headers: { by: ["a", "b"] }, partition: 2 })
+    const [record] = await waiting
+    expect([record?.keyBytes, record?.json(), record?.headers]).toEqual([key, { cents: 5 }, { by: ["a", "b"] }])
+    await broker.clock.advance("8 days", PATIENT)
+    expect(await broker.topic("payments").records()).toEqual([])
+  })
+
+  it("waits for a group, evicts its member and drops its connections", async () => {
+    const group = broker.group("billing")
+    await consume()
+    await group.waitUntilReady({ members: 1, ...PATIENT })
+    await broker.produce("orders", { value: "book" })
+    await group.waitUntilCaughtUp(PATIENT)
+    await expect(group.waitUntilCaughtUp({ topic: "payments", timeout: 0 })).rejects.toThrow('topic "payments"')
+    expect(await group.lag()).toBe(0)
+    expect(await broker.requests({ api: "Fetch", idle: false })).toMatchObject([{ topics: ["orders"] }])
+    expect(await group.evict()).toHaveLength(1)
+    await broker.waitForRequest({ group: "billing", error: "UNKNOWN_MEMBER_ID" }, PATIENT)
+    expect(await broker.faults.disconnectAll()).toBeGreaterThan(0)
+  })
+
+  it("rejects a timeout with the report and the caller's stack", async () => {
+    await send("book")
+    await expect(broker.topic("orders").waitForRecords(2, { timeout: 0 })).rejects.toMatchObject({
+      name: "WaitTimeoutError",
+      message: expect.stringContaining("Produce orders-0"),
+      stack: expect.stringContaining("calls.test.ts")
+    })
+  })
+
+  it("drops no argument, and reports a chain without an action", async () => {
+    await expect(broker.group("billing").waitUntilReady(2 as never)).rejects.toThrow("must be a plain object, not 2")
+    await expect(broker.topic("orders").records({ where: () => true } as never)).rejects.toThrow("cannot be sent")
+    await expect(broker.requests({ colour: "red" } as never)).rejects.toThrow("colour")
+    broker.faults.on("Produce").times(1)
+    await expect(broker.faults.verify()).rejects.toThrow("has no action")
+    await broker.faults.clear()
+    await broker.faults.verify()
+  })
+
+  it("has no default address", async () => {
+    await expect(connectBroker(undefined)).rejects.toThrow("address must be the address of an admin port")
+  })
+})
+
+describe("the JSON routes", () => {
+  it("are listed", async () => {
+    const listed = (await (await get("/api")).json()) as ReadonlyArray<{ readonly call: string }>
+    const names = listed.map(({ call }) => call)
+    expect(names).toEqual(expect.arrayContaining(["Status", ...TestingRpcs.requests.keys()]))
+    expect(new Set(names).size).toBe(names.length)
+  })
+
+  it.each([
+    [
+      "AddFault",
+      { api: "Prodcue", hold: true },
+      400,
+      ': api must be a Kafka API such as "Produce", not "Prodcue". Did you'
+    ],
+    ["AddFault", { api: "Produce", error: "NOT_CONTROLER" }, 400, 'Did you mean "NOT_CONTROLLER"?'],
+    ["AddFault", { api: "Produce", hold: true, tims: 1 }, 400, 'Did you mean "times"?'],
+    ["AddFault", { api: "Produce", hold: true, disconnect: true }, 400, "exactly one action"],
+    ["AdvanceClock", { by: "7 dais" }, 400, 'Did you mean "7 days"?'],
+    ["Save", { directory: "here" }, 400, "It takes no input."],
+    ["WaitUntilReady", { group: "billing", timeout: "1 day" }, 400, "at most 10 minutes"],
+    ["WaitUntilReady", { group: "billing", timeout: 0 }, 504, "No consumer has joined"],
+    ["OpenGate", { id: 999 }, 409, "There is no fault 999."],
+    ["Rest", {}, 404, 'Did you mean "Reset"?']
+  ])("%s rejects %j", async (call, body, status, message) => {
+    expect(await served.post(call, body)).toMatchObject({ status, body: { message: expect.stringContaining(message) } })
+  })
+
+  it("obey the port's guards", async () => {
+    await broker.produce("orders", { value: "book" })
+    expect((await get("/api/Reset")).status).toBe(405)
+    expect((await served.post("Reset", {}, { "content-type": "text/plain" })).status).toBe(415)
+    expect((await served.post("Reset", {}, { origin: "https://page.example" })).status).toBe(403)
+    // `fetch` does not let a caller set the Host header.
+    const withHost = await new Promise((resolve, reject) => {
+      const headers = { host: "page.example", "content-type": "application/json" }
+      request(`http://${served.admin}/api/Reset`, { method: "POST", headers }, (response) =>
+        resolve(response.resume().statusCode)
+      )
+        .on("error", reject)
+        .end()
+    })
+    expect(withHost).toBe(403)
+    expect(await values()).toEqual(["book"])
+  })
+})
+
+describe("the commands", () => {
+  it("add, list, open and clear faults", async () => {
+    const id = (await testing("fault", "add", "Produce", "--topic", "orders", "--hold")).stdout.trim()
+    const sent = send("book")
+    expect((await testing("wait", "hits", id, "--within", "1m")).code).toBe(0)
+    expect(rowsOf((await testing("fault", "list")).stdout)[1]).toEqual([
+      id,
+      "1",
+      "1",
+      "yes",
+      'hold before Produce (topic "orders")'
+    ])
+    await testing("fault", "open", id)
+    await sent
+    expect(rowsOf((await testing("requests", "Produce")).stdout)[1]).toContain("answered")
+    await testing("fault", "clear")
+    expect(JSON.parse((await testing("fault", "list", "--json")).stdout)).toEqual([])
+  })
+
+  it("restart, wait, advance and reset", async () => {
+    await broker.produce("orders", { value: "book" })
+    expect((await testing("restart")).code).toBe(0)
+    const { stdout } = await testing("wait", "records", "orders", "--json")
+    expect(JSON.parse(stdout)).toMatchObject([{ value: "book", valueBytes: "Ym9vaw==" }])
+    const advanced = await testing("advance", "8 days", "--within", "1m", "--json")
+    expect(JSON.parse(advanced.stdout)).toEqual({ elapsedMs: 8 * 86_400_000 })
+    await testing("reset")
+    expect(await (await get("/api/TestingStatus")).json()).toMatchObject({ elapsedMs: 0 })
+  })
+
+  it.each([
+    ["fault add Fetch --error OFFSET_OUT_OF_RANG", 2, 'Did you mean "OFFSET_OUT_OF_RANGE"?'],
+    ["fault add Fetch", 2, "exactly one action"],
+    ["wait ready billing --within 5", 2, "needs a unit"],
+    ["wait caught-up billing --within 0ms", 1, "Timed out after 0 ms"],
+    ["fault remove 999", 1, "There is no fault 999."]
+  ])("%s fails", async (line, code, message) => {
+    expect(await testing(...line.split(" "))).toEqual({ code, stdout: "", stderr: expect.stringContaining(message) })
+  })
+
+  it("save to a private directory, from which another broker starts without changing it", async () => {
+    await broker.produce("orders", { value: "book" })
+    const directory = (await testing("save")).stdout.trim()
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    expect(statSync(directory).mode & 0o077).toBe(0)
+    const files = () =>
+      readdirSync(directory, { recursive: true, encoding: "utf8" }).map((name) => [
+        name,
+        statSync(`${directory}/${name}`).mtimeMs
+      ])
+    const before = files()
+    const copy = await serve("--testing", "--strict", "--from", directory)
+    onTestFinished(async () => void (await copy.stop()))
+    const { produce, reset, topic } = await connectBroker(copy.admin)
+    // Only --strict rejects a timestamp that is a day ahead.
+    const early = { value: "lamp", timestamp: Date.now() + 86_400_000 }
+    await broker.produce("orders", early)
+    await expect(produce("orders", early)).rejects.toThrow(/INVALID_TIMESTAMP|timestamp.*out of/i)
+    await produce("orders", { value: "pen" })
+    await reset()
+    expect(await topic("orders").records()).toMatchObject([{ value: "book" }])
+    expect(await copy.stop()).toBe(0)
+    expect(files()).toEqual(before)
+  })
+})

@@ -1,0 +1,213 @@
+/**
+ * Restores topics from an archive into a running cluster, with their offsets (docs/internals/restore.md). A topic's
+ * `import.source` says how far a run got, so every step can be repeated.
+ */
+
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
+import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { ArchiveError } from "../archive/Documents.ts"
+import { readGroups } from "../import/ArchivedGroups.ts"
+import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
+import { importedEnd, requestImport } from "../import/Importer.ts"
+import { importSources, setImportSources } from "../import/ImportState.ts"
+import { Losses, type LostOffsets } from "../import/Losses.ts"
+import {
+  logsOf,
+  type Point,
+  pointOfSource,
+  restoreLogs,
+  sourceOf,
+  type Target
+} from "../import/RestoreLogs.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { type ArchiveOptions, type Choice, chooseTopics, timeOf } from "./ArchiveChoice.ts"
+import { omittedJobTopics } from "./BackupPlan.ts"
+import { keepWaitingJobs } from "./KeptJobs.ts"
+import type { Progress } from "./Progress.ts"
+import { planGroups, type SavedGroups } from "./Restore.ts"
+import { setting } from "./RestoreConfigs.ts"
+import { destinationOf, newTopic, planConfigs, type TopicShape, topicConflict } from "./RestorePlan.ts"
+
+type Failure = ClientError | CliFailure | ArchiveError | StoreError
+
+interface Plan extends Target, TopicShape {
+  readonly source: string
+  readonly existing: TopicMetadata | undefined
+  /** The `import.source` of the existing topic. */
+  readonly current: string | undefined
+}
+
+const CONCURRENT = { concurrency: 16 } as const
+
+/** The source while a topic is closed to clients, but is not yet known to be empty and may lack its group offsets. */
+const preparing = ({ source }: Plan): string => `${source} preparing`
+
+const isBegun = ({ source, current }: Plan): boolean => current === source
+
+export const archivedBytes = ({ point, targets }: Choice): number =>
+  bytesOf(targets.flatMap(({ topic }) => logsOf(point.catalog, topic).flatMap(({ extents }) => extents)))
+
+export const restoreFromArchive = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  store: ObjectStore,
+  options: ArchiveOptions,
+  progress: Progress
+): Effect.fn.Return<Choice & { readonly groups: number; readonly lost: ReadonlyArray<LostOffsets> }, Failure> {
+  const cluster = yield* client.atAny(() => client.metadata(null))
+  const names = new Set(options.topics.values())
+  const existing = cluster.topics.filter(({ name }) => names.size === 0 || names.has(name!))
+  const sources = yield* importSources(client, existing)
+  const choice = yield* chooseTopics(store, options, sources, progress)
+  const { point, targets } = choice
+  if (targets.length > 0) yield* checkSupport(client, targets[0]!.name)
+  const destination = yield* destinationOf(client, cluster.brokers)
+  const plans: Array<Plan> = []
+  for (const target of targets) {
+    const found = existing.find(({ name }) => name === target.name)
+    const saved = { ...shapeOf(point, target), existing: found, current: sources.get(target.name) }
+    if (found !== undefined) yield* checkExisting(client, saved, found, options)
+    plans.push(yield* planConfigs(client, saved, found, destination, options, progress))
+  }
+  const begun = new Set(plans.filter(isBegun).map(({ name }) => name))
+  const warn = (message: string): void => progress.warn(message)
+  const losses = new Losses(store, point, { skips: options.skipsDamaged === true, flag: "--skip-damaged", warn })
+  const saved = yield* groupsOf(store, choice, options, progress, losses)
+  const restoreGroups = yield* planGroups(client, saved, begun, options, progress)
+  yield* keepWaitingJobs(client, plans, warn)
+  progress.start("Restoring", archivedBytes(choice))
+  progress.isResumable = true
+  yield* Effect.forEach(plans, (plan) => prepare(client, plan, progress), CONCURRENT)
+  // Groups come first, so that a consumer that starts during the copy waits at its own offset.
+  const groups = yield* restoreGroups
+  yield* setImportSources(
+    client,
+    plans.filter(({ name }) => !begun.has(name)).map(({ name, source }) => [name, source])
+  )
+  const filled = plans.map((plan) => ({ ...plan, isTiered: hasTier(plan.configs) }))
+  yield* restoreLogs(client, store, point, filled, progress, losses)
+  return { ...choice, groups, lost: losses.lost }
+})
+
+const shapeOf = (point: Point, { topic, name }: Target): Omit<Plan, "existing" | "current"> => ({
+  ...topic,
+  topic,
+  name,
+  source: sourceOf(point, topic),
+  inherited: point.catalog.state.topicDefaults,
+  partitions: logsOf(point.catalog, topic).map(({ extents }) => ({
+    bytes: bytesOf(extents),
+    oldestTimestamp: extents.reduce(
+      (least, { maxTimestamp }) => (maxTimestamp < 0 ? least : Math.min(least, maxTimestamp)),
+      Number.POSITIVE_INFINITY
+    )
+  }))
+})
+
+/** Fails if the cluster or the user cannot write at chosen offsets. Later steps report the other errors. */
+const checkSupport = Effect.fnUntraced(function* (client: KafkaClient, topic: string): Effect.fn.Return<void, Failure> {
+  const configs = new Map([[IMPORT_SOURCE, "check"]])
+  const name = `${topic.slice(0, 200)}-restore-check`
+  yield* Effect.catch(Admin.validateTopic(client, { name, replicationFactor: 1, partitions: 1, configs }), (error) => {
+    const problem =
+      "This cluster cannot write records at their original offsets. Every node must run this release of " +
+      'chronik-effect or a later one. For any other cluster, use "serve --restore-from", then "backup" and "restore".'
+    return error.code === ErrorCode.INVALID_CONFIG ? Effect.fail(new CliFailure([problem, error.message])) : Effect.void
+  })
+  const target = { topic, topicId: ZERO_UUID, partition: 0, source: "" }
+  yield* client.atAny((connection) =>
+    Effect.catchIf(
+      requestImport(connection, target, [], client.timeoutMs),
+      ({ kind, code }) => kind === "broker" && code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+      () => Effect.void
+    )
+  )
+})
+
+const hasHeldRecords = ({ topic, name }: Plan): CliFailure => topicConflict(topic.name, name, "has held records")
+
+/** Fails unless the topic has always been empty, or is an unfinished restore of the same topic and point. */
+const checkExisting = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  plan: Plan,
+  { partitions }: TopicMetadata,
+  { replicationFactor }: ArchiveOptions
+): Effect.fn.Return<void, Failure> {
+  const { name, topic, current } = plan
+  const conflict = (reason: string) => Effect.fail(topicConflict(topic.name, name, reason))
+  if (mirrorPhase(current)) return yield* conflict("is mirrored")
+  if (current !== undefined && !isBegun(plan) && current !== preparing(plan)) {
+    const other = pointOfSource(current)
+    const problem = `Topic ${name} has an unfinished restore of another topic or time (${other ? timeOf(other) : current}).`
+    return yield* Effect.fail(new CliFailure(`${problem} Repeat that restore without --at, or delete the topic.`))
+  }
+  const replicas = partitions[0]!.replicaNodes.length
+  if (replicas !== (replicationFactor ?? replicas))
+    return yield* conflict(`its replication factor is ${replicas}, not ${replicationFactor}`)
+  if (partitions.length > topic.partitions)
+    return yield* conflict(`its partition count is ${partitions.length}, not ${topic.partitions}`)
+  if (current !== undefined) return
+  const endOf = (partition: number) => Admin.listOffset(client, name, partition, Admin.LATEST)
+  const ends = yield* Effect.forEach(partitions.keys(), endOf, CONCURRENT)
+  if (ends.some((end) => end > 0)) return yield* Effect.fail(hasHeldRecords(plan))
+})
+
+/** Creates the topic or takes over an empty one, such as one that a client has created automatically. */
+const prepare = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  plan: Plan,
+  progress: Progress
+): Effect.fn.Return<void, Failure> {
+  const { name, existing, configs, topic } = plan
+  const source = preparing(plan)
+  if (existing === undefined)
+    return void (yield* Admin.createTopic(client, newTopic(plan, { ...configs, [IMPORT_SOURCE]: source })))
+  if ((yield* importSources(client, [existing])).get(name) !== plan.current)
+    return yield* Effect.fail(new CliFailure(`Another restore is writing to topic ${name}.`))
+  if (!isBegun(plan)) {
+    yield* setImportSources(client, [[name, source]])
+    const { topicId, partitions } = existing
+    const endOf = (partition: number) => importedEnd(client, { topic: name, topicId, partition, source })
+    if ((yield* Effect.forEach(partitions.keys(), endOf, CONCURRENT)).some((end) => end > 0)) {
+      yield* setImportSources(client, [[name, undefined]])
+      return yield* Effect.fail(hasHeldRecords(plan))
+    }
+    if (partitions.length < topic.partitions) yield* Admin.addPartitions(client, name, topic.partitions)
+  }
+  // A leftover config, such as a short retention, could delete the restored records.
+  const leftover = (isBegun(plan) ? [] : yield* Admin.topicConfigs(client, name))
+    .filter((one) => one.source === ConfigSource.TOPIC && one.name !== IMPORT_SOURCE && !(one.name in configs))
+    .map((one) => ({ _tag: "Unset", name: one.name }) as const)
+  for (const one of leftover) progress.warn(`Topic ${name} loses its ${one.name}, which the archived topic lacks.`)
+  yield* alterConfigs(client, { kind: "topic", name }, [...setting(configs), ...leftover])
+})
+
+const groupsOf = Effect.fnUntraced(function* (
+  store: ObjectStore,
+  { point: { timeline, catalog }, targets }: Choice,
+  { withGroups }: ArchiveOptions,
+  progress: Progress,
+  losses: Losses
+): Effect.fn.Return<SavedGroups, Failure> {
+  const names = new Map(targets.map(({ topic, name }) => [topic.name, name]))
+  const all = withGroups ? yield* readGroups(store, timeline, catalog, losses) : []
+  const offsets = all.filter(({ topic, offset }) => names.has(topic) && offset >= 0)
+  const configs = new Map(catalog.state.groupConfigs.map(({ name, configs }) => [name, configs]))
+  const shareIds = new Set(all.filter(({ isShare }) => isShare).map(({ group }) => group))
+  const shareGroups = Array.from(shareIds, (group) => ({ group, configs: configs.get(group) ?? {} }))
+  const omitted = omittedJobTopics(catalog.state.topics, new Set(names.keys()), { offsets, shareGroups }).join(" ")
+  if (omitted !== "")
+    progress.warn(
+      `The job queue's delayed jobs and retries, or its dead letters, are left out. To restore them, use ${omitted}.`
+    )
+  return { offsets: offsets.map((one) => ({ ...one, topic: names.get(one.topic)! })), shareGroups }
+})

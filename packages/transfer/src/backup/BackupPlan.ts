@@ -1,0 +1,238 @@
+/** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
+
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readNext } from "@chronik-effect/client/consume/RangeReader.ts"
+import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
+import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/config/RestoredTier.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { companionsOf } from "@chronik-effect/queue/topics/Companions.ts"
+import {
+  DEAD_LETTER_PREFIX,
+  REDRIVE_PREFIX,
+  RETRY_PREFIX,
+  WAIT_PREFIX,
+  waitTopicOf
+} from "@chronik-effect/queue/topics/JobTopics.ts"
+import { rangesOf } from "@chronik-effect/queue/topics/Pages.ts"
+import { importSources } from "../import/ImportState.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { BATCH_READ } from "@chronik-effect/client/consume/FetchBatches.ts"
+import type { Manifest, SavedPartition, SavedTopic } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+import { DEAD_LETTER_TOPIC, saveShareGroup } from "./ShareGroupConfigs.ts"
+
+/** Kafka's `ConfigSource` of a config that is set on the topic. */
+export const SET_ON_TOPIC = 1
+const INHERITED = ["cleanup.policy", "retention.ms", "retention.bytes", "message.timestamp.type", ...LOCAL_RETENTION]
+const OFFSETS_TOPIC = "__consumer_offsets"
+const REQUESTS_AT_A_TIME = 16
+const TRANSACTION_POLL_MS = 100
+
+const hasPrefix = ({ name }: TopicMetadata, ...prefixes: Array<string>): boolean =>
+  prefixes.some((prefix) => name!.startsWith(prefix))
+
+/**
+ * The marks of redrives end first, so that the backup has the job of each mark. Wait topics are copied next, because the
+ * queue deletes a job there soon after moving it.
+ */
+const urgencyOf = (topic: TopicMetadata): number =>
+  [WAIT_PREFIX, REDRIVE_PREFIX].findIndex((prefix) => hasPrefix(topic, prefix))
+
+export const planBackup = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  selection: ReadonlyArray<string>,
+  withGroups: boolean,
+  progress: Progress
+): Effect.fn.Return<Manifest, ClientError | CliFailure> {
+  const startedAt = new Date().toISOString()
+  const { clusterId } = yield* client.atAny(() => client.metadata([]))
+  const all = yield* Admin.listTopics(client)
+  const selected = all.filter(
+    ({ name, isInternal }) => !isInternal && (selection.length === 0 || selection.includes(name!))
+  )
+  const sources = yield* importSources(client, selected)
+  for (const [name, source] of sources) {
+    if (!isRestoreSource(source)) {
+      progress.warn(`Topic ${name} is mirrored. The backup has only the records that were copied so far.`)
+      continue
+    }
+    const problem = `Topic ${name} cannot be backed up, because its restore is unfinished.`
+    if (selection.length > 0) return yield* Effect.fail(new CliFailure(problem))
+    progress.warn(problem)
+  }
+  const chosen = selected.filter(({ name }) => !isRestoreSource(sources.get(name!)))
+  chosen.sort((a, b) => urgencyOf(b) - urgencyOf(a))
+  const names = new Set(chosen.map(({ name }) => name!))
+  const missing = selection.find((name) => !names.has(name))
+  if (missing !== undefined) {
+    return yield* Effect.fail(
+      new CliFailure(`Topic ${missing} does not exist, is internal, or is hidden from this user.`)
+    )
+  }
+  // Wait until every partition of the offsets topic has a leader. Otherwise the list of groups would silently omit the
+  // groups of a leaderless partition.
+  if (withGroups && all.some(({ name }) => name === OFFSETS_TOPIC))
+    yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
+  // Group offsets are read first, so after a restore a consumer may repeat records but never skips one.
+  const groups = withGroups ? yield* planGroups(client, names, selection.length === 0, progress) : { offsets: [] }
+  const plan = (topic: TopicMetadata): Effect.Effect<SavedTopic, ClientError> => {
+    const isOfQueue = hasPrefix(topic, WAIT_PREFIX, RETRY_PREFIX, REDRIVE_PREFIX) || names.has(waitTopicOf(topic.name!))
+    return planTopic(client, topic, isOfQueue, progress)
+  }
+  const topics = yield* Effect.forEach(chosen, plan)
+  // The saved offsets and marks may have passed a job whose copy is in a topic that the queue has just created.
+  const known = new Set(all.map(({ name }) => name))
+  const created = (yield* Admin.listTopics(client)).filter(
+    (topic) => !known.has(topic.name) && hasPrefix(topic, WAIT_PREFIX, RETRY_PREFIX, DEAD_LETTER_PREFIX)
+  )
+  if (selection.length === 0) topics.unshift(...(yield* Effect.forEach(created, plan)))
+  const companions = omittedCompanions([...all, ...created], new Set(topics.map(({ name }) => name)), groups)
+  const omitted = yield* Effect.filter(companions, (name) => mayHoldJobs(client, name))
+  if (omitted.length > 0)
+    progress.warn(
+      `The backup lacks the job queue's delayed jobs and retries, or its dead letters. To include them, add --topic ${omitted.join(" --topic ")}.`
+    )
+  return { complete: false, startedAt, clusterId, selection, withGroups, topics, ...groups }
+})
+
+/** Workers create a dead-letter topic before they need it. A topic whose ends cannot be read gets the warning. */
+const mayHoldJobs = (client: KafkaClient, name: string): Effect.Effect<boolean> =>
+  name.startsWith(WAIT_PREFIX) || name.startsWith(RETRY_PREFIX)
+    ? Effect.succeed(true)
+    : Effect.match(rangesOf(client, name), {
+        onSuccess: (ranges) => ranges.some(({ from, end }) => from < end),
+        onFailure: () => true
+      })
+
+/** Returns each topic of the job queue that belongs to the named topics, but is not among them. */
+const omittedCompanions = (
+  all: ReadonlyArray<Pick<TopicMetadata, "name">>,
+  names: ReadonlySet<string>,
+  { offsets, shareGroups = [] }: Pick<Manifest, "offsets" | "shareGroups">
+): ReadonlyArray<string> => {
+  const configs = new Map(shareGroups.map(({ group, configs }) => [group, configs]))
+  const subscriptions = offsets
+    .filter(({ group }) => configs.has(group))
+    .map(({ group, topic }) => ({ group, topic, deadLetterTopic: configs.get(group)?.[DEAD_LETTER_TOPIC]?.trim() }))
+  const topics = all.map(({ name }) => name!)
+  const owners = companionsOf(topics, subscriptions)
+  return topics.filter((name) => !names.has(name) && owners.get(name)?.some((owner) => names.has(owner)))
+}
+
+/** Returns a flag for each omitted companion. */
+export const omittedJobTopics: typeof omittedCompanions = (all, names, groups) =>
+  omittedCompanions(all, names, groups).map((name) => `--topic ${name}`)
+
+const planGroups = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topics: ReadonlySet<string>,
+  isFull: boolean,
+  progress: Progress
+): Effect.fn.Return<Pick<Manifest, "offsets" | "shareGroups">, ClientError> {
+  const groups = new Map((yield* listGroups(client)).map(({ groupId, groupType }) => [groupId, groupType === "share"]))
+  for (const [group, isShare] of groups) {
+    if (!isShare || (yield* resolveGroup(client, group, false)).isShare) continue
+    progress.warn(`The backup lacks share group ${group}: it was just deleted, or share groups are disabled.`)
+    groups.delete(group)
+  }
+  const byGroup = yield* Effect.forEach(
+    groups,
+    ([group, isShare]) =>
+      Effect.map(storedOffsets(client, { groupId: group, isShare }), (all) =>
+        all.map(({ topic, partition, offset, metadata = "" }) => ({ group, topic, partition, offset, metadata }))
+      ),
+    { concurrency: REQUESTS_AT_A_TIME }
+  )
+  const offsets = byGroup.flat().filter(({ topic }) => topics.has(topic))
+  const withOffsets = new Set(offsets.map(({ group }) => group))
+  const shareGroups = yield* Effect.forEach(
+    [...groups].filter(([group, isShare]) => isShare && (isFull || withOffsets.has(group))),
+    ([group]) => saveShareGroup(client, group, progress),
+    { concurrency: REQUESTS_AT_A_TIME }
+  )
+  return shareGroups.length === 0 ? { offsets } : { offsets, shareGroups }
+})
+
+const planTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  listed: TopicMetadata,
+  isOfQueue: boolean,
+  progress: Progress
+): Effect.fn.Return<SavedTopic, ClientError> {
+  const name = listed.name!
+  const topic = yield* client.atAny(() => client.placement(name))
+  const configs: Record<string, string> = {}
+  const inherited: Record<string, string> = {}
+  for (const config of yield* Admin.topicConfigs(client, name)) {
+    // Skip replication throttles, because their broker ids apply only to this cluster.
+    if (config.value === null || config.name.endsWith(".throttled.replicas")) continue
+    if (config.name === IMPORT_SOURCE) continue
+    if (config.source === SET_ON_TOPIC) configs[config.name] = config.value
+    else if (INHERITED.includes(config.name) && !isUnsetDefault(config.name, config.value))
+      inherited[config.name] = config.value
+  }
+  const partitions = yield* Effect.forEach(
+    topic.partitions.keys(),
+    (partition) => planPartition(client, name, partition, isOfQueue, progress),
+    { concurrency: REQUESTS_AT_A_TIME }
+  )
+  // Use the smallest replica count, because a partition that is being reassigned has extra replicas.
+  const replicationFactor = topic.partitions.reduce(
+    (least, { replicaNodes }) => Math.min(least, replicaNodes.length),
+    Number.POSITIVE_INFINITY
+  )
+  return { name, topicId: topic.topicId, replicationFactor, configs, inherited, partitions }
+})
+
+const planPartition = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string,
+  partition: number,
+  isOfQueue: boolean,
+  progress: Progress
+): Effect.fn.Return<SavedPartition, ClientError> {
+  const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
+  const highWatermark = yield* Admin.listOffset(client, topic, partition, Admin.LATEST)
+  let endOffset = yield* Admin.lastStableOffset(client, topic, partition)
+  // The saved offsets and marks may have passed a job whose copy is behind an open transaction, or still lacks its marker.
+  for (let ms = 0; isOfQueue && endOffset < highWatermark && ms < client.timeoutMs; ms += TRANSACTION_POLL_MS) {
+    yield* Effect.sleep(TRANSACTION_POLL_MS)
+    endOffset = yield* Admin.lastStableOffset(client, topic, partition)
+  }
+  if (endOffset < highWatermark) {
+    if (isOfQueue) yield* requireOneWriter(client, topic, partition, endOffset, highWatermark)
+    progress.warn(
+      `${topic}-${partition} has an open transaction. The backup ends before it, at offset ${endOffset} of ${highWatermark}.`
+    )
+  }
+  return { startOffset, endOffset }
+})
+
+/** Another writer's records behind an open transaction can be the only copies of jobs that were sent long before it. */
+const requireOneWriter = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topic: string,
+  partition: number,
+  start: number,
+  end: number
+): Effect.fn.Return<void, ClientError> {
+  const { topicId } = yield* client.atAny(() => client.placement(topic))
+  const writers = new Set<number>()
+  for (let from = start; from < end && writers.size < 2; ) {
+    const page = yield* readNext(client, { topic, topicId, partition, from, end }, { ...BATCH_READ, isolationLevel: 0 })
+    for (const batch of page.batches) writers.add(RecordBatch.producerId(batch, 0))
+    from = page.nextOffset
+  }
+  if (writers.size < 2) return
+  return yield* clientError(
+    "unsupported",
+    `The backup would lack jobs that are behind an open transaction in ${topic}-${partition}, at offset ${start}. ` +
+      "Try again after it has ended. `chronik-effect transaction list` shows the open transactions."
+  )
+})

@@ -1,0 +1,42 @@
+/** File access for backups. */
+import { dirname } from "node:path"
+import { renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
+import * as Effect from "effect/Effect"
+import { FileSystem } from "effect/FileSystem"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { fileFailure, orFileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
+
+/** A backup holds every record of its topics, so only the owner may read it. */
+export const FILE_MODE = 0o600
+export const DIRECTORY_MODE = 0o700
+
+export const damaged = (path: string, reason: string): CliFailure =>
+  new CliFailure(`The backup is damaged: ${path} ${reason}. Use another copy of the backup.`)
+
+/** Makes the file names in a directory durable. Does nothing on Windows, which cannot open a directory. */
+export const syncDirectory = (directory: string): Effect.Effect<void, CliFailure, FileSystem> =>
+  process.platform === "win32"
+    ? Effect.void
+    : FileSystem.use((fs) => fs.open(directory)).pipe(
+        Effect.flatMap((file) => file.sync),
+        Effect.scoped,
+        orFileFailure("write", directory)
+      )
+
+/**
+ * Replaces a file atomically: after a crash it has either its old or its new content. It is uninterruptible, so that no
+ * write outlives the lock on the directory.
+ */
+export const replaceFile = (path: string, text: string): Effect.Effect<void, CliFailure, FileSystem> =>
+  Effect.gen(function* () {
+    const fs = yield* FileSystem
+    yield* fs.open(`${path}.tmp`, { flag: "w", mode: FILE_MODE }).pipe(
+      Effect.flatMap((file) => Effect.andThen(file.writeAll(Buffer.from(text)), file.sync)),
+      Effect.scoped
+    )
+    yield* Effect.try({
+      try: () => renameFile(`${path}.tmp`, path),
+      catch: (cause) => fileFailure("write", path, cause)
+    })
+    yield* syncDirectory(dirname(path))
+  }).pipe(orFileFailure("write", path), Effect.uninterruptible)

@@ -1,0 +1,34 @@
+/** Tells the job queue that a topic is restored. Its workers would take it for a new one, and drop its waiting jobs. */
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { keepTopicOf, mayHoldJobsOf } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { importSources } from "../import/ImportState.ts"
+import * as Effect from "effect/Effect"
+
+/** Call this before the topics are created. It does nothing unless the cluster has their wait or retry topics. */
+export const keepWaitingJobs = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  restored: ReadonlyArray<{ readonly name: string }>,
+  warn: (message: string) => void
+): Effect.fn.Return<void, ClientError> {
+  if (restored.length === 0) return
+  const names = new Set(restored.map(({ name }) => name))
+  const { topics } = yield* client.atAny(() => client.metadata(null))
+  const others = topics.filter(({ name }) => name!.startsWith("queue.") && !names.has(name!))
+  const imported = yield* importSources(client, others)
+  const own = others.map(({ name }) => name!).filter((name) => !imported.has(name))
+  for (const topic of names) {
+    const name = keepTopicOf(topic)
+    if (names.has(name) || own.includes(name) || !own.some((one) => mayHoldJobsOf(one, topic))) continue
+    const jobs = `the delayed jobs and retries of ${topic}`
+    yield* Effect.match(createTopic(client, { name, partitions: 1 }), {
+      onSuccess: () => warn(`Created the empty topic ${name}, which keeps ${jobs}. Delete it after they have run.`),
+      onFailure: ({ code, message }) => {
+        if (code !== ErrorCode.TOPIC_ALREADY_EXISTS)
+          warn(`The job queue may DROP ${jobs}. To keep them, create the topic ${name} now. ${message}`)
+      }
+    })
+  }
+})

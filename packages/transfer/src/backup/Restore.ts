@@ -1,0 +1,180 @@
+/**
+ * Restores the topics of a verified backup into a cluster: checks all topics and groups, writes the topics one by one,
+ * then commits the group offsets. Every step can be repeated, so running the same command again resumes an interrupted
+ * restore.
+ */
+
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type GroupRef, resolveGroup, storedOffsets, storeOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import { makePace, UNPACED } from "../import/Pacing.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { CONCURRENCY } from "@chronik-effect/client/consume/FetchBatches.ts"
+import { keepWaitingJobs } from "./KeptJobs.ts"
+import type { SavedOffset, SavedShareGroup } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
+import { restoreMarks } from "./RestoreMarks.ts"
+import {
+  destinationOf,
+  limitsRecords,
+  newTopic,
+  planTopic,
+  type RestoreOptions,
+  type TopicPlan
+} from "./RestorePlan.ts"
+import { writePartition } from "./RestoreRecords.ts"
+import { restoreShareConfigs } from "./ShareGroupConfigs.ts"
+import type { VerifiedTopic } from "./Verify.ts"
+
+export interface Restored {
+  /** The number of records that an earlier run wrote. */
+  readonly alreadyRestored: number
+  /** The number of groups for which this run committed offsets. */
+  readonly groups: number
+}
+
+export const countRecords = (topics: ReadonlyArray<VerifiedTopic>): number =>
+  topics.flatMap(({ partitions }) => partitions).reduce((sum, { records }) => sum + records, 0)
+
+export const restoreTopics = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  topics: ReadonlyArray<VerifiedTopic>,
+  options: RestoreOptions,
+  progress: Progress,
+  shareGroups: ReadonlyArray<SavedShareGroup> = []
+): Effect.fn.Return<Restored, ClientError | CliFailure> {
+  const cluster = yield* client.atAny(() => client.metadata(null))
+  const existing = new Map(cluster.topics.map((topic) => [topic.name, topic]))
+  const destination = yield* destinationOf(client, cluster.brokers)
+  const plans = yield* Effect.forEach(topics, (topic) =>
+    planTopic(client, topic, existing.get(options.topics.get(topic.name) ?? topic.name), destination, options, progress)
+  )
+  const offsets = options.withGroups
+    ? plans.flatMap(({ name, partitions }) =>
+        partitions.flatMap((partition) => partition.offsets.map((offset) => ({ ...offset, topic: name })))
+      )
+    : []
+  const finished = new Set(plans.filter(({ state }) => state === "restored").map(({ name }) => name))
+  const restoreGroups = yield* planGroups(client, { offsets, shareGroups }, finished, options, progress)
+  const unfinished = plans.filter(({ state }) => state !== "restored")
+  yield* keepWaitingJobs(client, unfinished, (message) => progress.warn(message))
+  progress.start("Restoring", countRecords(unfinished))
+  progress.isResumable = true
+  for (const plan of unfinished) yield* writeTopic(client, plan, progress)
+  const groups = yield* restoreGroups
+  yield* restoreMarks(client, new Map(plans.map(({ name }, at) => [name, topics[at]!])), progress)
+  const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
+  return { alreadyRestored, groups }
+})
+
+export interface SavedGroups {
+  /** These have the topics' new names. */
+  readonly offsets: ReadonlyArray<SavedOffset>
+  readonly shareGroups: ReadonlyArray<SavedShareGroup>
+}
+
+/** Checks the groups. The returned effect restores them, and counts those for which it has committed offsets. */
+export const planGroups = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { offsets, shareGroups }: SavedGroups,
+  finished: ReadonlySet<string>,
+  options: RestoreOptions,
+  progress: Progress
+): Effect.fn.Return<Effect.Effect<number, ClientError | CliFailure>, ClientError | CliFailure> {
+  const byGroup = Map.groupBy(offsets, ({ group }) => group)
+  const shareIds = new Set(shareGroups.map(({ group }) => group))
+  const refOf = (groupId: string): GroupRef => ({ groupId, isShare: shareIds.has(groupId) })
+  const commits = yield* Effect.forEach(byGroup, ([group, saved]) =>
+    planGroup(client, refOf(group), saved, finished, progress)
+  )
+  return Effect.gen(function* () {
+    const groups = commits.filter((commit) => commit.length > 0)
+    for (const commit of groups) yield* storeOffsets(client, refOf(commit[0]!.group), commit)
+    const isFull = options.withGroups && options.topics.size === 0
+    for (const saved of shareGroups) {
+      if (isFull || byGroup.has(saved.group)) yield* restoreShareConfigs(client, saved, options.topics, progress)
+    }
+    return groups.length
+  })
+})
+
+const writeTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  plan: TopicPlan,
+  progress: Progress
+): Effect.fn.Return<void, ClientError | CliFailure> {
+  const topic = plan.name
+  const temporary = duringRestore(plan.configs, yield* limitsRecords(client, plan))
+  if (plan.state === "absent") yield* Admin.createTopic(client, newTopic(plan, temporary))
+  else yield* beginRestore(client, topic, temporary)
+  const { topicId } = yield* client.atAny(() => client.placement(topic, true))
+  const messageBytesMax = Number(plan.configs["max.message.bytes"] ?? Number.POSITIVE_INFINITY)
+  const isPaced = hasTier(plan.configs) && (yield* isChronik(client))
+  const pace = isPaced ? makePace(client, { topic, topicId }, (text) => progress.warn(text)) : UNPACED
+  yield* Effect.forEach(
+    plan.partitions,
+    (saved, partition) =>
+      writePartition(
+        client,
+        { topic, topicId, partition },
+        saved,
+        plan.restored[partition]!,
+        progress,
+        messageBytesMax,
+        pace
+      ),
+    { concurrency: CONCURRENCY, discard: true }
+  )
+  yield* finishRestore(client, topic, plan.configs, temporary)
+})
+
+/**
+ * Returns the offsets to commit. A group keeps its current offsets for the topics that an earlier run restored
+ * completely (`finished`), because repeating a restore must not rewind consumers.
+ */
+const planGroup = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  ref: GroupRef,
+  saved: ReadonlyArray<SavedOffset>,
+  finished: ReadonlySet<string>,
+  progress: Progress
+): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError | CliFailure> {
+  const group = ref.groupId
+  const found = yield* Effect.mapError(resolveGroup(client, group, ref.isShare), (error) =>
+    error.kind === "unsupported"
+      ? new CliFailure(`${error.message} To restore only the topics, use --skip-groups.`)
+      : error
+  )
+  if (found.isShare !== ref.isShare) {
+    const message = `Group ${group} is a share group, but a consumer group in the backup. Delete it, or use --skip-groups.`
+    return yield* Effect.fail(new CliFailure(message))
+  }
+  const ifUnknown = <A>(call: Effect.Effect<A, ClientError>, fallback: A) =>
+    Effect.catch(call, (error) => (error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(fallback) : error))
+  const committed = yield* ifUnknown(storedOffsets(client, ref), [])
+  const current = new Map(
+    committed.filter(({ topic }) => finished.has(topic)).map((one) => [`${one.topic}/${one.partition}`, one.offset])
+  )
+  if (saved.some(({ topic, partition, offset }) => (current.get(`${topic}/${partition}`) ?? offset) !== offset)) {
+    progress.warn(`Group ${group} has committed other offsets since the restore, and keeps them.`)
+  }
+  const missing = saved.filter(({ topic, partition }) => !current.has(`${topic}/${partition}`))
+  if (missing.length === 0) return missing
+  const members = yield* ifUnknown(
+    Effect.map(describeGroup(client, group), ({ members }) => members.length),
+    0
+  )
+  if (members === 0) return missing
+  return yield* Effect.fail(
+    new CliFailure(
+      `Group ${group} has active members, so its offsets cannot be restored. Stop its consumers, or use --skip-groups.`
+    )
+  )
+})

@@ -1,0 +1,270 @@
+/**
+ * Checks that a topic can be restored, and determines how far an earlier restore got. It changes nothing in the
+ * cluster.
+ */
+
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { fencedNodes } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { defaultFactorOf } from "@chronik-effect/client/admin/ClusterGrowth.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
+import { fittedLocalRetention, hasTier, spaceWarning, withoutTier } from "@chronik-effect/core/config/RestoredTier.ts"
+import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
+import { DECOMPRESSED_BYTES, IMPORT_SOURCE, RECORD_BYTES_UNLIMITED } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { checkSizes } from "./SizeWarning.ts"
+import { fewReplicasWarning, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
+import { SET_ON_TOPIC } from "./BackupPlan.ts"
+import { CONCURRENCY } from "@chronik-effect/client/consume/FetchBatches.ts"
+import { hasPolicy, type SavedTopic } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+import { type Configs, isBeingRestored } from "./RestoreConfigs.ts"
+import { countEqual } from "./RestoreRecords.ts"
+import type { VerifiedTopic } from "./Verify.ts"
+
+export interface RestoreOptions {
+  /** Maps names in the backup to names in the cluster. Empty means all topics, under their own names. */
+  readonly topics: ReadonlyMap<string, string>
+  readonly withGroups: boolean
+  readonly replicationFactor: number | undefined
+  /** Configs that override the saved configs of every topic. */
+  readonly configs: Configs
+  /** Saved configs to leave out. */
+  readonly unset: ReadonlyArray<string>
+  readonly allowExpired: boolean
+}
+
+/** A topic with the name, configs and replication factor that it gets in the cluster. */
+export interface TopicPlan extends VerifiedTopic {
+  /** `unfinished`: the topic is empty, or holds the first records of the backup. */
+  readonly state: "absent" | "unfinished" | "restored"
+  /** Per partition, the number of records that are already restored. */
+  readonly restored: ReadonlyArray<number>
+}
+
+/** The cluster that a backup is restored into. */
+export interface Destination {
+  /** The number of nodes that are up. */
+  readonly brokers: number
+  /** The replication factor of a topic that was saved with a lower one, unless the options name a factor. */
+  readonly replicasMin: number
+}
+
+/**
+ * Describes the cluster. If it has its own default replication factor, a backup of a single node gets that many
+ * replicas. A user who may not read the broker's configs gets the saved factor, with a warning if that is low.
+ */
+export const destinationOf = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  brokers: ReadonlyArray<{ readonly nodeId: number }>
+): Effect.fn.Return<Destination, ClientError> {
+  if (brokers.length <= 1) return { brokers: brokers.length, replicasMin: 1 }
+  const replicasMin = yield* defaultFactorOf(client, brokers[0]!.nodeId).pipe(
+    Effect.map(({ factor, isSet }) => (isSet ? 1 : factor)),
+    Effect.catch((error) => (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED ? Effect.succeed(1) : error))
+  )
+  const nodes = brokers.length + (replicasMin > brokers.length ? (yield* fencedNodes(client)).length : 0)
+  return { brokers: brokers.length, replicasMin: Math.min(replicasMin, nodes) }
+})
+
+export const planTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  saved: VerifiedTopic,
+  existing: TopicMetadata | undefined,
+  destination: Destination,
+  options: RestoreOptions,
+  progress: Progress
+): Effect.fn.Return<TopicPlan, ClientError | CliFailure> {
+  const name = options.topics.get(saved.name) ?? saved.name
+  const found =
+    existing === undefined
+      ? { state: "absent" as const, restored: saved.partitions.map(() => 0) }
+      : yield* checkExistingTopic(client, saved, existing, progress)
+  if (found.state === "restored") return { ...saved, name, ...found }
+  return { ...(yield* planConfigs(client, { ...saved, name }, existing, destination, options, progress)), ...found }
+})
+
+/** What the rules for a topic's configs need to know, from a backup or an archive. */
+export interface TopicShape extends Pick<SavedTopic, "name" | "replicationFactor" | "configs" | "inherited"> {
+  readonly partitions: ReadonlyArray<{ readonly oldestTimestamp: number; readonly bytes?: number | undefined }>
+}
+
+/** Returns the topic, which must have its new name, with the configs and replication factor that it gets. */
+export const planConfigs = Effect.fnUntraced(function* <Topic extends TopicShape>(
+  client: KafkaClient,
+  saved: Topic,
+  existing: TopicMetadata | undefined,
+  { brokers, replicasMin }: Destination,
+  options: RestoreOptions,
+  progress: Progress
+): Effect.fn.Return<Topic, ClientError | CliFailure> {
+  const { name } = saved
+  const replicationFactor =
+    existing?.partitions[0]?.replicaNodes.length ??
+    options.replicationFactor ??
+    (saved.replicationFactor < replicasMin ? replicasMin : Math.min(saved.replicationFactor, brokers))
+  if (replicationFactor < saved.replicationFactor && replicationFactor !== options.replicationFactor) {
+    const [down] = existing === undefined ? yield* fencedNodes(client) : []
+    if (down !== undefined) {
+      return yield* Effect.fail(
+        new CliFailure(
+          `Topic ${name} needs ${saved.replicationFactor} replicas, but node ${down} is down. Start it, or pass --replication-factor ${replicationFactor}.`
+        )
+      )
+    }
+    progress.warn(`Topic ${name} gets replication factor ${replicationFactor} instead of ${saved.replicationFactor}.`)
+  }
+  if (existing === undefined && options.replicationFactor === undefined && hasFewReplicas(replicationFactor, brokers))
+    progress.warn(fewReplicasWarning([name], replicationFactor, brokers))
+  const kept = (all: Configs) => Object.fromEntries(Object.entries(all).filter(([key]) => !options.unset.includes(key)))
+  // An older release saves the mark of a mirrored topic.
+  const { [IMPORT_SOURCE]: _, ...configs } = kept(saved.configs)
+  if (Number(configs["min.insync.replicas"]) > replicationFactor && !("min.insync.replicas" in options.configs)) {
+    configs["min.insync.replicas"] = String(replicationFactor)
+    progress.warn(`Topic ${name} gets min.insync.replicas=${replicationFactor} to match its replication factor.`)
+  }
+  const check = (all: Configs) =>
+    validate(client, { ...saved, replicationFactor, configs: all }, existing !== undefined)
+  const obstacle = hasTier(configs) && !(TIERED in options.configs) ? yield* tierObstacle(check) : undefined
+  const wanted = { ...(obstacle === undefined ? configs : withoutTier(configs)), ...options.configs }
+  const inherited = kept(hasTier(wanted) ? saved.inherited : withoutTier(saved.inherited))
+  const plan = { ...saved, replicationFactor, configs: wanted, inherited }
+  if (!options.allowExpired) yield* rejectExpired(plan)
+  // A tier's configs may be valid only together with the inherited ones.
+  const defaults = yield* check(hasTier(wanted) ? withoutTier(wanted) : wanted)
+  for (const [key, value] of Object.entries(plan.inherited)) {
+    if (key in plan.configs || defaults.get(key) === value) continue
+    plan.configs[key] = value
+    progress.warn(`Topic ${name} gets ${key}=${value}, which was the default in the source cluster.`)
+  }
+  for (const [key, value] of Object.entries(fittedLocalRetention(plan.configs, (key) => defaults.get(key)))) {
+    if (key in options.configs) continue
+    plan.configs[key] = value
+    progress.warn(`Topic ${name} gets ${key}=${value}, to match its total retention.`)
+  }
+  if (hasTier(plan.configs)) yield* check(plan.configs)
+  const bytes = saved.partitions.reduce((sum, { bytes = 0 }) => sum + bytes, 0)
+  const space = spaceWarning(name, saved.configs, plan.configs, bytes)
+  if (space !== undefined) progress.warn(obstacle === undefined ? space : `${space} ${obstacle}`)
+  const final = Object.entries(plan.configs).map(([name, value]) => ({ name, value }))
+  yield* checkSizes(client, final, (warning) => progress.warn(`Topic ${name}: ${warning}`))
+  return plan
+})
+
+/** Returns why the cluster rejects every tiered topic, if it does. */
+export const tierObstacle = (
+  check: (configs: Configs) => Effect.Effect<unknown, ClientError>
+): Effect.Effect<string | undefined, ClientError> =>
+  check({ [TIERED]: "true", "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1" }).pipe(
+    Effect.as(undefined),
+    Effect.catch((error) => (error.code === ErrorCode.INVALID_CONFIG ? Effect.succeed(error.message) : error))
+  )
+
+/**
+ * Has the cluster validate the topic's configs, and returns the values that the topic would have. The map is empty if
+ * the cluster does not report them.
+ */
+function validate(
+  client: KafkaClient,
+  plan: TopicShape,
+  exists: boolean
+): Effect.Effect<ReadonlyMap<string, string | null>, ClientError> {
+  const name = exists ? `${plan.name.slice(0, 200)}-restore-check` : plan.name
+  return Admin.validateTopic(client, { ...newTopic(plan, plan.configs), name }).pipe(
+    // An existing topic is validated under a substitute name, which the user may not be authorized to create. In that
+    // case, only an invalid config is an error.
+    Effect.catch((error) => (exists && error.code !== ErrorCode.INVALID_CONFIG ? Effect.succeed(new Map()) : error))
+  )
+}
+
+/** Returns whether the topic has a record size limit in the cluster, or one that an interrupted restore has lifted. */
+export const limitsRecords = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  plan: TopicPlan
+): Effect.fn.Return<boolean, ClientError> {
+  const isLimit = (value?: string | null): boolean => Number(value ?? RECORD_BYTES_UNLIMITED) < RECORD_BYTES_UNLIMITED
+  if (plan.state === "absent") return isLimit((yield* validate(client, plan, false)).get(DECOMPRESSED_BYTES))
+  const config = (yield* Admin.topicConfigs(client, plan.name)).find(({ name }) => name === DECOMPRESSED_BYTES)
+  return config?.source === SET_ON_TOPIC || isLimit(config?.value)
+})
+
+export const newTopic = ({ name, partitions, replicationFactor }: TopicShape, configs: Configs): Admin.NewTopic => ({
+  name,
+  partitions: partitions.length,
+  replicationFactor,
+  configs: new Map(Object.entries(configs))
+})
+
+/**
+ * Fails if retention would delete some of the restored records right away. Records keep their timestamps, so this
+ * happens with an old backup.
+ */
+const rejectExpired = Effect.fnUntraced(function* (plan: TopicShape): Effect.fn.Return<void, CliFailure> {
+  const configs = { ...plan.inherited, ...plan.configs }
+  const retentionMs = Number(configs["retention.ms"])
+  const oldest = plan.partitions.reduce(
+    (least, { oldestTimestamp }) => Math.min(least, oldestTimestamp),
+    Number.POSITIVE_INFINITY
+  )
+  const expires =
+    hasPolicy(configs, "delete") && retentionMs >= 0 && oldest + retentionMs < (yield* Clock.currentTimeMillis)
+  if (!expires) return
+  return yield* Effect.fail(
+    new CliFailure(
+      `Topic ${plan.name} has records from ${new Date(oldest).toISOString()}, which retention.ms=${retentionMs} would delete right after the restore. ` +
+        "Keep them with --config retention.ms=-1 or a longer time, or accept that with --allow-expired."
+    )
+  )
+})
+
+export const topicConflict = (savedName: string, topic: string, reason: string): CliFailure =>
+  new CliFailure(
+    `Topic ${topic} already exists and ${reason}. Its records may not be in the backup, so restore under another name with --topic ${savedName}=NEW_NAME.`
+  )
+
+/** Fails unless the topic is empty, or holds exactly what an earlier restore of this backup has written. */
+const checkExistingTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  saved: VerifiedTopic,
+  existing: TopicMetadata,
+  progress: Progress
+): Effect.fn.Return<Pick<TopicPlan, "state" | "restored">, ClientError | CliFailure> {
+  const topic = existing.name!
+  const conflict = (reason: string) => Effect.fail(topicConflict(saved.name, topic, reason))
+  if (existing.partitions.length !== saved.partitions.length) {
+    return yield* conflict(`its partition count is ${existing.partitions.length}, not ${saved.partitions.length}`)
+  }
+  const each = <A, E>(call: (partition: number) => Effect.Effect<A, E>) =>
+    Effect.forEach(saved.partitions.keys(), call, { concurrency: CONCURRENCY })
+  const ends = yield* each((partition) => Admin.listOffset(client, topic, partition, Admin.LATEST))
+  // An earlier run may have appended the job queue's translated marks.
+  const restored = topic.startsWith(REDRIVE_PREFIX)
+    ? ends.map((end, partition) => Math.min(end, saved.partitions[partition]!.records))
+    : ends
+  const total = restored.reduce((sum, count) => sum + count, 0)
+  if (total === 0) return { state: "unfinished", restored }
+  const configs = yield* Admin.topicConfigs(client, topic)
+  if (mirrorPhase(configs.find(({ name }) => name === IMPORT_SOURCE)?.value)) return yield* conflict("is mirrored")
+  const isUnfinished = isBeingRestored(configs)
+  progress.start(`Comparing ${topic}`, total)
+  yield* each((partition) =>
+    Effect.gen(function* () {
+      const [expected, endOffset] = [saved.partitions[partition]!, restored[partition]!]
+      const differs = conflict(`partition ${partition} does not match the backup`)
+      if (isUnfinished ? endOffset > expected.records : endOffset !== expected.records) return yield* differs
+      const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
+      const target = { topic, topicId: existing.topicId, partition }
+      const equal = yield* countEqual(client, target, expected, { startOffset, endOffset }, progress)
+      // An unfinished restore must have every record below its end offset. After a finished restore, compaction and
+      // retention may have removed some.
+      if (equal === undefined || (isUnfinished ? equal < endOffset : equal === 0 && endOffset > 0))
+        return yield* differs
+    })
+  )
+  return { state: isUnfinished ? "unfinished" : "restored", restored }
+})

@@ -1,0 +1,135 @@
+/**
+ * Writes the records of one partition so that record N of the backup gets offset N, and compares a partition with its
+ * backup.
+ *
+ * Because record N has offset N, the partition's end offset shows where to resume. However, a request from a killed
+ * restore may still be appended after the next restore has read that offset. Every run therefore builds the same
+ * batches, with the same producer id and with the offset as the sequence number, so that the broker recognizes the
+ * duplicate.
+ */
+
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type ProduceTarget, produceLane } from "@chronik-effect/client/produce/Produce.ts"
+import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
+import { type Pace, UNPACED } from "../import/Pacing.ts"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { openBatchFile, RecordCursor } from "./BatchFile.ts"
+import { fetchBatches } from "@chronik-effect/client/consume/FetchBatches.ts"
+import { sha256Of } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+import type { VerifiedPartition } from "./Verify.ts"
+
+/** The maximum batch size before compression. A larger record gets its own batch. */
+const BATCH_BYTES_MAX = 1_000_000
+const SEQUENCES = 2 ** 31
+const ACKS_ALL = -1
+
+/** Returns a producer id in [2^52, 2^53), far from the ids that clusters allocate upward from 0. */
+const producerIdOf = (target: ProduceTarget, saved: VerifiedPartition): number =>
+  2 ** 52 + Number.parseInt(sha256Of([target.topicId, saved.sha256]).slice(0, 13), 16)
+
+/**
+ * Fills the builder, starting with the cursor's current record. Returns the first record that does not fit, and the codec
+ * of the first compressed record.
+ */
+const fillBatch = Effect.fnUntraced(function* (
+  builder: BatchBuilder,
+  cursor: RecordCursor,
+  first: RecordReader,
+  bytesMax: number
+): Effect.fn.Return<{ readonly codec: Codec; readonly next: RecordReader | undefined }> {
+  let next: RecordReader | undefined = first
+  let codec: Codec = Codec.NONE
+  builder.reset()
+  do {
+    if (codec === Codec.NONE) codec = cursor.codec
+    builder.appendEncoded(next.timestamp, next.content())
+    next = cursor.next() ?? (yield* cursor.more())
+  } while (next !== undefined && builder.sizeInBytes + next.sizeInBytes <= bytesMax)
+  return { codec, next }
+})
+
+export const writePartition = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  target: ProduceTarget,
+  saved: VerifiedPartition,
+  offset: number,
+  progress: Progress,
+  messageBytesMax: number = BATCH_BYTES_MAX,
+  pace: Pace = UNPACED
+): Effect.fn.Return<void, ClientError | CliFailure, Scope.Scope> {
+  const { topic, partition } = target
+  progress.advance(offset)
+  if (offset === saved.records) return
+  const cursor = new RecordCursor(yield* openBatchFile(saved.file, "read"), saved.startOffset)
+  yield* cursor.skipTo(offset)
+  const producerId = producerIdOf(target, saved)
+  const builder = new BatchBuilder()
+  for (let record = cursor.next() ?? (yield* cursor.more()); record !== undefined; ) {
+    const baseOffset = cursor.index
+    const { codec, next } = yield* fillBatch(builder, cursor, record, Math.min(messageBytesMax, BATCH_BYTES_MAX))
+    record = next
+    const bytes = builder.finish({
+      codec,
+      compress,
+      producerId,
+      producerEpoch: 0,
+      baseSequence: baseOffset % SEQUENCES
+    })
+    yield* pace(bytes.length)
+    const appended = yield* client.atLeader(topic, partition, (connection) =>
+      Effect.flatMap(produceLane(connection, target, ACKS_ALL, client.timeoutMs), (lane) => lane.produce(bytes))
+    )
+    if (appended.baseOffset !== baseOffset) {
+      progress.isResumable = false
+      return yield* Effect.fail(
+        new CliFailure(
+          `Record ${baseOffset} of ${topic}-${partition} was stored at offset ${appended.baseOffset}: another producer is probably writing to the topic. Stop it, delete the topic, and restore again.`
+        )
+      )
+    }
+    progress.advance(builder.count)
+  }
+  if (cursor.index + 1 !== saved.records) {
+    return yield* Effect.fail(new CliFailure(`${saved.file.path} has changed since it was verified.`))
+  }
+}, Effect.scoped)
+
+/** Counts the records in [startOffset, endOffset) of the partition. Returns undefined if one differs from the backup's. */
+export const countEqual = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  target: ProduceTarget,
+  saved: VerifiedPartition,
+  { startOffset, endOffset }: { readonly startOffset: number; readonly endOffset: number },
+  progress: Progress
+): Effect.fn.Return<number | undefined, ClientError, Scope.Scope> {
+  const cursor = new RecordCursor(yield* openBatchFile(saved.file, "read"), saved.startOffset)
+  let count = 0
+  for (let offset = startOffset; offset < endOffset; ) {
+    const { batches, nextOffset } = yield* fetchBatches(client, target, offset, endOffset)
+    for (const batch of batches) {
+      const found = recordsOf(batch, 0)
+      if (!("next" in found)) return yield* found
+      while (found.next()) {
+        if (found.offset < offset) continue
+        if (cursor.index + 1 < found.offset) yield* cursor.skipTo(found.offset)
+        const expected = cursor.next() ?? (yield* cursor.more())
+        if (expected === undefined || !isSameRecord(expected, found)) return undefined
+        count++
+      }
+    }
+    progress.advance(nextOffset - offset)
+    offset = nextOffset
+  }
+  return count
+}, Effect.scoped)
+
+const isSameRecord = (a: RecordReader, b: RecordReader): boolean =>
+  a.timestamp === b.timestamp && Buffer.compare(a.content(), b.content()) === 0

@@ -1,0 +1,69 @@
+/** Saves and restores the configs of share groups, which decide when a record is retried and where it ends up. */
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { alterConfigs, describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Effect from "effect/Effect"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { SavedShareGroup } from "./Manifest.ts"
+import type { Progress } from "./Progress.ts"
+
+/** Kafka's `ConfigSource` of a config that is set on the group. */
+export const SET_ON_GROUP = 8
+export const DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
+
+export const ownConfigs = (
+  client: KafkaClient,
+  group: string
+): Effect.Effect<SavedShareGroup["configs"], ClientError> =>
+  Effect.map(describeConfigs(client, { kind: "group", name: group }), (configs) =>
+    Object.fromEntries(
+      configs.flatMap(({ name, value, configSource }) =>
+        configSource === SET_ON_GROUP && value !== null ? [[name, value]] : []
+      )
+    )
+  )
+
+/** Only warns of a missing permission, so that a new share group does not stop a scheduled backup. */
+export const saveShareGroup = (
+  client: KafkaClient,
+  group: string,
+  progress: Progress
+): Effect.Effect<SavedShareGroup, ClientError> =>
+  ownConfigs(client, group).pipe(
+    Effect.catchIf(
+      ({ code }) => code === ErrorCode.GROUP_AUTHORIZATION_FAILED,
+      () => {
+        progress.warn(`The backup lacks the configs of share group ${group}. Allow this user DescribeConfigs on it.`)
+        return Effect.succeed({})
+      }
+    ),
+    Effect.map((configs) => ({ group, configs }))
+  )
+
+/** Sets the saved configs that the group lacks. `renamed` has the new names of the restored topics. */
+export const restoreShareConfigs = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  { group, configs }: SavedShareGroup,
+  renamed: ReadonlyMap<string, string>,
+  progress: Progress
+): Effect.fn.Return<void, ClientError | CliFailure> {
+  if (Object.keys(configs).length === 0) return
+  const current = yield* ownConfigs(client, group)
+  const changes = Object.entries(configs).flatMap(([name, saved]) => {
+    const value = name === DEAD_LETTER_TOPIC ? (renamed.get(saved) ?? saved) : saved
+    if (current[name] === undefined) return [{ _tag: "Set", name, value } as const]
+    if (current[name] !== value)
+      progress.warn(`Group ${group} keeps ${name}=${current[name]}. The backup has ${value}.`)
+    return []
+  })
+  if (changes.length === 0) return
+  yield* Effect.mapError(alterConfigs(client, { kind: "group", name: group }, changes), (error) =>
+    error.retriable
+      ? error
+      : new CliFailure([
+          `The offsets are restored, but not all group configs. ${error.message}`,
+          'To replace a rejected value, set it with "config alter group".'
+        ])
+  )
+})

@@ -1,0 +1,63 @@
+/** Reads AWS's config files and the variables that override them, in the thread of `AwsThread.ts`. */
+import { readFileSync } from "node:fs"
+import { join } from "node:path"
+import { externalDataInterceptor, getHomeDir, parseKnownFiles } from "@smithy/core/config"
+import type { AwsProfile } from "./AwsThread.ts"
+import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
+
+const FILES = { AWS_CONFIG_FILE: "~/.aws/config", AWS_SHARED_CREDENTIALS_FILE: "~/.aws/credentials" }
+
+const expanded = (path: string): string => (path.startsWith("~/") ? join(getHomeDir(), path.slice(2)) : path)
+
+/** Windows PowerShell writes UTF-16. `code` tells why the file cannot be read. */
+const read = (path: string): { readonly text: string; readonly code?: string | undefined } => {
+  try {
+    const bytes = readFileSync(path)
+    return { text: new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes) }
+  } catch (error) {
+    return { text: "", code: (error as NodeJS.ErrnoException).code }
+  }
+}
+
+/**
+ * The AWS CLI accepts uppercase names, colons, text after a header, and empty sections. The library skips them all, and
+ * would continue with the host's role, or add a section's keys to the previous one.
+ */
+const normalized = (text: string): string =>
+  text
+    .replace(/^([ \t]*\w+)[ \t]*[:=]/gm, (_, name: string) => `${name.toLowerCase()}=`)
+    .replace(/^[ \t]*\[(.*?)\].*/gm, (_, name: string) => `[${name.trim().replace(/\s+/, " ")}]\nexists=true`)
+
+/** Also gives the files to the library. `unreadable` names the variable of a file that exists, but cannot be read. */
+export const readSections = async (
+  variables: Variables
+): Promise<{ readonly sections: Record<string, Variables>; readonly unreadable: string | undefined }> => {
+  let unreadable: string | undefined
+  for (const [name, standard] of Object.entries(FILES)) {
+    const path = expanded(variables[name] ?? standard)
+    const { text, code } = read(path)
+    // A service often has no access to its home directory.
+    if (code && code !== "ENOENT" && name in variables) unreadable = `${name}: ${code}`
+    externalDataInterceptor.interceptFile(path, normalized(text))
+  }
+  return { sections: await parseKnownFiles({}), unreadable }
+}
+
+export const profileOf = (variables: Variables, settings: Variables = {}, services: Variables = {}): AwsProfile => {
+  const setting = (name: string): string | undefined =>
+    variables[`AWS_${name.toUpperCase()}`]?.trim() ?? settings[`s3.${name}`] ?? settings[name]
+  const isOn = (name: string): boolean => setting(name)?.toLowerCase() === "true"
+  const [caFile, ignoresEndpoints] = [setting("ca_bundle"), isOn("ignore_configured_endpoint_urls")]
+  const endpoint = services["s3.endpoint_url"] ?? settings.endpoint_url ?? settings["s3.endpoint_url"]
+  return {
+    region: settings.region,
+    endpoint: ignoresEndpoints ? undefined : endpoint,
+    addressing: settings["s3.addressing_style"],
+    ca: caFile && read(expanded(caFile)).text,
+    isFips: isOn("use_fips_endpoint"),
+    isDualStack: isOn("use_dualstack_endpoint"),
+    ignoresEndpoints,
+    hasRoleForKeys: settings.credential_source === "Environment",
+    unsupported: [...["max_attempts"].filter(setting), ...["use_accelerate_endpoint"].filter(isOn)]
+  }
+}

@@ -1,0 +1,177 @@
+/** Lists a cluster's groups with their offsets, and checks that the source's list is complete. */
+
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import {
+  type CommittedOffset,
+  type GroupListing,
+  groupOffsetsAt,
+  STABLE_FROM
+} from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
+import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
+import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
+import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
+import { Operation } from "@chronik-effect/core/security/Acl.ts"
+import * as Effect from "effect/Effect"
+import { ifOffered, isLacked, isRefusal, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
+
+export interface ListedGroup extends GroupListing {
+  /** The broker that listed the group, which is normally its coordinator. */
+  readonly connection?: Connection
+}
+
+export interface Group extends ListedGroup {
+  readonly offsets: ReadonlyArray<CommittedOffset & { readonly lag?: number | undefined }>
+  /** Why the offsets cannot be read. */
+  readonly error?: string
+}
+
+/** Requests for different groups do not wait for each other's responses. */
+export const PIPELINED = { concurrency: 64 } as const
+const DEFAULT_OFFSETS_PARTITIONS = 50
+
+export const isShare = ({ protocolType }: GroupListing): boolean => protocolType === "share"
+
+const listIfOffered = (connection: Connection): Effect.Effect<ReadonlyArray<ListedGroup> | undefined, ClientError> =>
+  Effect.flatMap(connection.request(ListGroupsApi, {}), ({ errorCode, groups }) =>
+    errorCode === ErrorCode.NONE
+      ? Effect.succeed(groups.map((group) => ({ ...group, connection })))
+      : brokerError(errorCode, `Listing the groups of ${connection.address}`)
+  ).pipe(Effect.catchIf(isLacked, () => Effect.undefined))
+
+/** The list is empty if the broker lacks the API. `listCompletely` reports that. */
+export const listAt = (connection: Connection): Effect.Effect<ReadonlyArray<ListedGroup>, ClientError> =>
+  Effect.map(listIfOffered(connection), (groups) => groups ?? [])
+
+/** Saves the request for the coordinator, unless the group has moved. */
+export const atGroup = <A>(
+  client: KafkaClient,
+  { groupId, connection }: ListedGroup,
+  call: (connection: Connection) => Effect.Effect<A, ClientError>
+): Effect.Effect<A, ClientError> =>
+  connection === undefined
+    ? client.atCoordinator(groupId, call)
+    : Effect.catchIf(
+        call(connection),
+        ({ retriable }) => retriable,
+        () => client.atCoordinator(groupId, call)
+      )
+
+export const withOffsets = (
+  client: KafkaClient,
+  groups: ReadonlyArray<ListedGroup>,
+  wantsStable = false
+): Effect.Effect<ReadonlyArray<Group>, ClientError> =>
+  Effect.forEach(
+    new Map(groups.map((group) => [group.groupId, group])).values(),
+    (group) => {
+      const read: Effect.Effect<Group["offsets"], ClientError> = isShare(group)
+        ? Effect.map(shareOffsets(client, group.groupId), (all) => all.map((one) => ({ ...one, metadata: "" })))
+        : atGroup(client, group, (connection) => groupOffsetsAt(connection, group.groupId, wantsStable))
+      return read.pipe(
+        Effect.map((offsets): Group => ({ ...group, offsets })),
+        Effect.catchIf(isRefusal, ({ message }) => Effect.succeed({ ...group, offsets: [], error: message }))
+      )
+    },
+    PIPELINED
+  )
+
+export interface GroupList {
+  readonly groups: ReadonlyArray<ListedGroup>
+  /** Why it may be incomplete. */
+  readonly doubts: ReadonlyArray<string>
+  /** Why it is incomplete. */
+  readonly gap?: ClientError | undefined
+}
+
+/**
+ * ListGroups silently omits a partition of `__consumer_offsets` that has no coordinator. Each broker therefore also
+ * describes one unused id per partition, before and after it lists its groups.
+ */
+export const listChecked = Effect.fnUntraced(function* (source: KafkaClient): Effect.fn.Return<GroupList, ClientError> {
+  const [topic] = (yield* source.atAny(() => source.metadata(["__consumer_offsets"]))).topics
+  const partitions = topic?.partitions ?? []
+  // These ids have consecutive hash codes.
+  const ids = Array.from(
+    { length: partitions.length || DEFAULT_OFFSETS_PARTITIONS },
+    (_, i) => `mirror-probe-${String.fromCharCode(65 + Math.floor(i / 31), 65 + (i % 31))}`
+  )
+  let isDenied = false
+  let hidesMembers = false
+  const probe = (connection: Connection): Effect.Effect<ReadonlyArray<string>, ClientError> =>
+    Effect.map(ifOffered(connection.request(DescribeGroupsApi, { groups: ids })), (response) => {
+      const groups = response?.groups ?? []
+      if (groups.every(({ errorCode }) => NOT_OFFERED.has(errorCode))) {
+        hidesMembers = true
+        return ids
+      }
+      isDenied ||= groups.some(({ errorCode }) => errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED)
+      return groups.filter(({ errorCode }) => !NO_COORDINATOR.has(errorCode)).map(({ groupId }) => groupId)
+    })
+  const { results, failures } = yield* source.atResponding((at) =>
+    Effect.all([probe(at), listIfOffered(at), probe(at)])
+  )
+  const served = new Set(results.flatMap(([before, , after]) => before.filter((id) => after.includes(id))))
+  // The topic does not exist until the first group does.
+  const exists = partitions.length > 0 || served.size > 0
+  const isHidden = topic?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  const isDown = (exists && served.size < ids.length) || partitions.some(({ leaderId }) => leaderId < 0)
+  const reason = "a group coordinator is down or loading. Try again when the source is healthy."
+  // A broker that does not respond is harmless only if it is known to coordinate no group.
+  const mayLackGroups =
+    isDenied || hidesMembers || results.length === 0 || (partitions.length === 0 && (exists || isHidden))
+  const gap = isDown
+    ? brokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "Listing the source's groups", reason)
+    : failures.find(() => mayLackGroups)?.error
+  const doubts: Array<string> = []
+  if (isHidden && (isDenied || !exists)) doubts.push(UNCHECKED)
+  if (hidesMembers) doubts.push(NO_MEMBERS)
+  if (results.some(([, groups]) => groups === undefined)) doubts.push(NO_LIST)
+  else doubts.push(...(yield* source.atAny(hiddenGroups)))
+  if (Number((yield* source.any).versionOf(OffsetFetchApi)) < STABLE_FROM) doubts.push(NO_PENDING)
+  return { groups: results.flatMap(([, groups]) => groups ?? []), doubts, gap }
+})
+
+/** Lists all groups, or fails. */
+export const listCompletely = (source: KafkaClient): Effect.Effect<GroupList, ClientError> =>
+  source.retry(() => Effect.tap(listChecked(source), ({ gap }) => (gap ? Effect.fail(gap) : Effect.void)))
+
+const NO_COORDINATOR: ReadonlySet<number> = new Set([
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+])
+const UNCHECKED =
+  "If a group coordinator of the source is down, its groups are left out. To detect that, allow the source's user " +
+  "Describe on the topic __consumer_offsets."
+const HIDDEN =
+  "The source lists only the groups that its user may describe. Any others are neither copied nor checked. To list " +
+  "them all, allow that user Describe on the cluster. If the source omits stopped groups, name them with --group."
+const MAYBE_HIDDEN =
+  "It is unknown whether the source lists all its groups, because it does not report its user's permissions. Check " +
+  "that this user has Describe on the cluster, or name each group with --group."
+const NO_LIST = "The source does not list its groups, so they are unknown. Name each group that must move with --group."
+const NO_MEMBERS =
+  "The source does not describe its groups, so their members are unknown. Check that all consumers have stopped before the cutover."
+const NO_PENDING =
+  "Group offsets in open transactions are unknown, because Kafka reports them only from 2.5 on. Shut down transactional " +
+  "applications gracefully before the cutover."
+
+/** Before Kafka 2.8, Metadata reports the permissions on the cluster. They are negative if they are not reported. */
+const hiddenGroups = Effect.fnUntraced(function* (
+  at: Connection
+): Effect.fn.Return<ReadonlyArray<string>, ClientError> {
+  const asked = { includeClusterAuthorizedOperations: true }
+  const isInMetadata = [8, 9, 10].includes(Number(at.versionOf(MetadataApi)))
+  const response = isInMetadata
+    ? yield* at.request(MetadataApi, { ...asked, topics: [] })
+    : yield* ifOffered(at.request(DescribeClusterApi, asked))
+  const bits = response?.clusterAuthorizedOperations ?? -1
+  if (bits < 0) return [MAYBE_HIDDEN]
+  return bits & (1 << Operation.DESCRIBE) ? [] : [HIDDEN]
+})

@@ -1,0 +1,117 @@
+/** Finds the job queues of the source, so that the selection also covers companion topics that are created later. */
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import { companionsOf, type Subscription } from "@chronik-effect/queue/topics/Companions.ts"
+import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import * as Effect from "effect/Effect"
+import { DEAD_LETTER_TOPIC, ownConfigs } from "../../backup/ShareGroupConfigs.ts"
+import { type Group, isShare, listAt, PIPELINED, withOffsets } from "../groups/GroupList.ts"
+import type { Findings, Follower, Mirror } from "../state/Mirror.ts"
+import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
+import { movedId } from "../state/State.ts"
+import { naming, reviewing } from "../state/Entries.ts"
+import { type Queues, selects, splitQueues, type TopicFlags } from "./QueueChoice.ts"
+import { readConfigs } from "../../import/TopicRequests.ts"
+
+type Clusters = Pick<Mirror, "source" | "target" | "state">
+
+const subscriptionsOf = (
+  source: KafkaClient,
+  { groupId: group, offsets }: Group
+): Effect.Effect<ReadonlyArray<Subscription>, ClientError> =>
+  Effect.map(ifOffered(ownConfigs(source, group)), (configs) =>
+    Array.from(new Set(offsets.map(({ topic }) => topic)), (topic) => ({
+      group,
+      topic,
+      deadLetterTopic: configs?.[DEAD_LETTER_TOPIC]?.trim()
+    }))
+  )
+
+export class QueueSurvey {
+  readonly #clusters: Clusters
+  readonly #flags: TopicFlags
+  /** By group. They outlast a coordinator's outage. */
+  readonly #subscriptions = new Map<string, ReadonlyArray<Subscription>>()
+  #queues: Queues
+  #topics: ReadonlyArray<string> = []
+  #groups: ReadonlySet<string> = new Set()
+
+  constructor(clusters: Clusters, flags: TopicFlags) {
+    this.#clusters = clusters
+    this.#flags = flags
+    const isMoved = (name: string): boolean => movedId(clusters.state, name) !== undefined
+    this.#queues = { owners: new Map(), hasCopy: isMoved, isMoved }
+  }
+
+  readonly wantsTopic: Mirror["wantsTopic"] = (name, isMirrored) => selects(this.#flags, this.#queues, name, isMirrored)
+
+  /** They need not exist, or be visible. */
+  get companions(): ReadonlyArray<string> {
+    return [...this.#queues.owners.keys()]
+  }
+
+  readonly refresh: Effect.Effect<void, ClientError> = Effect.gen({ self: this }, function* () {
+    const { source, target } = this.#clusters
+    // Without share groups, there is no queue.
+    if (yield* source.atAny((at) => Effect.succeed(typeof at.versionOf(ShareFetchApi) !== "number"))) return
+    const { results, failures } = yield* source.atResponding(listAt)
+    const listed = results.flat()
+    const shares = yield* withOffsets(source, listed.filter(isShare))
+    const found = yield* Effect.forEach(shares, (group) => subscriptionsOf(source, group), PIPELINED)
+    if (failures.length === 0) this.#subscriptions.clear()
+    for (const [at, { groupId }] of shares.entries()) this.#subscriptions.set(groupId, found[at]!)
+    const { topics } = yield* source.atAny(() => source.metadata(null))
+    const names = topics.flatMap(({ name, isInternal }) => (name === null || isInternal ? [] : [name]))
+    const owners = companionsOf(names, [...this.#subscriptions.values()].flat())
+    const related = new Set(names.filter((name) => owners.has(name)).flatMap((name) => [name, ...owners.get(name)!]))
+    const here = related.size === 0 ? [] : (yield* target.atAny(() => target.metadata(null))).topics
+    const present = here.flatMap(({ name }) => (name !== null && related.has(name) ? [name] : []))
+    const marks = yield* readConfigs(target, present, [IMPORT_SOURCE])
+    const { isMoved } = this.#queues
+    const hasCopy = (name: string): boolean => {
+      const configs = marks(name)
+      return isMoved(name) || (typeof configs !== "string" && !!mirrorPhase(configs.own[IMPORT_SOURCE] ?? ""))
+    }
+    this.#queues = { owners, hasCopy, isMoved }
+    this.#topics = names
+    this.#groups = new Set(listed.map(({ groupId }) => groupId))
+  })
+
+  /** A broker denies a topic whether or not it exists. Only a group of movers proves that a wait topic does. */
+  readonly #hidden: Effect.Effect<Findings, ClientError> = Effect.gen({ self: this }, function* () {
+    const { source } = this.#clusters
+    const visible = new Set(this.#topics)
+    const asked = this.companions.filter((name) => !visible.has(name) && this.wantsTopic(name, false))
+    const topics = asked.length === 0 ? [] : (yield* source.atAny(() => source.metadata(asked))).topics
+    const denied = topics.flatMap(({ name, errorCode }) =>
+      name !== null && errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED ? [name] : []
+    )
+    const exists = (name: string): boolean => name.startsWith(WAIT_PREFIX) && this.#groups.has(name)
+    const advice = "Allow the source's user read and describe-configs on them, or leave them out with --skip-topic."
+    return {
+      problems: naming("These topics hold waiting jobs, but the source hides them", denied.filter(exists), advice),
+      unknowns: naming(
+        "It is unknown whether the job queue has these topics, because the source denies them",
+        denied.filter((name) => !exists(name)),
+        advice
+      )
+    }
+  })
+
+  /** Only a cutover fails for a queue. A running mirror does not ask for hidden topics, because a broker logs each denial. */
+  follower(mirror: Mirror, isCutover: boolean): Follower {
+    return reviewing(mirror, (topics) =>
+      Effect.gen({ self: this }, function* () {
+        if (topics !== undefined) yield* this.refresh
+        const split = splitQueues(this.#flags, this.#queues, this.#topics, [...this.#subscriptions.values()].flat())
+        const all = topics === undefined || isCutover ? [split, yield* this.#hidden] : [split]
+        const [problems, unknowns] = [all.flatMap((one) => one.problems), all.flatMap((one) => one.unknowns)]
+        return isCutover ? { problems, unknowns } : { differences: problems, unknowns }
+      })
+    )
+  }
+}

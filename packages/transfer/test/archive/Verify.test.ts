@@ -1,0 +1,50 @@
+import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
+import { Effect } from "effect"
+import { expect, it } from "vitest"
+import { storeFailure } from "../objects/MemoryStore.ts"
+import { verifyArchive } from "../../src/archive/Verify.ts"
+import { archiveOf, TestArchive } from "./TestArchive.ts"
+
+const verify = (store: TestArchive) => Effect.runPromise(verifyArchive(store, {}))
+const sample = () => archiveOf("10 25x 20c 30e 40c 50")
+const altered = (alter: (batch: Uint8Array) => void) => new TestArchive().timeline("a", "10", undefined, alter)
+
+it("reads each pack of the point once, and ignores an entry beside the chain", async () => {
+  const store = sample()
+  expect(await verify(store)).toMatchObject({ isPointIntact: true, batches: 3, problems: [] })
+  expect(store.requests.filter(({ operation, key }) => operation === "get" && key.includes("packs"))).toHaveLength(3)
+})
+
+it.each([
+  ["4-40 is missing. This affects offsets 3 to 3 of orders-0", false, () => sample().without(/packs.*-40/)],
+  ["4-40 is truncated", false, () => sample().truncating(/packs.*-40/)],
+  ["has a corrupt batch", false, () => altered((batch) => batch.fill(7, -2))],
+  ["has a batch with wrong offsets", false, () => altered((batch) => setBaseOffset(batch, 0, 1))],
+  ["2-20 is missing", true, () => sample().without(/packs.*-20/)],
+  ["2-20 is truncated", true, () => sample().truncating(/packs.*-20/)],
+  ["1-10 is missing", true, () => sample().without(/\/0+1-10/)],
+  ["lacks entry 2", true, () => sample().without(/journal.*-20-point/)],
+  ["30-20 is truncated or has a wrong checksum", true, () => sample().truncating(/-30-point/)],
+  ["checkpoints/000000000004", true, () => sample().truncating(/checkpoints.*-40-/)]
+])("reports: %s", async (problem, isPointIntact, make) => {
+  expect(await verify(make())).toMatchObject({ isPointIntact, problems: [expect.stringContaining(problem)] })
+})
+
+it("does not take a store that is down for damage", async () => {
+  const store = sample()
+  store.fault = ({ key }, perform) => (/packs\/./.test(key) ? storeFailure("unavailable") : perform)
+  await expect(verify(store)).rejects.toThrow("(unavailable)")
+})
+
+it("finds no damage, whenever the sweeper deletes the point", async () => {
+  for (let before = 0, hasSwept = true; hasSwept; before++) {
+    const store = archiveOf("10 20c 30")
+    let requests = 0
+    store.fault = (_, perform) => {
+      if (requests++ === before) store.timeline("a", "10 20c 30 40ec").without(/\/0+[123]-/)
+      return perform
+    }
+    expect((await verify(store)).problems).toEqual([])
+    hasSwept = requests > before
+  }
+})

@@ -1,0 +1,264 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { makeDirectoryStore } from "../../src/objects/DirectoryStore.ts"
+import { importBatches, importedEnd } from "../../src/import/Importer.ts"
+import { restoreLogs, sourceOf } from "../../src/import/RestoreLogs.ts"
+import { Effect, type Scope } from "effect"
+import { Kafka, logLevel } from "kafkajs"
+import { afterAll, expect, it, vi } from "vitest"
+import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
+import {
+  batchAt,
+  HandMadeArchive,
+  inTransaction,
+  markerAt,
+  START_MS,
+  TIMELINE,
+  topicOf
+} from "../import/HandMadeArchive.ts"
+import { startCluster } from "@chronik-effect/testkit/index.ts"
+import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+
+vi.setConfig({ testTimeout: 60_000 })
+
+const folder = mkdtempSync(join(tmpdir(), "chronik-restore-"))
+const cluster = await startCluster({ nodes: 3 })
+const { bootstrap } = cluster
+afterAll(async () => {
+  await cluster.close()
+  rmSync(folder, { recursive: true, force: true })
+})
+
+const on = <A, E>(call: (client: KafkaClient) => Effect.Effect<A, E, Scope.Scope>): Promise<A> =>
+  Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap }), call)))
+
+const archiveOf = (name: string) => new HandMadeArchive(makeDirectoryStore(join(folder, name)))
+const timeOf = (sequence: number) => new Date(START_MS + 1_000 * sequence).toISOString()
+const restore = ({ store }: HandMadeArchive, ...flags: ReadonlyArray<string>) =>
+  commandLine("restore", store.location, ...flags, "-b", bootstrap)
+const RESTORED = { code: 0, stdout: expect.stringContaining("Restored"), stderr: expect.any(String) }
+const failure = (text: string) => ({ code: 1, stdout: "", stderr: expect.stringContaining(text) })
+
+const send = (topic: string) =>
+  on((client) => Effect.flatMap(makeProducer(client), (one) => one.send(topic, 0, [{ key: Buffer.from("k") }])))
+
+const logOf = (topic: string, partition = 0) =>
+  on(
+    Effect.fnUntraced(function* (client) {
+      const start = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
+      const end = yield* Admin.lastStableOffset(client, topic, partition)
+      const records = yield* readPartition(client, topic, partition, start, end)
+      const isChanged = ({ offset, value, timestamp }: (typeof records)[number]) =>
+        Buffer.from(value!).toString() !== String(offset) || timestamp !== START_MS
+      expect(records.filter(isChanged)).toEqual([])
+      return { start, end, offsets: records.map(({ offset }) => offset) }
+    })
+  )
+
+it("keeps offsets and timestamps, whatever the topic's configs are", async () => {
+  const archive = archiveOf("exact")
+  const high = 2 ** 33
+  const configs = { "cleanup.policy": "compact", "message.timestamp.type": "LogAppendTime", "max.message.bytes": "70" }
+  const compacted = batchAt([high + 21, high + 25], {
+    baseOffset: high + 20,
+    lastOffset: high + 29,
+    deleteHorizon: true
+  })
+  const first = batchAt([high - 1, high], { codec: Codec.GZIP, compress })
+  await archive.add(
+    [topicOf("exact", { partitions: 3, configs })],
+    [
+      { topicId: "exact", startOffset: high, batches: [first, fillerBatch(high + 1, high + 20, 0), compacted] },
+      { topicId: "exact", partition: 1, startOffset: 7, batches: [] }
+    ]
+  )
+  expect(await restore(archive)).toEqual(RESTORED)
+  expect(await logOf("exact")).toEqual({ start: high, end: high + 30, offsets: [high, high + 21, high + 25] })
+  expect(await logOf("exact", 1)).toEqual({ start: 7, end: 7, offsets: [] })
+  expect(await logOf("exact", 2)).toEqual({ start: 0, end: 0, offsets: [] })
+  expect(await send("exact")).toMatchObject({ baseOffset: high + 30 })
+  expect(await restore(archive)).toEqual(failure("already exists and has held records"))
+})
+
+it("warns if retention had already emptied the topic", async () => {
+  const archive = archiveOf("emptied")
+  await archive.add([topicOf("emptied")], [{ topicId: "emptied", startOffset: 7, batches: [] }])
+  expect((await restore(archive, "--topic", "emptied")).stderr).toMatch(/has no records as of .* an earlier --at/)
+})
+
+it("leaves out aborted and open transactions, in a form that KafkaJS passes, and restores groups", async () => {
+  const archive = archiveOf("paid")
+  const topics = [topicOf("paid"), topicOf("__consumer_offsets", { internal: true })]
+  const value = {
+    offset: 1,
+    leaderEpoch: 9,
+    metadata: "m",
+    commitTimestamp: 1,
+    expireTimestamp: -1,
+    topicId: ZERO_UUID
+  }
+  const commit = encodeGroupRecord({ _tag: "Offset", groupId: "billing", topic: "paid", partition: 0, value })
+  const by = (producerId: number, ...offsets: Array<number>) => batchAt(offsets, inTransaction(producerId))
+  await archive.add(topics, [
+    { topicId: "paid", batches: [by(1, 0, 1), by(2, 2), markerAt(3, 2, true)] },
+    { topicId: "__consumer_offsets", batches: [buildBatch([commit])] }
+  ])
+  await archive.add(topics, [
+    {
+      topicId: "paid",
+      batches: [markerAt(4, 1, false), by(1, 5), by(2, 6, 7)],
+      aborted: [{ producerId: 1, firstOffset: 0, lastOffset: 4 }],
+      open: [
+        { producerId: 1, firstOffset: 5 },
+        { producerId: 2, firstOffset: 6 }
+      ],
+      committing: [1]
+    }
+  ])
+  expect(await restore(archive, "--topic", "paid=repaid")).toEqual(RESTORED)
+  expect(await logOf("repaid")).toEqual({ start: 0, end: 8, offsets: [2, 5] })
+  const committed = () => on((client) => storedOffsets(client, { groupId: "billing", isShare: false }))
+  expect(await committed()).toMatchObject([{ topic: "repaid", offset: 1, metadata: "m" }])
+  const kafka = new Kafka({ brokers: [...cluster.brokers], logLevel: logLevel.NOTHING })
+  const consumer = kafka.consumer({ groupId: "billing", maxBytesPerPartition: 1, maxWaitTimeInMs: 50 })
+  const seen: Array<string> = []
+  await consumer.subscribe({ topic: "repaid" })
+  await consumer.run({ eachMessage: async ({ message }) => void seen.push(message.offset) })
+  await expect.poll(() => seen).toEqual(["2", "5"])
+  await send("repaid")
+  await expect.poll(() => seen).toEqual(["2", "5", "8"])
+  expect(await restore(archive)).toEqual(failure("Group billing has active members"))
+  await consumer.disconnect()
+})
+
+it("closes an unfinished topic to clients, and resumes it only from the same point", async () => {
+  const archive = archiveOf("half")
+  const topic = "half"
+  await archive.add([topicOf(topic)], [{ topicId: topic, batches: [batchAt([0])] }])
+  const pack = join(archive.store.location, keyOf(TIMELINE, "packs", packName(1, "a")))
+  const intact = readFileSync(pack)
+  writeFileSync(pack, Buffer.from(intact).fill(1, 7, 8))
+  expect(await restore(archive, "--verify-only")).toEqual(failure("has a wrong checksum"))
+  expect(await restore(archive)).toEqual(failure("has a wrong checksum"))
+  writeFileSync(pack, intact)
+  await archive.add([topicOf(topic)], [{ topicId: topic, batches: [batchAt([1])] }])
+
+  const resources = [{ resourceType: 2, resourceName: topic, configs: [] }]
+  await on((client) => client.atAny((at) => at.request(AlterConfigsApi, { resources })))
+  await expect(send(topic)).rejects.toMatchObject({
+    retriable: false,
+    message: expect.stringContaining("being restored")
+  })
+  const writer = new Writer("early", 1)
+  await on((client) =>
+    Effect.all([
+      writer.initialize(client),
+      writer.join(client, topic),
+      writer.end(client, false),
+      writer.initialize(client)
+    ])
+  )
+  const topics = [{ topic, partitions: [{ fetchOffset: 1 }] }]
+  const fetched = await on((client) => client.atLeader(topic, 0, (at) => at.requestIn(FetchApi, 12, { topics })))
+  expect(fetched.responses[0]!.partitions[0]!.errorCode).toBe(ErrorCode.OFFSET_NOT_AVAILABLE)
+  expect((await commandLine("doctor", bootstrap)).stdout).toContain("The restore of topic half is unfinished")
+  const backup = await commandLine("backup", join(folder, "backup"), "--topic", topic, "-b", bootstrap)
+  expect(backup).toEqual(failure("its restore is unfinished"))
+
+  expect(await restore(archive, "--at", timeOf(2))).toEqual(failure(`of another topic or time (${timeOf(1)})`))
+  expect(await restore(archive)).toEqual(RESTORED)
+  expect(await logOf(topic)).toEqual({ start: 0, end: 1, offsets: [0] })
+})
+
+it("names the time that has a deleted topic, and takes over its empty successor", async () => {
+  const archive = archiveOf("gone")
+  await archive.add([topicOf("gone", { partitions: 2 })], [{ topicId: "gone", partition: 1, batches: [batchAt([0])] }])
+  const advice = `For the topic that was deleted, use --at ${timeOf(1)}.`
+  await archive.add([])
+  expect(await restore(archive, "--topic", "gone")).toEqual(failure(`no topic gone as of ${timeOf(2)}. ${advice}`))
+  await archive.add([topicOf("gone", { topicId: "half", configs: { "import.source": "other" } })])
+  expect(await restore(archive, "--topic", "gone")).toEqual(failure(`was being restored. ${advice}`))
+  await archive.add([topicOf("gone", { topicId: "new" })])
+  expect(await restore(archive, "--topic", "gone")).toEqual(failure(`created again. ${advice}`))
+  await on((client) => Admin.createTopic(client, { name: "gone", configs: new Map([["retention.bytes", "1"]]) }))
+  const flags = ["--topic", "gone", "--at", timeOf(1)]
+  expect(await restore(archive, ...flags, "--config", "retention.ms=5")).toEqual(failure("would delete right after"))
+  expect(await restore(archive, ...flags, "-r", "1")).toEqual(failure("its replication factor is 3, not 1"))
+  expect(await restore(archive, ...flags)).toEqual({
+    ...RESTORED,
+    stderr: expect.stringContaining("loses its retention.bytes")
+  })
+  expect(await logOf("gone", 1)).toEqual({ start: 0, end: 1, offsets: [0] })
+})
+
+it("reopens an empty topic that gets a record just before it is closed", async () => {
+  const archive = archiveOf("raced")
+  await archive.add([topicOf("raced")], [{ topicId: "raced", batches: [batchAt([0])] }])
+  await on((client) => Admin.createTopic(client, { name: "raced" }))
+  const gate = cluster.faults.on("IncrementalAlterConfigs").hold()
+  const result = restore(archive)
+  await gate.waitForHits(1)
+  await send("raced")
+  gate.open()
+  expect(await result).toEqual(failure("has held records"))
+  expect(await send("raced")).toMatchObject({ baseOffset: 1 })
+})
+
+it("leaves a topic unfinished that was unfinished in the archive", async () => {
+  const archive = archiveOf("nested")
+  const topic = topicOf("nested", { configs: { "import.source": "earlier" } })
+  const { name } = topic
+  const point = await archive.add([topic])
+  await on((client) =>
+    Admin.createTopic(client, { name, configs: new Map([["import.source", sourceOf(point, topic)]]) })
+  )
+  await on((client) => restoreLogs(client, archive.store, point, [{ topic, name }]))
+  await expect(send(name)).rejects.toThrow("being restored")
+})
+
+it("accepts only valid batches from the topic's source, and each only once", async () => {
+  const topic = "raw"
+  await on((client) => Admin.createTopic(client, { name: topic, configs: new Map([["import.source", "mine"]]) }))
+  const { topicId } = await on((client) => client.placement(topic))
+  const target = { topic, topicId, partition: 0, source: "mine" }
+  const write = (...batches: Array<Uint8Array>) =>
+    on((client) => importBatches(client, target, batches, { offset: 0, endOffset: batches.length }))
+  await expect(on((client) => importedEnd(client, { ...target, source: "x" }))).rejects.toThrow("does not name this")
+  await expect(write(batchAt([0], { producerId: 1 }))).rejects.toThrow("has a producer id")
+  expect(await write(batchAt([0]))).toBe(1)
+  expect(await write(batchAt([0]), batchAt([1]))).toBe(2)
+})
+
+it("writes many small batches once, although the leader dies before it responds", async () => {
+  const archive = archiveOf("many")
+  const offsets = Array.from({ length: 4_200 }, (_, i) => i)
+  await archive.add([topicOf("many")], [{ topicId: "many", batches: offsets.map((offset) => batchAt([offset])) }])
+  const gate = cluster.faults.on("Produce", { topic: "many" }).after().hold()
+  const result = restore(archive)
+  // The first requests only ask for the end of the log.
+  for (let hits = 1; ; hits++) {
+    await gate.waitForHits(hits)
+    if ((await on((client) => Admin.listOffset(client, "many", 0, Admin.LATEST))) > 0) break
+    gate.release()
+  }
+  await cluster.kill(cluster.leaderOf("many", 0))
+  gate.open()
+  expect(await result).toEqual(RESTORED)
+  expect(await logOf("many")).toEqual({ start: 0, end: offsets.length, offsets })
+})

@@ -1,0 +1,480 @@
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync
+} from "node:fs"
+import { tmpdir } from "node:os"
+import { dirname, join } from "node:path"
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
+import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { Effect, type Scope } from "effect"
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest"
+import { sendError } from "../objects/Endpoint.ts"
+import { type S3Server, startS3Server } from "../objects/S3Server.ts"
+import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
+import { Progress } from "../../src/backup/Progress.ts"
+import { writePartition } from "../../src/backup/RestoreRecords.ts"
+import { completeManifest, verifyTopics } from "../../src/backup/Verify.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { runWithFiles } from "@chronik-effect/platform/input/FileAccess.ts"
+import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+
+vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
+
+const folder = mkdtempSync(join(tmpdir(), "chronik-backup-"))
+let source: EmbeddedBroker
+let target: EmbeddedBroker
+
+beforeAll(async () => {
+  const config = { "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1 }
+  source = await startEmbedded({ config })
+  target = await startEmbedded({ config: { ...config, "log.retention.bytes": 123_456_789 } })
+})
+afterEach(() => void vi.restoreAllMocks())
+afterAll(async () => {
+  await Promise.all([source.close(), target.close()])
+  rmSync(folder, { recursive: true, force: true })
+})
+
+const on = <A, E>(
+  { bootstrap }: EmbeddedBroker,
+  call: (client: KafkaClient) => Effect.Effect<A, E, Scope.Scope>
+): Promise<A> => Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap }), call)))
+
+const create = (broker: EmbeddedBroker, name: string, configs: Record<string, string> = {}, partitions = 1) =>
+  on(broker, (client) => Admin.createTopic(client, { name, partitions, configs: new Map(Object.entries(configs)) }))
+
+const write = (
+  broker: EmbeddedBroker,
+  topic: string,
+  records: ReadonlyArray<RecordInput>,
+  partition = 0,
+  codec: Codec = Codec.NONE
+) =>
+  on(broker, (client) =>
+    Effect.flatMap(makeProducer(client, { codec }), (producer) => producer.send(topic, partition, records))
+  )
+
+const record = (value: string | Uint8Array, timestamp = Date.now()) => ({
+  key: Buffer.from("k"),
+  value: Buffer.from(value),
+  timestamp
+})
+
+/** The committed records of a partition without their offsets, in a form that is quick to compare. */
+const contentOf = (broker: EmbeddedBroker, topic: string, partition = 0) =>
+  on(broker, (client) =>
+    Effect.gen(function* () {
+      const start = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
+      const records = yield* readPartition(
+        client,
+        topic,
+        partition,
+        start,
+        yield* Admin.lastStableOffset(client, topic, partition)
+      )
+      const text = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString("latin1"))
+      return records.map(({ timestamp, key, value, headers }) => ({
+        timestamp,
+        key: text(key),
+        value: text(value),
+        headers
+      }))
+    })
+  )
+
+const configsOf = async (broker: EmbeddedBroker, topic: string) => {
+  const configs = await on(broker, (client) => Admin.topicConfigs(client, topic))
+  return Object.fromEntries(configs.filter(({ source }) => source === 1).map(({ name, value }) => [name, value]))
+}
+
+const topicsOf = async (broker: EmbeddedBroker) => (await on(broker, Admin.listTopics)).map(({ name }) => name)
+
+/** Each topic is backed up into a directory of its name. */
+const backup = (topic: string) => commandLine("backup", join(folder, topic), "--topic", topic, "-b", source.bootstrap)
+const restore = (name: string, ...flags: ReadonlyArray<string>) =>
+  commandLine("restore", join(folder, name), ...flags, "-b", target.bootstrap)
+
+const backedUp = async (topic: string, records: ReadonlyArray<RecordInput> = [record("a"), record("b")]) => {
+  await create(source, topic)
+  for (const one of records) await write(source, topic, [one])
+  expect(await backup(topic)).toMatchObject({ code: 0 })
+}
+
+/** Ends the next command after its first piece of work in the phase. */
+const interruptIn = (phase: string): void => {
+  const start = vi.spyOn(Progress.prototype, "start")
+  const advance = vi.spyOn(Progress.prototype, "advance").mockImplementation((units) => {
+    if (units === 0 || start.mock.lastCall?.[0] !== phase) return
+    advance.mockRestore()
+    throw new CliFailure("Interrupted.", 130)
+  })
+}
+
+const large = (count: number) => Array.from({ length: count }, (_, i) => record(Buffer.alloc(600_000, i)))
+
+describe("backup and restore", () => {
+  it("keep records, timestamps, partitions and configs, in private files", async () => {
+    const configs = { "message.timestamp.type": "LogAppendTime", "max.message.bytes": "3000000" }
+    await create(source, "exact", configs, 3)
+    const headers = [
+      { key: "b", value: Uint8Array.of(0, 0xc8) },
+      { key: "", keyBytes: Uint8Array.of(0xff), value: null },
+      { key: "b", value: new Uint8Array(0) }
+    ]
+    await write(source, "exact", [{ key: null, value: null, headers }, record("")], 0, Codec.GZIP)
+    await write(source, "exact", [record(Buffer.alloc(2_000_000, 0xfe))], 2)
+    // The topic now rejects records that it already holds.
+    await commandLine(
+      "topic",
+      "alter",
+      "exact",
+      "--config",
+      "max.message.bytes=1000",
+      "--config",
+      "cleanup.policy=compact",
+      "-b",
+      source.bootstrap
+    )
+    expect((await backup("exact")).stdout).toContain("Backed up 1 topic (2.0 MB)")
+    const directory = join(folder, "exact")
+    const modes = [".", ...readdirSync(directory)].map((name) => statSync(join(directory, name)).mode & 0o777)
+    if (process.platform !== "win32") expect(modes).toEqual([0o700, 0o600, 0o600, 0o600, 0o600])
+    expect(await restore("exact")).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining("Restored 3 records in 1 topic")
+    })
+    for (const partition of [0, 1, 2])
+      expect(await contentOf(target, "exact", partition)).toEqual(await contentOf(source, "exact", partition))
+    expect(await configsOf(target, "exact")).toEqual({ ...(await configsOf(source, "exact")), "retention.bytes": "-1" })
+  })
+
+  it.each(["whole", "resumed"])("lift the target's record size limit until the end of a %s restore", async (run) => {
+    const topic = `inflated-${run}`
+    const strict = await startEmbedded({ config: { "max.decompressed.message.bytes": 100 } })
+    onTestFinished(() => strict.close())
+    await create(source, topic)
+    await write(source, topic, large(3), 0, Codec.GZIP)
+    await backup(topic)
+    const restoreStrictly = () => commandLine("restore", join(folder, topic), "-b", strict.bootstrap)
+    if (run === "resumed") {
+      interruptIn("Restoring")
+      expect(await restoreStrictly()).toMatchObject({ code: 130 })
+    }
+    expect(await restoreStrictly()).toMatchObject({ code: 0 })
+    expect(await contentOf(strict, topic)).toEqual(await contentOf(source, topic))
+    expect(await configsOf(strict, topic)).toEqual({})
+  })
+
+  it("copy only committed records, and translate group offsets across gaps", async () => {
+    await create(source, "gaps")
+    await write(source, "gaps", [record("deleted"), record("a")])
+    const writer = new Writer("writer", 2)
+    await on(source, (client) =>
+      Effect.gen(function* () {
+        yield* Admin.deleteRecords(client, "gaps", 0, 1)
+        yield* writer.initialize(client, 60_000)
+        for (const [value, committed] of [
+          ["aborted", false],
+          ["b", true],
+          ["c", true]
+        ] as const) {
+          yield* writer.send(client, "gaps", record(value))
+          yield* writer.end(client, committed)
+        }
+        yield* writer.send(client, "gaps", record("open"))
+        for (const offset of [0, 1, 2, 4, 5, 7, 9]) {
+          yield* setGroupOffsets(client, `at-${offset}`, [{ topic: "gaps", partition: 0, offset, metadata: "m" }])
+        }
+      })
+    )
+    expect((await backup("gaps")).stderr).toContain("gaps-0 has an open transaction")
+    expect(await restore("gaps", "--topic", "gaps=renamed")).toMatchObject({ code: 0 })
+    expect((await contentOf(target, "renamed")).map(({ value }) => value)).toEqual(["a", "b", "c"])
+    for (const [before, offset] of [
+      [0, 0],
+      [1, 0],
+      [2, 1],
+      [4, 1],
+      [5, 2],
+      [7, 3],
+      [9, 3]
+    ]) {
+      expect(await on(target, (client) => groupOffsets(client, `at-${before}`))).toEqual([
+        { topic: "renamed", partition: 0, offset, metadata: "m" }
+      ])
+    }
+    await on(target, (client) => setGroupOffsets(client, "at-0", [{ topic: "renamed", partition: 0, offset: 3 }]))
+    expect(await restore("gaps", "--topic", "gaps=renamed")).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining("Group at-0 has committed other offsets")
+    })
+    expect(await on(target, (client) => groupOffsets(client, "at-0"))).toMatchObject([{ offset: 3 }])
+  })
+
+  it("resume after an interruption without duplicates", async () => {
+    await create(source, "resumed")
+    for (const one of large(9)) await write(source, "resumed", [one])
+    const expected = await contentOf(source, "resumed")
+    interruptIn("Backing up")
+    expect(await backup("resumed")).toMatchObject({
+      code: 130,
+      stderr: expect.stringContaining("Run the same command again")
+    })
+    expect((await restore("resumed")).stderr).toContain("is incomplete")
+    const file = join(folder, "resumed", "0-0.batches")
+    appendFileSync(file, readFileSync(file).subarray(0, 1_000))
+    await write(source, "resumed", [record("after the start")])
+    expect(await backup("resumed")).toMatchObject({ code: 0 })
+    interruptIn("Restoring")
+    expect(await restore("resumed")).toMatchObject({ code: 130 })
+    expect(JSON.parse((await restore("resumed", "--json")).stdout)).toMatchObject({ records: 9, alreadyRestored: 1 })
+    expect(await contentOf(target, "resumed")).toEqual(expected)
+    expect(await configsOf(target, "resumed")).toEqual({ "retention.bytes": "-1" })
+  })
+})
+
+describe("backup", () => {
+  it("continues after records that were deleted meanwhile, and follows a compacted topic to its current end", async () => {
+    await create(source, "moving", { "cleanup.policy": "compact,delete" })
+    for (const one of large(9)) await write(source, "moving", [one])
+    interruptIn("Backing up")
+    await backup("moving")
+    await on(source, (client) => Admin.deleteRecords(client, "moving", 0, 8))
+    await write(source, "moving", [record("newest")])
+    expect(await backup("moving")).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/deleted offsets \d to 7 of moving-0/)
+    })
+    await restore("moving")
+    expect((await contentOf(target, "moving")).at(-1)?.value).toBe("newest")
+  })
+
+  it("does not resume with a topic that was recreated", async () => {
+    await create(source, "recreated")
+    await write(source, "recreated", [record("a")])
+    interruptIn("Backing up")
+    await backup("recreated")
+    await on(source, (client) => Admin.deleteTopic(client, "recreated"))
+    await create(source, "recreated")
+    expect(await backup("recreated")).toMatchObject({ code: 1, stderr: expect.stringContaining("has been deleted") })
+  })
+
+  it("overwrites nothing", async () => {
+    await backedUp("twice")
+    expect(await backup("twice")).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("already holds a complete backup")
+    })
+    expect((await commandLine("backup", folder, "-b", source.bootstrap)).stderr).toContain("is not empty")
+  })
+})
+
+describe("restore", () => {
+  beforeAll(() => backedUp("intact"))
+
+  const flipped = (at: number) => (bytes: Buffer) =>
+    Buffer.from(bytes).fill(
+      bytes.at(at)! ^ 1,
+      (at + bytes.length) % bytes.length,
+      ((at + bytes.length) % bytes.length) + 1
+    )
+  const replaced = (from: string, to: string) => (bytes: Buffer) => String(bytes).replace(from, to)
+  it.each([
+    ["a changed offset", "0-0.batches", flipped(11), "corrupt batch at byte 0"],
+    ["a changed value", "0-0.batches", flipped(-2), "corrupt batch"],
+    [
+      "a missing batch",
+      "0-0.batches",
+      (bytes: Buffer) => bytes.subarray(0, bytes.length / 2),
+      "does not match its checksum"
+    ],
+    [
+      "a changed manifest",
+      "manifest.json",
+      replaced('"startOffset": 0', '"startOffset": 1'),
+      "does not match its checksum"
+    ],
+    ["a newer format", "manifest.json", replaced('"format": 1', '"format": 3'), "Upgrade chronik-effect"]
+  ])("writes nothing from a backup with %s", async (name, file, change, message) => {
+    cpSync(join(folder, "intact"), join(folder, name), { recursive: true })
+    writeFileSync(join(folder, name, file), change(readFileSync(join(folder, name, file))))
+    expect(await restore(name)).toMatchObject({ code: 1, stderr: expect.stringContaining(message) })
+    expect(await topicsOf(target)).not.toContain("intact")
+  })
+
+  it.each([1, 2, 3])("does not append to a topic that holds %i other records", async (count) => {
+    const topic = `occupied-${count}`
+    await create(target, topic)
+    await write(
+      target,
+      topic,
+      Array.from({ length: count }, () => record("other"))
+    )
+    expect(await restore("intact", "--topic", `intact=${topic}`)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("does not match the backup")
+    })
+    expect(await contentOf(target, topic)).toHaveLength(count)
+    expect(await configsOf(target, topic)).toEqual({})
+  })
+
+  it("does not resume after another producer's record", async () => {
+    await backedUp("shared", large(3))
+    interruptIn("Restoring")
+    await restore("shared")
+    await write(target, "shared", [record("other")])
+    expect(await restore("shared")).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("does not match the backup")
+    })
+  })
+
+  it("stores the request of a killed run only once, and notices another producer", async () => {
+    const progress = new Progress({ isTerminal: false, print: () => undefined }, true)
+    const directory = join(folder, "intact")
+    const [saved] = await Effect.runPromise(
+      verifyTopics(directory, await runWithFiles(completeManifest(directory)), [], progress)
+    )
+    const writeFromStart = (topic: string) =>
+      on(target, (client) =>
+        Effect.flatMap(client.placement(topic), ({ topicId }) =>
+          writePartition(client, { topic, topicId, partition: 0 }, saved!.partitions[0]!, 0, progress)
+        )
+      )
+    for (const topic of ["late", "raced"]) await create(target, topic)
+    await writeFromStart("late")
+    await writeFromStart("late")
+    expect(await contentOf(target, "late")).toEqual(await contentOf(source, "intact"))
+    await write(target, "raced", [record("other")])
+    await expect(writeFromStart("raced")).rejects.toThrow("another producer")
+  })
+
+  it("fills an empty topic with the same partition count", async () => {
+    await create(target, "empty", { "message.timestamp.type": "LogAppendTime" })
+    await create(target, "wider", {}, 2)
+    expect(await restore("intact", "--topic", "intact=empty")).toMatchObject({ code: 0 })
+    expect(await contentOf(target, "empty")).toEqual(await contentOf(source, "intact"))
+    expect((await restore("intact", "--topic", "intact=wider")).stderr).toContain("partition count is 2, not 1")
+  })
+
+  it("asks before it restores records that retention would delete, and rejects an invalid config up front", async () => {
+    await create(source, "old", { "retention.ms": "-1" })
+    await write(source, "old", [record("old", 1_000)])
+    await backup("old")
+    expect((await restore("old", "--config", "retention.ms=7d")).stderr).toContain(
+      "would delete right after the restore"
+    )
+    expect((await restore("old", "--config", "compression.type=none")).stderr).toContain("INVALID_CONFIG")
+    expect(await topicsOf(target)).not.toContain("old")
+    expect(await restore("old", "--config", "retention.ms=7d", "--allow-expired")).toMatchObject({ code: 0 })
+  })
+
+  it("does not start while a group that it would restore has members", async () => {
+    await create(source, "busy")
+    await on(source, (client) => setGroupOffsets(client, "busy", [{ topic: "busy", partition: 0, offset: 0 }]))
+    await backup("busy")
+    await create(target, "elsewhere")
+    const beat = {
+      groupId: "busy",
+      memberId: "m".repeat(22),
+      memberEpoch: 0,
+      rebalanceTimeoutMs: 60_000,
+      subscribedTopicNames: ["elsewhere"],
+      topicPartitions: []
+    }
+    await on(target, (client) =>
+      Effect.andThen(
+        groupOffsets(client, "busy"),
+        client.atCoordinator("busy", (connection) => connection.request(ConsumerGroupHeartbeatApi, beat))
+      )
+    )
+    expect((await restore("busy")).stderr).toContain("Group busy has active members")
+    expect(await topicsOf(target)).not.toContain("busy")
+    expect(await restore("busy", "--skip-groups")).toMatchObject({ code: 0 })
+  })
+})
+
+describe("in a bucket", () => {
+  let s3: S3Server
+  beforeAll(async () => {
+    s3 = Object.assign(await startS3Server(), { pageObjects: 2 })
+    for (const [name, value] of Object.entries(s3.environment)) vi.stubEnv(name, value)
+    await create(source, "far", {}, 2)
+    for (const one of large(16)) await write(source, "far", [one])
+    expect(await upload("whole")).toMatchObject({ code: 0, stderr: "" })
+    return () => s3.close().then(vi.unstubAllEnvs)
+  })
+  afterEach(() => {
+    s3.intercept = undefined
+  })
+  const upload = (prefix: string) =>
+    commandLine("backup", s3.location(prefix), "--topic", "far", "-b", source.bootstrap)
+  const download = (prefix: string, ...flags: ReadonlyArray<string>) =>
+    commandLine("restore", s3.location(prefix), ...flags, "-b", target.bootstrap)
+  const partsOf = (prefix: string) => [...s3.objects.keys()].filter((key) => key.startsWith(`${prefix}/0-0`))
+  const uploadOnePart = async (prefix: string) => {
+    s3.intercept = (_, response, proceed) => (partsOf(prefix).length > 0 ? sendError(response, 507, "Full") : proceed())
+    expect((await upload(prefix)).stderr).toMatch(/Free some space.*again to resume/s)
+    s3.intercept = undefined
+  }
+
+  it("resumes both commands, and ignores a late upload of the killed backup", async () => {
+    await uploadOnePart("resumed")
+    expect((await download("resumed")).stderr).toContain("is incomplete")
+    s3.requests.length = 0
+    expect(await upload("resumed")).toMatchObject({ code: 0 })
+    const [first = "", second = ""] = partsOf("resumed")
+    expect(s3.requests.filter(({ url }) => url?.endsWith(first)).map(({ method }) => method)).toEqual(["GET"])
+    s3.objects.set(second.replace(/\w+$/, "f".repeat(24)), s3.objects.get(first)!)
+    interruptIn("Restoring")
+    expect(await download("resumed")).toMatchObject({ code: 130 })
+    expect(await download("resumed")).toMatchObject({ code: 0 })
+    expect(await contentOf(target, "far")).toEqual(await contentOf(source, "far"))
+    expect((await download("resumed")).stdout).toContain("already had 16")
+  })
+
+  it("restores a backup that another tool has uploaded or downloaded", async () => {
+    await backup("far")
+    for (const name of readdirSync(join(folder, "far")))
+      s3.objects.set(`up/${name}`, readFileSync(join(folder, "far", name)))
+    expect((await download("up", "--verify-only")).stdout).toContain("intact: 16 records")
+    for (const [key, bytes] of [...s3.objects].filter(([key]) => key.startsWith("whole/"))) {
+      mkdirSync(dirname(join(folder, "down", key)), { recursive: true })
+      writeFileSync(join(folder, "down", key), bytes)
+    }
+    expect((await restore("down/whole", "--verify-only")).stdout).toContain("intact: 16 records")
+  })
+
+  it("rejects a prefix that is in use", async () => {
+    expect((await upload("whole")).stderr).toContain("already holds a complete backup")
+    expect((await upload("")).stderr).toContain("is not empty and contains no backup. Choose a new prefix.")
+    s3.intercept = (_request, _response, proceed) => {
+      if (s3.objects.has("raced/plan.json")) s3.objects.set("raced/plan.json", s3.objects.get("whole/plan.json")!)
+      proceed()
+    }
+    expect((await upload("raced")).stderr).toContain("Another process has written")
+  })
+
+  it("finds a damaged or missing part", async () => {
+    await uploadOnePart("bad")
+    for (const prefix of ["bad", "whole"]) s3.objects.get(partsOf(prefix)[0]!)![1_000]! ^= 1
+    expect((await upload("bad")).stderr).toContain("is damaged. Delete all objects there")
+    expect((await download("whole", "--verify-only")).stderr).toContain("corrupt batch at byte 0")
+    s3.objects.delete(partsOf("whole")[0]!)
+    expect((await download("whole", "--verify-only")).stderr).toMatch(/The backup is damaged: s3:.* is missing/)
+  })
+})
