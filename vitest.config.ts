@@ -11,9 +11,12 @@ import ClosingLine from "./test/support/closingLine.ts"
 
 /** Tests that open no socket, start no process and change no global state. */
 const UNIT = [
-  "packages/{core,queue,schemas}/test/**/*.test.ts",
+  "packages/{core,schemas}/test/**/*.test.ts",
+  "packages/queue/test/{letters,mover,sender,topics,worker}/*.test.ts",
+  "packages/testkit/test/rules/*.test.ts",
+  "packages/platform/test/terminal/*.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,storage}/**/*.test.ts",
-  "packages/cli/test/{args,render,run,settings}/**/*.test.ts",
+  "packages/cli/test/{args,render,commands/run,settings}/**/*.test.ts",
   "test/tidy/**/*.test.ts"
 ]
 /** Unit tests that need their own modules: the first expects unused CRC memory, and the others call `vi.mock`. */
@@ -25,7 +28,7 @@ const UNIT_ISOLATED = [
 /** A real broker and a real client. */
 const SMOKE = ["test/smoke/**/*.test.ts"]
 /** The test kit, share groups and the queue library, from source. Their brokers run inside the test process. */
-const TEST_KIT = ["test/{testkit,queue,share}/**/*.test.ts"]
+const TEST_KIT = ["packages/testkit/test/*.test.ts", "packages/queue/test/withBroker/*.test.ts", "test/share/*.test.ts"]
 /** The longest model and crash tests of single modules. They run with the simulators, so that `npm test` stays quick. */
 const MODELS = [
   "packages/core/test/{group/consumer/ConsumerModel,protocol/RoundTrip,controller/Scale}.test.ts",

@@ -40,9 +40,9 @@ import {
   STARTUP_BUILTINS,
   threadPrograms
 } from "./build/Plugins.ts"
-import { beginBuild, isCurrent } from "./buildStamp.cjs"
 import { realTime } from "./build/Timers.ts"
 import { buildTypes } from "./build/Types.ts"
+import { beginBuild, isCurrent } from "./buildStamp.cjs"
 
 const ROOT = import.meta.dirname
 const REPOSITORY = join(ROOT, "../..")
@@ -51,13 +51,19 @@ const DIST = join(ROOT, "dist")
  * The modules of the `line` chunk: the command line and the few effect modules that it needs. A help page or `cluster
  * dev` loads nothing else.
  */
-const CLI_MODULES =
-  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(ParentWatch|Flags)|dev\/DevLink|admin\/Local(Key|Cluster)|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/(config\/(Listeners|NodeDefaults)|io\/(BusyFiles|ShellWord))|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
+const CLI_MODULES = [
+  /^\0/,
+  /\/cli\/src\/(args|settings|render\/help|process\/(ParentWatch|Version)|dev\/DevLink|Cli|Commands)/,
+  /\/admin\/src\/transport\/Local(Key|Cluster)/,
+  /\/server\/src\/config\/(Listeners|NodeDefaults)/,
+  /\/platform\/src\/(terminal|files\/BusyFiles)/,
+  /\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
+]
 /**
  * The modules of the `node` chunk: a standalone node and its imports. Code for clusters, the admin port and
  * authentication is loaded on demand.
  */
-const NODE_MODULES = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
+const NODE_MODULES = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/serve\/Serve\.ts/
 /**
  * Effect's streams and file system. Startup does not use them, but effect's `Logger` imports them, which would put them
  * into the `node` chunk.
@@ -71,8 +77,8 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const build = await rolldown({
     input: {
       main: join(ROOT, "src/Bundled.ts"),
-      embedded: join(ROOT, "src/embedded.ts"),
-      testing: join(ROOT, "src/testing.ts")
+      embedded: join(ROOT, "../embedded/src/index.ts"),
+      testing: join(ROOT, "src/exports/testing.ts")
     },
     platform: "node",
     external: (id) =>
@@ -100,7 +106,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const { output } = await build.write({
     dir: DIST,
     format: "cjs",
-    // Turn `import()` into `require`, because `src/CodeCache.ts` runs chunks as scripts, which cannot import.
+    // Turn `import()` into `require`, because `src/process/CodeCache.ts` runs chunks as scripts, which cannot import.
     dynamicImportInCjs: false,
     // The names of functions and classes are kept, so that stack traces in bug reports are readable. The output is
     // ASCII, because a single other character would make V8 store the whole source with two bytes per character.
@@ -115,7 +121,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     // Each file adds half a millisecond to startup, so a broker loads only two chunks: the command line and the node.
     codeSplitting: {
       groups: [
-        { name: "line", test: (id) => CLI_MODULES.test(posixId(id)), priority: 3 },
+        { name: "line", test: (id) => CLI_MODULES.some((pattern) => pattern.test(posixId(id))), priority: 3 },
         {
           name: "streams",
           test: (id) => STREAM_MODULES.test(posixId(id)),

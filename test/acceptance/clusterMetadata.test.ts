@@ -1,13 +1,13 @@
 /** Metadata on three real nodes. `test/simulation/server/latency.test.ts` checks its latency in virtual time. */
 
+import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { alterConfigs, describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
-import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { ask, untilHealthy } from "../durability/cluster/Cluster.ts"
 import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
 import { PATIENCE_MS } from "../support/DevCluster.ts"

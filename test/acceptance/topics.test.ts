@@ -4,9 +4,9 @@ import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
 
 const TOPICS = 1_000

@@ -2,9 +2,10 @@
  * ACLs with two users and a real client: allowed operations, the errors for denied ones, and a permission revoked
  * during a read.
  */
+
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import kafkajs, { type AclOperationTypes as Operation, type AclResourceTypes as Resource } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, Kafka, logLevel, ResourcePatternTypes } = kafkajs

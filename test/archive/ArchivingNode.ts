@@ -1,15 +1,13 @@
 /** A real node with an archive in memory. By default, a round runs only when a test asks for one. */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
-import { openJournal } from "@chronik-effect/server/archive/timeline/Opening.ts"
 import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
-import { choosePoint, type PointRequest } from "@chronik-effect/transfer/archive/Points.ts"
-import { committedBatches } from "@chronik-effect/transfer/import/ArchivedBatches.ts"
+import { openJournal } from "@chronik-effect/server/archive/timeline/Opening.ts"
 import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
 import { defaultNodeConfig, NodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
@@ -18,11 +16,13 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { layerStandaloneNode } from "@chronik-effect/server/Standalone.ts"
+import { choosePoint, type PointRequest } from "@chronik-effect/transfer/archive/Points.ts"
+import { committedBatches } from "@chronik-effect/transfer/import/ArchivedBatches.ts"
 import { Context, Effect, Exit, Layer, Scope, Stream } from "effect"
 import { expect } from "vitest"
+import type { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { NOW, produce, type Topic, utf8 } from "../badinput/Requests.ts"
-import type { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 
 export const newDisk = () => DiskMemory.emptyImage()
 

@@ -1,18 +1,19 @@
 /** A node with the topic `orders`, and the means to damage and to check its archive. */
-import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
+
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { SCRUB_RATE } from "@chronik-effect/core/archive/ScrubPlan.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import type { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
-import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
-import { reportDamage, verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
+import { reportDamage, verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
 import { Context, Effect } from "effect"
 import { expect } from "vitest"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic } from "../badinput/Requests.ts"
 import { archived, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
-import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, TIERED } from "./TieredNode.ts"
 
 const run = Effect.runPromise

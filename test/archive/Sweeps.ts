@@ -2,8 +2,8 @@
 import type { JournalWriter } from "@chronik-effect/server/archive/journal/JournalWriter.ts"
 import { Sweeper } from "@chronik-effect/server/archive/sweep/Sweeper.ts"
 import { loadPlan, savePlan, sweep } from "@chronik-effect/server/archive/sweep/Sweeping.ts"
-import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Context, Effect, References, Semaphore } from "effect"
 
 const YEAR_MS = 365 * 86_400_000

@@ -1,9 +1,9 @@
 /** An archiving node with the tiered topic `orders`. By default, each round offloads all of its records. */
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context } from "effect"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic } from "../badinput/Requests.ts"
 import { newDisk, startNode } from "./ArchivingNode.ts"
-import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 
 export const TIERED = {
   "remote.storage.enable": "true",

@@ -8,8 +8,8 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { redriveLogOf } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { inFlightHandlers } from "@chronik-effect/server/admin/traces/InFlight.ts"
-import { Participant } from "@chronik-effect/server/archive/upload/Participant.ts"
 import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
+import { Participant } from "@chronik-effect/server/archive/upload/Participant.ts"
 import {
   TRANSACTIONS_TOPIC,
   TransactionCoordinator
@@ -20,11 +20,11 @@ import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.t
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect, Latch } from "effect"
 import { describe, expect, test } from "vitest"
+import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic, NOW } from "../badinput/Requests.ts"
 import { committedValues, TransactionClient } from "../badinput/TransactionClient.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 
 const run = Effect.runPromise
 const large = (value: string) => value.padEnd(900_000)

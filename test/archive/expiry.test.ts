@@ -2,16 +2,16 @@
 import { gunzipSync, gzipSync } from "node:zlib"
 import { stateOf } from "@chronik-effect/core/archive/Expiry.ts"
 import { fenceOff } from "@chronik-effect/server/archive/sweep/Entries.ts"
+import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { readHistories } from "@chronik-effect/transfer/archive/Points.ts"
 import { cancelRetirement, retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { readFacts } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
-import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic } from "../badinput/Requests.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { TIERED } from "./TieredNode.ts"
 
 type Node = Awaited<ReturnType<typeof startNode>>

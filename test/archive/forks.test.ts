@@ -7,10 +7,10 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { describe, expect, test } from "vitest"
+import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic } from "../badinput/Requests.ts"
 import { fetchAll } from "../durability/SalvageWorld.ts"
 import { archived, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
-import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -8,11 +8,11 @@ import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, onTestFinished } from "vitest"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { writeTieredArchive } from "../simulation/server/restore/TieredArchive.ts"
 import { eventually } from "../support/Until.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 /** Each consumer commits in the middle of a log, with the epoch of its last record, and the next one validates that. */

@@ -1,14 +1,14 @@
 /** Which folders and packs a real node puts its records in. */
 import { gunzipSync } from "node:zlib"
 import { isMixedPack, SHARD_ENTRIES, SHARD_GUARD } from "@chronik-effect/core/archive/Names.ts"
+import { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
 import { listEntries } from "@chronik-effect/transfer/archive/Journal.ts"
 import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
-import { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
 import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic, type Topic } from "../badinput/Requests.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
-import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, TIERED } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -2,8 +2,8 @@
 import { RANGES_PER_LOG_MAX } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { Effect } from "effect"
 import { expect, test } from "vitest"
-import { keysIn } from "./ArchivingNode.ts"
 import { type MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
+import { keysIn } from "./ArchivingNode.ts"
 import { startTieredNode } from "./TieredNode.ts"
 
 const ROUNDS = 20

@@ -1,10 +1,11 @@
 /** An operator's mistakes with the timelines of an archive. */
-import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+
 import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
+import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { expect, test } from "vitest"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic } from "../badinput/Requests.ts"
 import { newDisk, pointOf, startNode } from "./ArchivingNode.ts"
-import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startTieredNode } from "./TieredNode.ts"
 
 const restore = (store: MemoryStore): ReturnType<typeof startNode> =>

@@ -1,12 +1,12 @@
 /** When a tiered log's records leave the disk and the archive. The names cite the reports of other brokers' faults. */
 
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { prepare } from "@chronik-effect/plans/engine/Engine.ts"
+import { KINDS } from "@chronik-effect/plans/kinds/Kinds.ts"
 import { type ArchiveCall, Nodes } from "@chronik-effect/server/archive/journal/Nodes.ts"
 import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
-import { KINDS } from "@chronik-effect/plans/kinds/Kinds.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
@@ -14,9 +14,9 @@ import { tierDeleter } from "@chronik-effect/server/replication/TierStart.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect } from "effect"
 import { describe, expect, test, vi } from "vitest"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { archived, keysIn, pointOf, startNode } from "./ArchivingNode.ts"
-import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -18,12 +18,12 @@ import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { commit } from "@chronik-effect/server/restore/Plan.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Context, Effect } from "effect"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic, NOW } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { recordingOf, SETTINGS, TIERED_RECORDS } from "../simulation/server/restore/SampleArchive.ts"
 import { newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { TIERED } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -1,17 +1,17 @@
 /** Rehearsals and moved data directories, and the restores that follow them. */
 import { stateOf } from "@chronik-effect/core/archive/Expiry.ts"
-import { readHistories } from "@chronik-effect/transfer/archive/Points.ts"
-import { retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { copyImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { readHistories } from "@chronik-effect/transfer/archive/Points.ts"
+import { retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { Context, Effect, Latch } from "effect"
 import { describe, expect, test } from "vitest"
+import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic } from "../badinput/Requests.ts"
 import { committedValues, TransactionClient } from "../badinput/TransactionClient.ts"
 import { fetchAll } from "../durability/SalvageWorld.ts"
 import { archived, keysIn, newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 type Node = Awaited<ReturnType<typeof startNode>>

@@ -1,14 +1,14 @@
 import { SCRUB_RATE, SCRUB_VARIABLE } from "@chronik-effect/core/archive/ScrubPlan.ts"
 import { SKIP_DAMAGED } from "@chronik-effect/core/config/TopicConfig.ts"
-import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
-import { readWindow } from "@chronik-effect/transfer/archive/Windows.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
+import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
+import { readWindow } from "@chronik-effect/transfer/archive/Windows.ts"
 import { Context, Effect, Latch } from "effect"
 import { describe, expect, test } from "vitest"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { newDisk, pointOf, startNode } from "./ArchivingNode.ts"
 import { FAST_SCRUB, KEEPS_TWO, setUp } from "./RotSite.ts"
-import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, TIERED } from "./TieredNode.ts"
 
 const run = Effect.runPromise

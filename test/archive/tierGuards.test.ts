@@ -6,10 +6,10 @@ import { type CachedRead, TieredLogs } from "@chronik-effect/server/replication/
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect, Logger } from "effect"
 import { expect, test, vi } from "vitest"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { fetchOne } from "../badinput/Requests.ts"
 import { committedValues, TransactionClient } from "../badinput/TransactionClient.ts"
 import { startNode } from "./ArchivingNode.ts"
-import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const DAY_MS = 86_400_000

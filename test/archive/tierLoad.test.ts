@@ -5,9 +5,9 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { expect, test } from "vitest"
+import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic } from "../badinput/Requests.ts"
 import { startNode } from "./ArchivingNode.ts"
-import { MemoryStore } from "../../packages/transfer/test/objects/MemoryStore.ts"
 
 const PARTITIONS = Array.from({ length: 6 }, (_, partition) => partition)
 const TIERED = { "remote.storage.enable": "true", "local.retention.bytes": "0", "retention.ms": "-1" }

@@ -9,10 +9,10 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect } from "effect"
 import { expect, test, vi } from "vitest"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { fetchOne } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { archived, keysIn, pointOf, startNode } from "./ArchivingNode.ts"
-import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -6,11 +6,11 @@ import { makeTierReader } from "@chronik-effect/server/archive/tier/TierReader.t
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect, Latch } from "effect"
 import { expect, test, vi } from "vitest"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { batchesIn, createTopic, type FetchOptions, fetchOne, fetchRequest } from "../badinput/Requests.ts"
 import { TransactionClient } from "../badinput/TransactionClient.ts"
 import { eventually } from "../support/Until.ts"
 import { keysIn } from "./ArchivingNode.ts"
-import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { startTieredNode, TIERED } from "./TieredNode.ts"
 
 /** A fetch that is not woken fails its test. */

@@ -1,9 +1,9 @@
 /** The archive has the only copy of a tier, so no repair may replace it or drop it. */
 
 import { gunzipSync, gzipSync } from "node:zlib"
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
 import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/disk/DiskMemory.ts"
@@ -14,11 +14,11 @@ import { salvage } from "@chronik-effect/server/salvage/Salvage.ts"
 import { GEOMETRY } from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect } from "effect"
 import { describe, expect, test } from "vitest"
+import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic, deleteTopic } from "../badinput/Requests.ts"
 import { fetchAll } from "../durability/SalvageWorld.ts"
 import { archived, keysIn, newDisk, startNode } from "./ArchivingNode.ts"
 import { sweepOnce } from "./Sweeps.ts"
-import { MemoryStore, storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

@@ -6,9 +6,9 @@ import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.t
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect } from "effect"
 import { expect, test, vi } from "vitest"
+import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { batchesIn, fetchOne } from "../badinput/Requests.ts"
 import { archived } from "./ArchivingNode.ts"
-import { storeFailure } from "../../packages/transfer/test/objects/MemoryStore.ts"
 import { LARGE, startTieredNode } from "./TieredNode.ts"
 
 const run = Effect.runPromise

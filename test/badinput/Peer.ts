@@ -8,8 +8,8 @@ import { once } from "node:events"
 import { connect, type Socket } from "node:net"
 import { connect as connectTls } from "node:tls"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
-import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 
 /** The broker closed the connection before it responded. */
 export class ConnectionClosed extends Error {}

@@ -1,6 +1,5 @@
 /** A transactional producer that sends each request explicitly, with transactions v1 or v2 (KIP-890). */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -9,6 +8,7 @@ import { AddPartitionsToTxnApi } from "@chronik-effect/core/protocol/messages/24
 import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Peer } from "./Peer.ts"
 import { batchesIn, batchOf, fetchOne, produceRequest, type Topic } from "./Requests.ts"
 

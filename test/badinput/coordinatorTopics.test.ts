@@ -5,8 +5,8 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
-import { expect, test } from "vitest"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { expect, test } from "vitest"
 import { Peer } from "./Peer.ts"
 import { createTopic } from "./Requests.ts"
 

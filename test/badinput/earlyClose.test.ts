@@ -1,9 +1,9 @@
 /** A producer with acks=0 may close its connection right after its last request. All of its requests still count. */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { expect, test } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
 import { expectNoLeaks, openNode } from "./OpenNode.ts"

@@ -8,8 +8,8 @@ import { FetchApi, type FetchRequest, type FetchResponse } from "@chronik-effect
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "./Peer.ts"
 import {

@@ -7,8 +7,8 @@
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"

@@ -2,13 +2,13 @@
  * ListOffsets, OffsetForLeaderEpoch and InitProducerId: every special value in every version, and invalid input.
  */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"

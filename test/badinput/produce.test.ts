@@ -1,4 +1,3 @@
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -6,6 +5,7 @@ import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_Fi
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Deferred, Exit } from "effect"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
 import { closeReasons } from "../support/CloseReasons.ts"

@@ -1,14 +1,14 @@
 /** Highly compressed batches: decompression is bounded, runs off the event loop, and preserves the order of batches. */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { CodecThread } from "@chronik-effect/server/io/threads/CodecThread.ts"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
-import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,

@@ -1,9 +1,9 @@
 /** A broker bug in a Produce request that has waited for something closes that connection, and no other. */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { CodecPool } from "@chronik-effect/server/io/threads/CodecPool.ts"
 import { Context } from "effect"
 import { expect, test } from "vitest"

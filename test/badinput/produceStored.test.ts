@@ -1,11 +1,11 @@
-import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,

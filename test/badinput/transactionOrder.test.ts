@@ -4,8 +4,8 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
-import { afterAll, beforeAll, expect, test } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { afterAll, beforeAll, expect, test } from "vitest"
 import { Peer } from "./Peer.ts"
 import { batchOf, createTopic, produce, produceRequest, sequenced, type Topic } from "./Requests.ts"
 import { committedValues, TransactionClient } from "./TransactionClient.ts"

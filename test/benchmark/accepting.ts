@@ -5,12 +5,12 @@
  * record, as `handlers/IncomingBatch` does on the event loop. The result is CPU time, as the median of several rounds.
  */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CODEC_NAMES, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { acceptBatch, TICK_DECOMPRESSED_BYTES_MAX } from "@chronik-effect/server/handlers/produce/IncomingBatch.ts"
 
 const ROUNDS = 7

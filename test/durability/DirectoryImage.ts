@@ -6,11 +6,10 @@
  * represented by their CRC.
  */
 import { crc32 } from "node:zlib"
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
-import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -24,6 +23,7 @@ import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { baseOffset, endOffset, recordsCount, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Wire } from "../conformance/oracle/Wire.ts"
 
 const BYTES_MAX = 1 << 24

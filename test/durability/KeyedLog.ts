@@ -6,12 +6,12 @@
  * was removed too early; a record that compaction was not allowed to touch. The model knows nothing about files.
  */
 
-import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { type ReadRecord, readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Effect } from "effect"
 import { submitBatch, Violation } from "./DurabilityModel.ts"

@@ -1,7 +1,7 @@
 /** Starts the storage layers on the image of a format 7 disk, as a node does, and describes the log that they find. */
 import { crc32 } from "node:zlib"
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Disk, writeWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { openNodeFile, reachedFormat, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"

@@ -12,7 +12,13 @@
  */
 import { crc32 } from "node:zlib"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { Disk, DiskError, type DiskFile, type DiskOperation, type DiskSpace } from "@chronik-effect/server/io/disk/Disk.ts"
+import {
+  Disk,
+  DiskError,
+  type DiskFile,
+  type DiskOperation,
+  type DiskSpace
+} from "@chronik-effect/server/io/disk/Disk.ts"
 import { FileContent } from "./FileContent.ts"
 
 /** The losses that the simulators choose from. A change here changes the run of every recorded seed. */

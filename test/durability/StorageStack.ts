@@ -4,9 +4,9 @@
  * recycle segments.
  */
 
-import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { startFlushing } from "@chronik-effect/server/Layers.ts"

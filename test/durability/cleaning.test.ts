@@ -3,12 +3,12 @@
  * disk, a damaged file and concurrent reads. `cleanEverywhere.test.ts` covers crashes.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { replayProducers } from "@chronik-effect/server/storage/log/ProducerRecovery.ts"
 import { Effect, Fiber, Logger } from "effect"
 import { expect, it } from "vitest"

@@ -3,8 +3,8 @@
  * while their leaders are killed. At the end, all replicas must be identical.
  */
 
-import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { initProducerId, type ProducerIdentity } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

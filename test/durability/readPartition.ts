@@ -3,8 +3,8 @@
  * its offset, and an offset without a record stays empty.
  */
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition as readRecords } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition as readRecords } from "@chronik-effect/client/consume/Fetch.ts"
 import { Effect } from "effect"
 
 export const readPartition = (bootstrap: string, topic: string, partition: number): Promise<ReadonlyArray<string>> =>

@@ -1,7 +1,7 @@
 /** Compares what a cluster serves with an old log. Each function returns the first difference, or undefined. */
 import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { Effect } from "effect"
 import type { OldLog } from "./OldLogs.ts"

@@ -2,15 +2,16 @@
  * Gives a running standalone node the history of a year. Clients write everything through the Kafka protocol. Import
  * requests stand in for the billions of records that compaction has removed, and elections are metadata commands.
  */
+
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { createTopic, deleteTopic, type NewTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
-import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { Clock, Effect } from "effect"
 import { batchOf, compactedLog, epochsLog, type OldLog, range, segmentsLog } from "./OldLogs.ts"
 

@@ -3,11 +3,11 @@
  * afterward. Each fault is held until the list of requests in flight shows it, and is then released.
  */
 
+import type { AdminApi, InFlight, InFlightRequest, Trace } from "@chronik-effect/admin/api/AdminApi.ts"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from "vitest"
-import type { AdminApi, InFlight, InFlightRequest, Trace } from "@chronik-effect/admin/api/AdminApi.ts"
-import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { GroupClient } from "../badinput/GroupClient.ts"
 import { Peer } from "../badinput/Peer.ts"

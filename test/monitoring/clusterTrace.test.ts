@@ -1,6 +1,7 @@
 /** Traces across the nodes of a cluster, of which only the first has an admin port. */
-import { afterAll, expect, it } from "vitest"
+
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
+import { afterAll, expect, it } from "vitest"
 import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
 import { ANY_PORT } from "../../packages/server/test/admin/Node.ts"

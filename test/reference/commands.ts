@@ -1,8 +1,8 @@
 /** Renders the command reference from the command tree that `--help` also uses. */
 import { type Command, commandsOf, type Flag } from "../../packages/cli/src/args/Command.ts"
-import { CLUSTER } from "../../packages/cli/src/connect/ClientFlags.ts"
 import { ROOT } from "../../packages/cli/src/Commands.ts"
 import { insight } from "../../packages/cli/src/commands/inspect/Definition.ts"
+import { CLUSTER } from "../../packages/cli/src/connect/ClientFlags.ts"
 import { usageLine } from "../../packages/cli/src/render/help.ts"
 import { SETTINGS } from "../../packages/cli/src/settings/Setting.ts"
 import { block, code, codes, message, page, prose, table } from "./markdown.ts"

@@ -1,8 +1,8 @@
 /** The registry on three nodes: forwarding, reading on any node, and failover. */
 import { SchemaLog } from "@chronik-effect/server/registry/SchemaLog.ts"
+import { type Cluster, startCluster } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
-import { type Cluster, startCluster } from "@chronik-effect/testkit/index.ts"
 import { avro, restAt } from "./Rest.ts"
 
 let cluster: Cluster

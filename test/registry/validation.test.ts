@@ -1,13 +1,13 @@
 /** Schema validation of produced records. */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { baseOffset, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { afterAll, beforeAll, expect, it } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { afterAll, beforeAll, expect, it } from "vitest"
 import { Peer } from "../badinput/Peer.ts"
 import { batchesIn, createTopic, fetchOne, NOW, produce, produceRequest } from "../badinput/Requests.ts"
 import { restAt } from "./Rest.ts"

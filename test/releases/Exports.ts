@@ -22,8 +22,9 @@ function entriesOf(checkout: string): ReadonlyArray<readonly [entry: string, fil
     .filter((path) => path !== "./package.json")
     .map((path) => {
       const { types } = exports[path].import ?? exports[path]
-      const inCli = join(checkout, types.replace("/dist/", "/src/").replace(".d.ts", ".ts"))
-      return [path.slice(1), existsSync(inCli) ? inCli : inCli.replace("cli/src/queue", "queue/src")]
+      // Earlier releases have their entry points directly in `src`.
+      const folder = existsSync(join(checkout, "packages/cli/src/exports")) ? "/src/exports/" : "/src/"
+      return [path.slice(1), join(checkout, types.replace("/dist/", folder).replace(".d.ts", ".ts"))]
     })
 }
 

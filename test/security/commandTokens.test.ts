@@ -8,12 +8,12 @@ import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import { pathToFileURL } from "node:url"
 import { fetchBearerToken } from "@chronik-effect/client/connection/BearerToken.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, afterEach, expect, it, vi } from "vitest"
 import { readCommandConfig } from "../../packages/cli/src/connect/CommandConfig.ts"
 import { sourceOf, tokenFile, tokenLogin } from "../../packages/cli/src/connect/TokenSources.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-tokens-"))

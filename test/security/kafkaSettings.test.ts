@@ -6,10 +6,10 @@
 import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { runTimeProblem, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
-import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { restrictsClients } from "../../packages/cli/src/settings/Protection.ts"
 import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
 

@@ -1,15 +1,15 @@
 /** The peer port serves cluster members and rejects other processes. */
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
-import { newSalt, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
+import { newSalt, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import * as PeerLinks from "@chronik-effect/server/peer/PeerLinks.ts"
 import { Peers, PeerTunnels } from "@chronik-effect/server/peer/Peers.ts"
 import { Effect, Logger } from "effect"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
-import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { freePort } from "../support/BrokerProcess.ts"
 

@@ -14,6 +14,7 @@ import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_Sasl
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { readJavaStore } from "@chronik-effect/server/io/tls/JavaStores.ts"
 import { makeCertificates } from "@chronik-effect/server/network/Certificates.ts"
@@ -21,7 +22,6 @@ import { Effect, Exit, Result, type Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 
 type Broker = Awaited<ReturnType<typeof startEmbedded>>

@@ -1,10 +1,10 @@
 /** Unmodified clients that authenticate on a SASL listener. */
 import { execFile } from "node:child_process"
 import { promisify } from "node:util"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Admin } from "@platformatic/kafka"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { closeReasons } from "../support/CloseReasons.ts"
 import { rejectionOf } from "../support/Reasons.ts"
 

@@ -5,12 +5,12 @@ import { once } from "node:events"
 import { createServer } from "node:https"
 import type { AddressInfo } from "node:net"
 import { getCACertificates, setDefaultCACertificates } from "node:tls"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { connectQueue } from "@chronik-effect/queue/index.ts"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/cert/Cert.ts"
-import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 
 it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted, and a worker renews them without losing a lock", async () => {
   const wanted = [{ file: "keys.pem", subject: "CN=127.0.0.1", names: ["127.0.0.1"] }]

@@ -1,9 +1,10 @@
 /** A running node agrees with the data from which the reference pages are generated. */
+
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
-import { afterAll, beforeAll, expect, it } from "vitest"
-import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { afterAll, beforeAll, expect, it } from "vitest"
 import { Peer } from "../badinput/Peer.ts"
 import { declaredMetrics } from "../reference/metrics.ts"
 

@@ -1,6 +1,7 @@
 /** Slices that end after a number of steps, so that they are the same on every host. */
-import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+
 import { SLICE_MICROS_MIN, SliceQueue } from "@chronik-effect/core/base/SliceQueue.ts"
+import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 
 /** The clock advances only when it is read, and a step reads it once. A slice has about `steps` steps. */
 export const countedSlices = (steps: number, afterNextPoll: (callback: () => void) => void): SliceQueue => {

@@ -1,8 +1,8 @@
 /** Finds the links, paths and commands in a Markdown page, and reports those that are broken. */
 import { existsSync, readFileSync } from "node:fs"
 import { join, posix, resolve } from "node:path"
-import { commandsOf, parse } from "../../packages/cli/src/args/Command.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { commandsOf, parse } from "../../packages/cli/src/args/Command.ts"
 import { ROOT as CLI } from "../../packages/cli/src/Commands.ts"
 import { BENCHMARKS } from "../benchmark/bench.ts"
 import { listFiles } from "./Source.ts"

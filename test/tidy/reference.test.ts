@@ -1,9 +1,10 @@
 /** The pages in `docs/reference` match the code, and leave nothing out. */
+
+import type { AdminErrorTag } from "@chronik-effect/admin/promises.ts"
 import { EVENT_KINDS } from "@chronik-effect/core/admin/EventRpcs.ts"
 import { PROBLEM_KINDS } from "@chronik-effect/core/model/Problem.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { expect, it } from "vitest"
-import type { AdminErrorTag } from "@chronik-effect/admin/promises.ts"
 import { UNSUPPORTED_APIS } from "../reference/kafkaApis.ts"
 import { REFERENCE_PAGES } from "../reference/pages.ts"
 import { read } from "./Documents.ts"

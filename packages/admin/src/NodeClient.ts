@@ -2,7 +2,7 @@
  * The admin client of the command line. It sends its requests with `node:http`, which loads faster than `fetch` and
  * accepts additional CAs.
  *
- * The package has it as a bundle of its own (`buildAdmin.ts`). In the program's bundle, most of `effect` is in the
+ * The package has it as a bundle of its own (`packages/cli/build/Admin.ts`). In the program's bundle, most of `effect` is in the
  * broker's chunk, which `top` and `trace` would then have to load.
  */
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
@@ -10,9 +10,9 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
 import type { AdminApi, AdminOptions } from "./api/AdminApi.ts"
-import { overHttp } from "./transport/Http.ts"
 import { makePromised } from "./client/Promised.ts"
 import { makeTestingClient, type TestingApi } from "./client/TestingClient.ts"
+import { overHttp } from "./transport/Http.ts"
 
 export { isAdminError } from "./api/Guards.ts"
 export { DEFAULT_ADDRESS } from "./transport/Http.ts"

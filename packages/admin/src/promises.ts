@@ -10,8 +10,8 @@
  */
 import type { AdminApi, AdminOptions } from "./api/AdminApi.ts"
 import { STREAMS } from "./client/Client.ts"
-import { overHttp } from "./transport/Http.ts"
 import { makePromised } from "./client/Promised.ts"
+import { overHttp } from "./transport/Http.ts"
 
 export type * from "./api/AdminApi.ts"
 export { AdminError, isAdminError } from "./api/Guards.ts"

@@ -1,12 +1,12 @@
 /** A test's admin client reaches only the test's broker. */
 import { format } from "node:util"
+import { layerMemory } from "@chronik-effect/embedded/effect.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { TestBroker, TestCluster } from "@chronik-effect/testkit/runners/effect.ts"
 import { Effect, Layer } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { AdminClient } from "../src/index.ts"
 import { type AdminApi, connectAdmin } from "../src/promises.ts"
-import { layerMemory } from "@chronik-effect/embedded/effect.ts"
-import { TestBroker, TestCluster } from "@chronik-effect/testkit/runners/effect.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 
 const topicsOf = async (admin: AdminApi) =>
   (await admin.topics()).topics.filter(({ internal }) => !internal).map(({ topic }) => topic)

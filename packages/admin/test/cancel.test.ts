@@ -2,12 +2,12 @@
 import { execFile } from "node:child_process"
 import { once } from "node:events"
 import { promisify } from "node:util"
+import * as Chronik from "@chronik-effect/embedded/effect.ts"
 import { REQUESTS_MAX } from "@chronik-effect/server/io/http/HttpPort.ts"
 import { Context, Effect, Exit, Fiber, Layer, Option, Scope, Stream, Tracer } from "effect"
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest"
 import { AdminClient } from "../src/index.ts"
 import { type AdminApi, connectAdmin } from "../src/promises.ts"
-import * as Chronik from "@chronik-effect/embedded/effect.ts"
 import { serve } from "./Servers.ts"
 
 const QUIET = { topic: "quiet", follow: true } as const

@@ -1,6 +1,7 @@
 /** The clients of the admin port, against real nodes in this process. */
 import type { RequestListener } from "node:http"
 import { inspect } from "node:util"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { OVERLOADED } from "@chronik-effect/server/admin/http/RequestPlaces.ts"
 import { Effect, Fiber, Latch, Layer, Schema, Stream } from "effect"
 import { FetchHttpClient, HttpClient } from "effect/http"
@@ -12,7 +13,6 @@ import type { AdminApi, RecordToWrite } from "../src/api/AdminApi.ts"
 import { queuedCall } from "../src/client/CallQueue.ts"
 import { AdminClient, AdminRpcs, AdminSchemas, NotFound, Unavailable } from "../src/index.ts"
 import { AdminError, CALLS, connectAdmin, isAdminError } from "../src/promises.ts"
-import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { serve, serveExit } from "./Servers.ts"
 
 let broker: EmbeddedBroker

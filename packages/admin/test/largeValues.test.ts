@@ -1,10 +1,10 @@
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect, Layer, Stream } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
 import { expect, it } from "vitest"
 import { connectAdmin } from "../src/promises.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 
 it("gives the admin client a whole value, and stays below the line limit of a plain RPC client", async () => {
   const [topic, value] = ["large", '"'.repeat(9_000_000)]

@@ -10,9 +10,9 @@ import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest"
 import { DevCluster, PATIENCE_MS } from "../../../test/support/DevCluster.ts"
-import { clusterFile, DEFAULT_KAFKA_PORT, localAdminAddress, localNodes } from "../src/transport/LocalCluster.ts"
-import { connectAdmin } from "../src/promises.ts"
 import { commandLine } from "../../cli/test/commands/CommandLine.ts"
+import { connectAdmin } from "../src/promises.ts"
+import { clusterFile, DEFAULT_KAFKA_PORT, localAdminAddress, localNodes } from "../src/transport/LocalCluster.ts"
 
 const folder = mkdtempSync(join(tmpdir(), "chronik-local-"))
 

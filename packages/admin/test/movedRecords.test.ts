@@ -1,5 +1,5 @@
-import { expect, it } from "vitest"
 import { startCluster } from "@chronik-effect/testkit/index.ts"
+import { expect, it } from "vitest"
 
 it("streams every record although the partition leaves its leader meanwhile", { timeout: 120_000 }, async () => {
   const topics = [{ name: "orders", partitions: 1, replicationFactor: 1 }]

@@ -1,4 +1,6 @@
 /** The operations of the `user`, `acl`, `transaction` and `cluster` commands, performed through the admin client. */
+
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, onTestFinished } from "vitest"
 import { Peer } from "../../../test/badinput/Peer.ts"
@@ -6,7 +8,6 @@ import { createTopic, fetchOne } from "../../../test/badinput/Requests.ts"
 import { TransactionClient } from "../../../test/badinput/TransactionClient.ts"
 import { DevCluster } from "../../../test/support/DevCluster.ts"
 import { type AclAsked, type AdminErrorTag, connectAdmin } from "../src/promises.ts"
-import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 
 const rejected = (call: Promise<unknown>, _tag: AdminErrorTag, words: string) =>
   expect(call).rejects.toMatchObject({ _tag, message: expect.stringContaining(words) })

@@ -1,6 +1,6 @@
+import { boundsAt, everyBound, requireEnds } from "@chronik-effect/client/admin/LogBounds.ts"
 import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { boundsAt, everyBound, requireEnds } from "@chronik-effect/client/admin/LogBounds.ts"
 import { TopicReader } from "@chronik-effect/client/consume/TopicReader.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
@@ -8,13 +8,13 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { ATTRIBUTES_AT, updateCrc } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { InternalClient } from "@chronik-effect/server/admin/caller/InternalClient.ts"
 import { scanHandlers } from "@chronik-effect/server/admin/handlers/ScanHandlers.ts"
+import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { Effect } from "effect"
 import { CompressionTypes, Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it } from "vitest"
-import { limitedSource } from "../../transfer/test/mirror/LimitedSource.ts"
-import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { commandLine } from "../../cli/test/commands/CommandLine.ts"
+import { limitedSource } from "../../transfer/test/mirror/LimitedSource.ts"
 
 const broker = await startBroker({ schemaRegistry: true })
 const admin = broker.adminClient

@@ -13,7 +13,8 @@ import { join } from "node:path"
 import { type InputOptions, type Plugin, rolldown } from "rolldown"
 import { realTime } from "./Timers.ts"
 
-const SOURCE = join(import.meta.dirname, "src/admin")
+const SOURCE = join(import.meta.dirname, "../src/exports/admin")
+const COMMAND_CLIENT = join(import.meta.dirname, "../../admin/src/NodeClient.ts")
 
 /** `NodeHttpClient` imports these modules on demand, for undici and WebSockets. The command line uses neither. */
 const UNUSED_IMPORTS = /^\.\/(Undici|internal\/upgrade)\.js$/
@@ -46,7 +47,7 @@ export async function buildAdmin(out: string): Promise<ReadonlyArray<string>> {
     mangle: { toplevel: false, keepNames: true },
     codegen: { removeWhitespace: true, asciiOnly: true }
   }
-  const input = { promises: join(SOURCE, "promises.ts"), command: join(SOURCE, "NodeClient.ts") }
+  const input = { promises: join(SOURCE, "promises.ts"), command: COMMAND_CLIENT }
   const promises = await rolldown({ ...options, input: input.promises })
   await promises.write({ file: join(out, "promises.js"), format: "esm", minify, comments: false })
   await promises.close()

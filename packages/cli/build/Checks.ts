@@ -16,7 +16,7 @@ const ON_DEMAND = {
   "the admin server": /\/server\/src\/admin\/AdminServer\.ts$/,
   "the schema registry": /\/packages\/schemas\/src\/(?!records\/Fram)|\/server\/src\/registry\//,
   "AWS's credential provider": /\/AwsThreadSource\.ts$|\/node_modules\/@(aws-sdk|smithy)\//,
-  "the test kit": /\/packages\/\w+\/src\/testing(\/|\.ts$)/
+  "the test kit": /\/packages\/testkit\//
 }
 
 export function checkImports(chunks: ReadonlyArray<OutputChunk>): void {
@@ -47,7 +47,7 @@ function loadedBy(name: string, chunks: ReadonlyArray<OutputChunk>): ReadonlyArr
 
 /** Every node needs the few exceptions, to check its settings and to report that it has no archive. */
 const ARCHIVE =
-  /\/src\/(client\/)?(archive|objects|restore)\/(?!(Archive|Location|Names|Status)\.ts$)|\/node_modules\/aws4/
+  /\/src\/(archive|objects|import|restore)\/(?!(service\/Archive|Location|Names|Status)\.ts$)|\/node_modules\/aws4/
 
 /** The schemas of the calls between nodes, which every cluster node has to decode. */
 const PEER_SCHEMAS = /\/core\/src\/archive\/(Calls|Format|ClusterState)\.ts$/

@@ -6,12 +6,12 @@
 import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
+import { CommonError } from "@chronik-effect/admin/api/Errors.ts"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { type TestingRpc, TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { Predicate, Schema, type SchemaAST } from "effect"
 import { RpcSchema } from "effect/rpc"
 import { parseAst } from "rolldown/parseAst"
-import { CommonError } from "@chronik-effect/admin/api/Errors.ts"
 
 const FOLDER = join(import.meta.dirname, "../../core/src/admin")
 const WIDTH = 100
@@ -218,7 +218,7 @@ const callType = ({ name, doc, input, output, errors, isStream }: Call): string 
   readonly isStream: ${isStream}
 }`
 
-/** Returns the declarations of `src/admin/Contract.ts`, expanded so that they need no other package. */
+/** Returns the declarations of `admin/api/Contract.ts`, expanded so that they need no other package. */
 export const contractTypes = (): string =>
   [
     ...namedTypes.map(({ name, doc, type }) => `${comment(doc)}export type ${name} = ${type}`),

@@ -6,8 +6,12 @@ import { posixId } from "./Checks.ts"
 import { realTime } from "./Timers.ts"
 import type { TypedEntry } from "./Types.ts"
 
-const SOURCE = join(import.meta.dirname, "src")
-const QUEUE_SOURCE = join(import.meta.dirname, "../../queue/src")
+const SOURCE = join(import.meta.dirname, "../src/exports")
+
+/** The packages that have a bundle of their own, and its path in `dist`. */
+const BUNDLES: Readonly<Record<string, string>> = { embedded: "embedded", testkit: "testing", admin: "admin/index" }
+const bundleOf = (id: string): string | undefined =>
+  BUNDLES[/\/packages\/(\w+)\/src\/index\.ts$/.exec(posixId(id))?.[1] ?? ""]
 
 /** The modules that `exports` in package.json names. */
 export const TYPED_ENTRIES: ReadonlyArray<TypedEntry> = [
@@ -32,14 +36,14 @@ function wrap(out: string, module: string, { exports }: OutputChunk): void {
 async function adapter(out: string, module: string, extension: "js" | "cjs"): Promise<OutputChunk> {
   const build = await rolldown({
     input: join(SOURCE, `${module}.ts`),
-    external: [/^(effect\/|node:|vitest$|@jest\/globals$)/, /\/(embedded|testing|admin\/index)\.ts$/],
+    external: (id) => /^(effect\/|node:|vitest$|@jest\/globals$)/.test(id) || bundleOf(id) !== undefined,
     makeAbsoluteExternalsRelative: false,
     // Otherwise the imports of unused modules remain.
     treeshake: { moduleSideEffects: [{ test: /^effect\//, sideEffects: false }] },
     logLevel: "warn"
   })
   const paths = (id: string): string => {
-    const entry = /(embedded|testing|admin\/index)\.ts$/.exec(posixId(id))?.[1]
+    const entry = bundleOf(id)
     if (entry === undefined) return id
     return posix.relative(posix.dirname(module), `${entry}.${extension}`).replace(/^(?!\.)/, "./")
   }
@@ -48,7 +52,7 @@ async function adapter(out: string, module: string, extension: "js" | "cjs"): Pr
   await build.close()
   const kit = output[0].moduleIds
     .concat(output[0].imports)
-    .find((id) => /\/src\/testing\/|^\.\/testing\.js$/.test(posixId(id)))
+    .find((id) => /\/packages\/testkit\/|^\.\/testing\.js$/.test(posixId(id)))
   if (module === "index" && kit !== undefined) throw new Error(`The Effect layers would load the test kit (${kit}).`)
   const effect = output[0].imports.find((id) => id.startsWith("effect/"))
   if (effect !== undefined && TYPED_ENTRIES.find((entry) => entry.module === module)?.peer !== "effect")
@@ -65,7 +69,7 @@ export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChun
 /** Builds the queue library apart from the broker. Returns the ids of the bundled modules, for the license notices. */
 export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
   const options = { platform: "node", treeshake: { propertyReadSideEffects: false }, logLevel: "warn" } as const
-  const promises = await rolldown({ ...options, input: join(QUEUE_SOURCE, "index.ts"), plugins: [realTime] })
+  const promises = await rolldown({ ...options, input: join(SOURCE, "queue/index.ts"), plugins: [realTime] })
   // Line breaks are kept, because Node prints the source line of an uncaught error.
   const minify = {
     compress: true,
@@ -82,7 +86,7 @@ export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
   wrap(out, "queue/index", output[0])
   const effects = await rolldown({
     ...options,
-    input: join(QUEUE_SOURCE, "effect.ts"),
+    input: join(SOURCE, "queue/effect.ts"),
     external: [/^effect\//, "./index.ts"],
     makeAbsoluteExternalsRelative: false
   })

@@ -58,7 +58,7 @@ export const inlinedModules: Array<string> = []
 export const threadPrograms: Plugin = {
   name: "thread-programs",
   load: async (id) => {
-    const kind = /\/server\/src\/io\/(\w+)ThreadSource\.ts$/.exec(posixId(id))?.[1]
+    const kind = /\/src\/io\/(?:\w+\/)?(\w+)ThreadSource\.ts$/.exec(posixId(id))?.[1]
     if (kind === undefined) return undefined
     const input = join(dirname(id), `${kind}ThreadMain.ts`)
     // AWS's packages default to CommonJS, which cannot be tree-shaken, and whose `require` fails in a data URL.
@@ -98,7 +98,7 @@ export const hoistImports: Plugin = {
 export const consoleFiles: Plugin = {
   name: "console-files",
   load: async (id) => {
-    if (!posixId(id).endsWith("/server/src/admin/ConsoleFiles.ts")) return undefined
+    if (!posixId(id).endsWith("/server/src/admin/http/ConsoleFiles.ts")) return undefined
     const { files, moduleIds } = await buildConsole()
     inlinedModules.push(...moduleIds)
     return `const files = ${JSON.stringify(files)}\nexport const consoleFiles = () => Promise.resolve(files)`

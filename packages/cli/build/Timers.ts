@@ -1,11 +1,11 @@
-/** Makes a bundle use `src/RealTime.ts` instead of the global timers, clocks and `Math.random`, which tests replace. */
+/** Makes a bundle use `cli/process/RealTime.ts` instead of the global timers, clocks and `Math.random`, which tests replace. */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { Plugin } from "rolldown"
 import { transformSync } from "rolldown/utils"
 
 const REAL_TIME = "\0real-time"
-const SOURCE = join(import.meta.dirname, "src/RealTime.ts")
+const SOURCE = join(import.meta.dirname, "../src/process/RealTime.ts")
 const TIMERS = ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "setImmediate", "clearImmediate"]
 
 /** The export of `RealTime.ts` that replaces each global. */

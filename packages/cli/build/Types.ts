@@ -1,6 +1,6 @@
 /**
  * Publishes the types of the package's entries. `tsc` emits the declarations of the source once, and only those that an
- * entry reaches are copied. `src/x.ts` becomes `dist/x.d.ts`, and the modules of core and queue go to `dist/core` and `dist/queue`.
+ * entry reaches are copied. `src/exports/x.ts` becomes `dist/x.d.ts`, and the modules of other packages go to `dist/types`.
  */
 import { execFileSync } from "node:child_process"
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -11,7 +11,7 @@ import { contractTypes } from "./ContractTypes.ts"
 import { Declarations } from "./Declarations.ts"
 
 export interface TypedEntry {
-  /** The path below `src`, without the extension. */
+  /** The path below `src/exports`, without the extension. */
   readonly module: string
   /** Whether `require` can load the entry too. */
   readonly isDual?: boolean
@@ -19,12 +19,14 @@ export interface TypedEntry {
   readonly peer?: string
 }
 
-const PACKAGES = dirname(import.meta.dirname)
+const PACKAGES = join(import.meta.dirname, "../..")
+/** The packages in which a public type may be declared. */
+const PUBLISHED = ["core", "queue", "admin", "embedded", "testkit"]
 const TSC = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
 const SPECIFIER = /(?<=^(?:import|export) .* from |import\()"([^"]+)"/gm
 
 const sourceOf = (module: string): string =>
-  /^(core|queue)\//.test(module) ? module.replace("/", "/src/") : `cli/src/${module}`
+  module.startsWith("types/") ? module.slice("types/".length).replace("/", "/src/") : `cli/src/exports/${module}`
 
 function tsc(folder: string, project: object): void {
   writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(project))
@@ -38,7 +40,10 @@ function emit(folder: string, entries: ReadonlyArray<TypedEntry>): void {
     ...{ declaration: true, emitDeclarationOnly: true, rootDir: PACKAGES, outDir: folder },
     typeRoots: [join(PACKAGES, "../node_modules/@types")]
   }
-  const include = [join(PACKAGES, "core/src"), ...entries.map(({ module }) => join(PACKAGES, `${sourceOf(module)}.ts`))]
+  const include = [
+    ...PUBLISHED.map((name) => join(PACKAGES, name, "src")),
+    ...entries.map(({ module }) => join(PACKAGES, `${sourceOf(module)}.ts`))
+  ]
   tsc(folder, { extends: join(PACKAGES, "../tsconfig.json"), compilerOptions, include })
 }
 
@@ -46,11 +51,12 @@ function emit(folder: string, entries: ReadonlyArray<TypedEntry>): void {
 function resolve(importer: string, specifier: string): string | undefined {
   const path = specifier.replace(/\.[jt]s$/, "")
   if (path.startsWith("./") || path.startsWith("../")) return posix.join(posix.dirname(importer), path)
-  return /^@chronik-effect\/(core\/.*)/.exec(path)?.[1]
+  const isPublished = PUBLISHED.some((name) => path.startsWith(`@chronik-effect/${name}/`))
+  return isPublished ? path.replace("@chronik-effect", "types") : undefined
 }
 
 function read(folder: string, module: string): string {
-  if (module === "admin/Contract") return contractTypes()
+  if (module === "types/admin/api/Contract") return contractTypes()
   return readFileSync(join(folder, `${sourceOf(module)}.d.ts`), "utf8")
 }
 

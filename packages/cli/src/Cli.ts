@@ -4,12 +4,12 @@
  */
 
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
-import { parse } from "./args/Command.ts"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { ROOT } from "./Commands.ts"
-import { renderHelp } from "./render/help.ts"
 import { print, printError, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
+import { parse } from "./args/Command.ts"
+import { ROOT } from "./Commands.ts"
 import { VERSION } from "./process/Version.ts"
+import { renderHelp } from "./render/help.ts"
 
 export async function run(argv: ReadonlyArray<string>): Promise<number> {
   try {

@@ -3,12 +3,11 @@
  * does not load the benchmark's histogram library.
  */
 
+import type { Argument, Command, Flag } from "./args/Command.ts"
 import { acl } from "./commands/acl/Definition.ts"
 import { apply } from "./commands/apply/Definition.ts"
 import { archive } from "./commands/archive/Definition.ts"
-import type { Argument, Command, Flag } from "./args/Command.ts"
 import { backup, restore, salvage } from "./commands/backup/Definition.ts"
-import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./connect/ClientFlags.ts"
 import { cluster } from "./commands/cluster/Definition.ts"
 import { directory } from "./commands/directory/Definition.ts"
 import { group, transaction } from "./commands/group/Definition.ts"
@@ -17,10 +16,11 @@ import { mirror } from "./commands/mirror/Definition.ts"
 import { quota } from "./commands/quota/Definition.ts"
 import { run } from "./commands/run/Definition.ts"
 import { schema } from "./commands/schema/Definition.ts"
-import { SETTINGS } from "./settings/Setting.ts"
 import { TESTING_FLAGS, testing } from "./commands/testing/Definition.ts"
 import { consume, produce, topic } from "./commands/topic/Definition.ts"
 import { cert, user } from "./commands/user/Definition.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "./connect/ClientFlags.ts"
+import { SETTINGS } from "./settings/Setting.ts"
 
 /** The flags that configure a node, shared by `serve` and `config print`. */
 const NODE_FLAGS: ReadonlyArray<Flag> = [

@@ -2,8 +2,8 @@
  * The process entry point. On import, it runs the command in `process.argv` and sets the exit code.
  */
 
-import { run } from "./Cli.ts"
 import { reportLostOutput, stdout } from "@chronik-effect/platform/terminal/Output.ts"
+import { run } from "./Cli.ts"
 
 stdout.onError(reportLostOutput)
 

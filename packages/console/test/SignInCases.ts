@@ -1,7 +1,8 @@
 /** Browser tests for signing in and for accessibility. `console.test.ts` runs them in its browser. */
+
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import type { Browser, Page } from "playwright-core"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { type Fixture, prepare, SECRET } from "../../../test/access/matrix/Fixture.ts"
 import { ADMIN_KEY, type SecuredNode, startSecuredNode } from "../../../test/access/matrix/SecuredNode.ts"
 import { expectAccessible, openPage } from "./Browser.ts"

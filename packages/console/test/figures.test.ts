@@ -1,6 +1,7 @@
 /** The console's figures cover all nodes and all rows, or say what they leave out. */
-import { expect, it } from "vitest"
+
 import { startCluster } from "@chronik-effect/testkit/index.ts"
+import { expect, it } from "vitest"
 import { openBrowser, openPage } from "./Browser.ts"
 
 it("finds the largest topic and lag beyond the first page, and names a missing node", {

@@ -16,18 +16,19 @@
  * The broker's spans, log lines and metrics go to the `Tracer`, the loggers and the metric registry with which the
  * layer is built (see `embedding/`).
  */
+
+import type { AdminClient } from "@chronik-effect/admin/index.ts"
 import { boolean, type Checks, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
-import type { AdminClient } from "@chronik-effect/admin/index.ts"
+import { EMBEDDED_CHECKS } from "./broker/OptionChecks.ts"
+import { readOptions, warnAbout } from "./broker/OptionReading.ts"
 import { type EmbeddedOptions as BrokerOptions, type EmbeddedBroker, startEmbedded } from "./index.ts"
 import { logLevelOf, makeLog } from "./telemetry/Logs.ts"
 import { makeMetricMirror } from "./telemetry/Metrics.ts"
-import { EMBEDDED_CHECKS } from "./broker/OptionChecks.ts"
-import { readOptions, warnAbout } from "./broker/OptionReading.ts"
 import { makeSpanSink } from "./telemetry/Spans.ts"
 
 export type { BrokerOptions }

@@ -1,12 +1,12 @@
 /** What a program that embeds the broker gets in its own Tracer, Logger and metric registry. */
 import { connect } from "node:net"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { Effect, Exit, Layer, Logger, Metric, Option, References, Tracer } from "effect"
 import { PrometheusMetrics } from "effect/observability"
 import { type Admin, Kafka, logLevel, type Producer } from "kafkajs"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { Peer } from "../../../test/badinput/Peer.ts"
 import { batchOf, createTopic, produce } from "../../../test/badinput/Requests.ts"
-import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Chronik from "../src/effect.ts"
 
 const PRODUCER = { traceId: "0af7651916cd43dd8448eb211c80319c", spanId: "b7ad6b7169203331" }

@@ -8,13 +8,17 @@
  * ```
  */
 
-import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { type ClientTls, tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
-import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
-import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import {
+  type KafkaClient,
+  type KafkaClientOptions,
+  makeKafkaClient
+} from "@chronik-effect/client/connection/KafkaClient.ts"
+import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { type ClientTls, tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
+import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"

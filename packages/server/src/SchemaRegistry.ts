@@ -1,8 +1,8 @@
 /** Adds the schema registry to a node. Its code is loaded only if it is enabled. */
 import { Effect, Layer } from "effect"
 import type { NodeConfig, NodeConfigShape } from "./config/NodeConfig.ts"
-import { type DescriptorShares, shareWithRegistry } from "./io/process/Descriptors.ts"
 import type { ListenError } from "./io/net/Net.ts"
+import { type DescriptorShares, shareWithRegistry } from "./io/process/Descriptors.ts"
 import type { CertificateRejected } from "./io/tls/TlsServer.ts"
 
 export type RegistryPortLayer = Layer.Layer<never, ListenError | CertificateRejected, NodeConfig>

@@ -12,15 +12,6 @@
  * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
 
-export type {
-  ApiName,
-  ErrorName,
-  LoggedRequest,
-  RequestOf,
-  ResponseOf,
-  SentBatch,
-  SentRecord
-} from "./rules/LoggedRequest.ts"
 export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./api/Broker.ts"
 export { type ClientSettings, clientSettings } from "./api/ClientSettings.ts"
 export type { AdvanceOptions, Clock } from "./api/Clock.ts"
@@ -76,3 +67,12 @@ export {
 } from "./api/Remote.ts"
 export type { RequestFilter, RequestQuery, Requests } from "./api/Requests.ts"
 export type { SavedState, Snapshot } from "./api/Snapshot.ts"
+export type {
+  ApiName,
+  ErrorName,
+  LoggedRequest,
+  RequestOf,
+  ResponseOf,
+  SentBatch,
+  SentRecord
+} from "./rules/LoggedRequest.ts"

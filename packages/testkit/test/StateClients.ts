@@ -2,8 +2,8 @@
 import { rmSync } from "node:fs"
 import { type Consumer, Kafka, logLevel, type Producer, type ProducerConfig } from "kafkajs"
 import { onTestFinished } from "vitest"
-import { type Broker, type BrokerOptions, clientSettings, startBroker } from "../src/index.ts"
 import { temporaryDirectory } from "../../../test/support/BrokerProcess.ts"
+import { type Broker, type BrokerOptions, clientSettings, startBroker } from "../src/index.ts"
 
 type Address = Pick<Broker, "bootstrap">
 

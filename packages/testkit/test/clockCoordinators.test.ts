@@ -2,8 +2,8 @@
 import { Admin, Consumer } from "@platformatic/kafka"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { describe, expect, onTestFinished, test } from "vitest"
-import { startBroker } from "../src/index.ts"
 import { rejectionOf } from "../../../test/support/Reasons.ts"
+import { startBroker } from "../src/index.ts"
 
 async function start(config: Record<string, string | number> = { "retention.ms": -1 }) {
   const broker = await startBroker({ topics: [{ name: "orders", config }] })

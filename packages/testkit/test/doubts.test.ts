@@ -1,7 +1,7 @@
-import { Harness } from "../src/harness/Harness.ts"
-import { waitFor } from "../src/operations/Wait.ts"
 import { Effect } from "effect"
 import { expect, onTestFinished, test } from "vitest"
+import { Harness } from "../src/harness/Harness.ts"
+import { waitFor } from "../src/operations/Wait.ts"
 
 const DOUBTFUL = { value: "doubtful", isDoubtful: true }
 

@@ -2,14 +2,8 @@
 import { Consumer, Producer, stringSerializers } from "@platformatic/kafka"
 import { CompressionTypes, Kafka, logLevel, Partitioners } from "kafkajs"
 import { describe, expect, onTestFinished, test } from "vitest"
-import {
-  type BrokerOptions,
-  clientSettings,
-  type Kit,
-  startBroker,
-  startCluster
-} from "../src/index.ts"
 import { rejectionOf } from "../../../test/support/Reasons.ts"
+import { type BrokerOptions, clientSettings, type Kit, startBroker, startCluster } from "../src/index.ts"
 
 async function start(options: BrokerOptions = {}) {
   const broker = await startBroker({ topics: ["orders"], ...options })

@@ -3,9 +3,9 @@ import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { type Fields, type FieldType, includes } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
-import { FILTER_APIS } from "../src/rules/Layouts.ts"
 import { expect, onTestFinished, test } from "vitest"
 import { type ApiName, startBroker } from "../src/index.ts"
+import { FILTER_APIS } from "../src/rules/Layouts.ts"
 import { connectTo } from "./FaultWire.ts"
 
 /** No handler returns this error. */

@@ -14,8 +14,8 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { IDLE_LIMITS } from "../src/harness/RequestLog.ts"
 import { describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest"
+import { IDLE_LIMITS } from "../src/harness/RequestLog.ts"
 import { type BrokerOptions, startBroker } from "../src/index.ts"
 import { connectTo, produceOf } from "./FaultWire.ts"
 

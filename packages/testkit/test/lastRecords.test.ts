@@ -3,8 +3,8 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { startBroker } from "../src/index.ts"
 import { batchOf, range } from "../../../test/endurance/OldLogs.ts"
+import { startBroker } from "../src/index.ts"
 
 it.each([1, 2_000])("finds the last records across billions of offsets, with values of %i bytes", async (bytes) => {
   await using broker = await startBroker({ topics: [{ name: "t", config: { "import.source": "past" } }] })

@@ -1,14 +1,14 @@
 /** Waits under load, and calls that overlap. */
 import { setImmediate as nextTurn } from "node:timers/promises"
 import { isDeepStrictEqual } from "node:util"
-import { Harness } from "../src/harness/Harness.ts"
-import { waitFor } from "../src/operations/Wait.ts"
-import { assert, expect, it, onTestFinished, vi } from "vitest"
 import { valuesOf } from "@chronik-effect/embedded/broker/NodeValues.ts"
 import { embeddedBrokerOf } from "@chronik-effect/embedded/broker/Started.ts"
+import { assert, expect, it, onTestFinished, vi } from "vitest"
 import { startNode } from "../src/api/Broker.ts"
-import { matchers } from "../src/runners/Matchers.ts"
+import { Harness } from "../src/harness/Harness.ts"
 import { startBroker } from "../src/index.ts"
+import { waitFor } from "../src/operations/Wait.ts"
+import { matchers } from "../src/runners/Matchers.ts"
 
 it("does not repeat a costly check at every change, and still sees the last change", async () => {
   const harness = new Harness()

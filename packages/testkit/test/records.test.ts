@@ -6,13 +6,7 @@ import { join } from "node:path"
 import { inspect } from "node:util"
 import { CompressionTypes, Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
-import {
-  type Broker,
-  type BrokerOptions,
-  clientSettings,
-  startBroker,
-  startCluster
-} from "../src/index.ts"
+import { type Broker, type BrokerOptions, clientSettings, startBroker, startCluster } from "../src/index.ts"
 
 let broker: Broker
 let kafka: Kafka

@@ -2,8 +2,8 @@
 import { expect, expectTypeOf, it, vi } from "@effect/vitest"
 import { Cause, Effect, Exit } from "effect"
 import { Kafka, logLevel } from "kafkajs"
-import { type KitError, TestBroker, TestCluster } from "../src/runners/effect.ts"
 import type { LoggedRequest } from "../src/index.ts"
+import { type KitError, TestBroker, TestCluster } from "../src/runners/effect.ts"
 
 const send = (brokers: Array<string>) =>
   Effect.promise(async () => {

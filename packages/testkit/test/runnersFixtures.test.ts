@@ -3,9 +3,9 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, describe, type TestContext, vi } from "vitest"
+import { type Broker, type Snapshot, startBroker } from "../src/index.ts"
 import { brokerFixture } from "../src/runners/Fixture.ts"
 import { expect, test } from "../src/runners/vitest.ts"
-import { type Broker, type Snapshot, startBroker } from "../src/index.ts"
 
 const messages = new Map<string, string>()
 const keepMessage = (name: string, onTestFailed: TestContext["onTestFailed"]): void =>

@@ -1,7 +1,7 @@
 /** Schemas in the test kit and in the admin client, with the built-in registry and with another broker's. */
 import { describe } from "vitest"
-import { expect, test } from "../src/runners/vitest.ts"
 import { connectBroker, startBroker, startCluster } from "../src/index.ts"
+import { expect, test } from "../src/runners/vitest.ts"
 
 test.override({ brokerOptions: { schemaRegistry: true, waitTimeout: "1 minute" } })
 

@@ -1,14 +1,8 @@
 /** Tests 30 small services as the manual recommends. Each test must pass, and fail for its reason once the bug is on. */
 import { stripVTControlCharacters } from "node:util"
+import type { Broker, CaughtUpOptions, RecordToProduce, RequestQuery, WaitOptions } from "../src/index.ts"
 import { brokerFixture } from "../src/runners/Fixture.ts"
 import { type ExpectedRecord, expect, test } from "../src/runners/vitest.ts"
-import type {
-  Broker,
-  CaughtUpOptions,
-  RecordToProduce,
-  RequestQuery,
-  WaitOptions
-} from "../src/index.ts"
 import { QUICK_STRICT } from "./QuickStrict.ts"
 import * as Readers from "./services/Readers.ts"
 import type { Service } from "./services/Service.ts"

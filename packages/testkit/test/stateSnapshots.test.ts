@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { join } from "node:path"
 import { Consumer } from "@platformatic/kafka"
 import { describe, expect, onTestFinished, test } from "vitest"
-import { type Broker, clientSettings, startBroker } from "../src/index.ts"
 import { BrokerProcess, freePort } from "../../../test/support/BrokerProcess.ts"
+import { type Broker, clientSettings, startBroker } from "../src/index.ts"
 import { consumerOf, kafkaOf, producerOf, send, testBroker, testDirectory, valuesIn } from "./StateClients.ts"
 
 const poll = { interval: 5 }

@@ -1,8 +1,8 @@
 import { CompressionTypes, Kafka, logLevel } from "kafkajs"
 import { expect, onTestFinished, test } from "vitest"
+import { reportCores } from "../../../test/support/Cores.ts"
 import { signedCertificates } from "../../cli/src/commands/cert/Cert.ts"
 import { clientSettings, startBroker } from "../src/index.ts"
-import { reportCores } from "../../../test/support/Cores.ts"
 
 reportCores(8)
 

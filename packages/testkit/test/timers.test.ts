@@ -1,10 +1,10 @@
 /** Waits and timers. Where a test is about not waiting, the client asks for an hour, so that a wait would hang it. */
 import { once } from "node:events"
 import { connect } from "node:net"
-import { waitMsOf } from "../src/harness/FetchWait.ts"
 import { Admin, Consumer, Producer } from "@platformatic/kafka"
 import { type ConsumerConfig, Kafka, logLevel, Partitioners } from "kafkajs"
 import { describe, expect, test } from "vitest"
+import { waitMsOf } from "../src/harness/FetchWait.ts"
 import { type Broker, clientSettings, startBroker, startCluster } from "../src/index.ts"
 
 const HOUR_MS = 3_600_000

@@ -1,8 +1,8 @@
 /** A node with an authorizer, an admin key and a schema registry. Its users are `root`, a super user, and `guest`. */
 import { Agent } from "node:http"
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { apis, type KnownApi } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { RegistryPort } from "@chronik-effect/server/network/RegistryPort.ts"
 import { Started } from "@chronik-effect/server/Started.ts"

@@ -1,18 +1,19 @@
 /** A small archive that real nodes write: tiered and untiered topics, transactions, a group, pages and two timelines. */
-import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+
 import { storedOffsets, storeOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect, type Scope } from "effect"
+import { MemoryStore } from "../../../packages/transfer/test/objects/MemoryStore.ts"
 import { createTopic } from "../../badinput/Requests.ts"
 import { TransactionClient } from "../../badinput/TransactionClient.ts"
 import { eventually } from "../../support/Until.ts"
 import { newDisk, startNode } from "../ArchivingNode.ts"
-import { MemoryStore } from "../../../packages/transfer/test/objects/MemoryStore.ts"
 import { TIERED } from "../TieredNode.ts"
 
 export const TOPICS = ["tiered", "plain"]

@@ -4,8 +4,8 @@ import { promisify } from "node:util"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, onTestFinished, test } from "vitest"
 import { commandLine } from "../../../packages/cli/test/commands/CommandLine.ts"
-import { keysIn } from "../ArchivingNode.ts"
 import { MemoryStore } from "../../../packages/transfer/test/objects/MemoryStore.ts"
+import { keysIn } from "../ArchivingNode.ts"
 import { bootstrapOf, startWithTopics, writeTransactions } from "./SmallArchive.ts"
 
 const store = new MemoryStore()

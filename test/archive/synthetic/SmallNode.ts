@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict"
 import { readFileSync } from "node:fs"
+import { type AdminApi, connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { type AdminApi, connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { Peer } from "../../badinput/Peer.ts"
 import { batchesIn, batchOf, fetchOne, produce } from "../../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"

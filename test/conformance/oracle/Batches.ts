@@ -6,9 +6,9 @@
  * Kafka's read happens to end.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { IdMapping } from "./IdMapping.ts"
 
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024

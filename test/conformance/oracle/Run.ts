@@ -7,10 +7,10 @@
  * (`begin`).
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
+import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { compare, type Difference, type Sides, type Value } from "./Compare.ts"
 import type { Findings } from "./Findings.ts"

@@ -4,16 +4,16 @@
  */
 
 import { pbkdf2Sync } from "node:crypto"
-import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
-import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { DescribeUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/50_DescribeUserScramCredentials.ts"
 import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { parseScramChallenge } from "@chronik-effect/core/security/ScramMessages.ts"
+import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { Effect } from "effect"
 import type { NodePorts } from "../../kafka/Launcher.ts"
 import type { Run } from "./Run.ts"

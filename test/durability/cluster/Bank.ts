@@ -8,10 +8,10 @@
  * offset must be booked once on both sides, and no later order may be booked.
  */
 
-import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect } from "effect"
 import { ACCOUNTS_PARTITIONS, BankViolation, Ledger, sidesOf, VOID } from "./Ledger.ts"

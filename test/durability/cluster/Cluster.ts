@@ -1,8 +1,9 @@
 /**
  * Operator requests to a running cluster: topics, leaders and lagging replicas.
  */
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { type ClusterStatus, clusterStatus, electPreferred } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { initProducerId } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect } from "effect"

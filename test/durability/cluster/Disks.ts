@@ -7,7 +7,6 @@
  * appends.
  */
 import { createHash } from "node:crypto"
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { NO_ROW } from "@chronik-effect/core/log/ProducerTable.ts"
@@ -16,6 +15,7 @@ import { decodeSnapshot, encodeSnapshot } from "@chronik-effect/core/metadata/Sn
 import { EMPTY_CONFIGURATION, EntryKind } from "@chronik-effect/core/raft/Entry.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import * as DiskNode from "@chronik-effect/server/io/disk/DiskNode.ts"
 import { applyEntry } from "@chronik-effect/server/metadata/MetadataState.ts"

@@ -1,7 +1,7 @@
 /** Writes batches through any fault, and a final batch that all replicas must hold. */
 
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

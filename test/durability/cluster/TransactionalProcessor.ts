@@ -6,8 +6,8 @@
  * and resumes from the last committed offset. Any failure ends the instance, and no state passes to the next.
  */
 
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

@@ -1,8 +1,9 @@
 /** Counts the jobs of a group that have not ended, in all topics through which they pass. */
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { CLOCK_PARTITION, retryTopicOf, waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { topicExists } from "@chronik-effect/queue/topics/TopicSetup.ts"
 import { Effect } from "effect"

@@ -4,15 +4,16 @@
  * Clients write the leftovers, and a wide gap at the start of the workload's partitions. Thousands of elections would
  * take too long, so the old logs are written straight to the stores of isolated nodes, which then restart.
  */
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { FILLER_OFFSETS_MAX, fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
-import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
+import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { Context, Effect, type Scope } from "effect"
 import { differenceFrom } from "../../endurance/OldChecks.ts"
 import { elect, writeLeftovers } from "../../endurance/OldHistory.ts"

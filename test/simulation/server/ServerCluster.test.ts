@@ -1,7 +1,7 @@
 /** A smoke test of real nodes in the simulator. */
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Effect, Exit } from "effect"
 import { expect, it } from "vitest"

@@ -9,9 +9,9 @@
  * `running` is the process whose callback is running. `io/Runtime` delegates to it.
  */
 
-import type { Runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { Runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Clock, Context, Duration, Effect, Random, Scheduler, Supervisor } from "effect"
 import { countedSlices } from "../../support/CountedSlices.ts"

@@ -7,8 +7,8 @@
  * when it is back.
  */
 import { crc32 } from "node:zlib"
-import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { type Listen, ListenError, type NetSocket, Ports } from "@chronik-effect/server/io/net/Net.ts"
 import { Context, Effect, type Fiber } from "effect"
 import { Bottleneck } from "../kernel/Bottleneck.ts"

@@ -5,8 +5,8 @@
  * healing, the operator stops a node at the first healthy result, and the remaining nodes must accept writes.
  */
 
-import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { FOLLOWER_LAG_MS_MAX } from "@chronik-effect/core/node/HealthReport.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"

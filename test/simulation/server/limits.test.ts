@@ -1,6 +1,6 @@
-import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { deleteGroup, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { limitUsages } from "@chronik-effect/server/handlers/configs/LimitUsage.ts"
 import { type Context, Effect } from "effect"
 import { expect, it } from "vitest"

@@ -3,10 +3,10 @@
  * undefined.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { readMarker } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import {
   abortedOf,

@@ -3,8 +3,8 @@
  * is a wait that never ends, or a logged warning that no fault explains.
  */
 
-import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/disk/Disk.ts"
 import { EventLog, Events } from "@chronik-effect/server/observe/EventLog.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"

@@ -1,6 +1,7 @@
 /** Runs a test of the storage layers on a simulated event loop. */
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Cause, Clock, Effect, Exit, Logger } from "effect"
 import { vi } from "vitest"

@@ -1,8 +1,9 @@
 /** Several clusters share one archive (docs/internals/timelines.md). A phase with faults is followed by one without. */
-import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+
 import { formatEntryName, keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
 import { NO_WRITER } from "@chronik-effect/core/archive/Notices.ts"
 import { SliceQueue } from "@chronik-effect/core/base/SliceQueue.ts"
+import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { timelineKeys } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { readEnds, writeNotice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { Effect } from "effect"

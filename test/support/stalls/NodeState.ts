@@ -1,11 +1,12 @@
 /** Asks one node what it is waiting for. */
-import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+
+import { makePromised } from "@chronik-effect/admin/client/Promised.ts"
 import { overHttp } from "@chronik-effect/admin/transport/Http.ts"
 import { inProcess } from "@chronik-effect/admin/transport/InProcess.ts"
-import { makePromised } from "@chronik-effect/admin/client/Promised.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+import { plain } from "@chronik-effect/platform/terminal/Paint.ts"
 import { renderFibers } from "../../../packages/cli/src/render/fibers.ts"
 import { renderInFlight } from "../../../packages/cli/src/render/inFlight.ts"
-import { plain } from "@chronik-effect/platform/terminal/Paint.ts"
 import type { WatchedNode } from "./Stalls.ts"
 
 /** A node loads its admin server for the first call, which takes seconds on a busy host. */

@@ -1,8 +1,8 @@
 /** Tests that stall in each possible way. `Stalls.test.ts` runs them, and reads their output. */
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { startCluster } from "@chronik-effect/testkit/index.ts"
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../BrokerProcess.ts"
 import { DevCluster } from "../DevCluster.ts"
 import { withinMs } from "../Until.ts"

@@ -1,7 +1,7 @@
 /**
  * The calls of `AdminRpcs` as plain types. All other types of the clients are built from this one.
  *
- * The package publishes it fully expanded and with the calls' doc comments (`buildTypes.ts`), so that the promise
+ * The package publishes it fully expanded and with the calls' doc comments (`packages/cli/build/Types.ts`), so that the promise
  * client compiles without `effect`.
  */
 import type { AdminRpc } from "@chronik-effect/core/admin/AdminRpcs.ts"

@@ -24,9 +24,9 @@ import * as SchemaAST from "effect/SchemaAST"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import type { AdminError, AdminMethod, AdminResults } from "../api/AdminApi.ts"
-import { queuedCall, queuedStream } from "./CallQueue.ts"
 import type { Calls } from "../api/Contract.ts"
 import { type CommonError, type ErrorOf, errorOf, named } from "../api/Errors.ts"
+import { queuedCall, queuedStream } from "./CallQueue.ts"
 
 /** The node of one call, and the way to reach it. */
 export interface Target {

@@ -3,8 +3,8 @@ import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type { Abortable, AdminApi } from "../api/AdminApi.ts"
-import { type Method, makeMethods, type Transport } from "./Client.ts"
 import { named } from "../api/Errors.ts"
+import { type Method, makeMethods, type Transport } from "./Client.ts"
 
 /** Fails with the signal's reason when it aborts. */
 const aborted = (signal: AbortSignal): Effect.Effect<never, unknown> =>

@@ -2,8 +2,8 @@
 import { type TestingRpc, TestingRpcs, WAIT_MS_MAX } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import * as Effect from "effect/Effect"
 import type * as Rpc from "effect/rpc/Rpc"
-import { makeMethods, type Transport } from "./Client.ts"
 import { named, Unsupported } from "../api/Errors.ts"
+import { makeMethods, type Transport } from "./Client.ts"
 
 export type TestingApi = {
   readonly [Call in TestingRpc as Uncapitalize<Call["_tag"]>]: (

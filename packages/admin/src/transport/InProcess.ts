@@ -10,8 +10,8 @@ import { RpcClientDefect, RpcClientError } from "effect/rpc/RpcClientError"
 import type * as RpcMessage from "effect/rpc/RpcMessage"
 import * as RpcSerialization from "effect/rpc/RpcSerialization"
 import * as Stream from "effect/Stream"
-import type { Transport } from "../client/Client.ts"
 import { Unreachable } from "../api/Errors.ts"
+import type { Transport } from "../client/Client.ts"
 
 export interface Link {
   /** The broker's bootstrap address, for error messages. */

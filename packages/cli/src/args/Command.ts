@@ -8,8 +8,8 @@
  */
 
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { localPath } from "@chronik-effect/platform/input/LocalPath.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 
 export interface Flag {
   readonly name: string

@@ -1,7 +1,7 @@
 /** Reads the flags of a command. */
 
-import type { Parsed } from "./Command.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
+import type { Parsed } from "./Command.ts"
 
 export const isSet = (parsed: Parsed, name: string): boolean => parsed.flags.get(name)?.[0] === "true"
 

@@ -5,14 +5,14 @@
 
 import type { BearerLogin } from "@chronik-effect/client/connection/BearerToken.ts"
 import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
+import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
-import type { Parsed } from "../args/Command.ts"
-import { promptPassword } from "../args/Prompt.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
+import type { Parsed } from "../args/Command.ts"
+import { promptPassword } from "../args/Prompt.ts"
 import { type ClientConfig, readCommandConfig } from "./CommandConfig.ts"
-import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { type FlagPrefix, loginFlagOf } from "./LoginFlags.ts"
 import { sourceOf, tokenLogin } from "./TokenSources.ts"
 

@@ -1,18 +1,18 @@
 /** Reads the SASL and TLS settings of a Kafka client properties file (`--command-config`), and warns about the rest. */
 
-import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { jksConversionHint, storeFormat, trustStoreConversionHint } from "@chronik-effect/core/config/KeyStores.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
-import { SECURITY_PROTOCOLS } from "@chronik-effect/server/config/Listeners.ts"
-import * as Result from "effect/Result"
+import { fileText } from "@chronik-effect/platform/input/FileText.ts"
+import { readBytes, readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { fileText } from "@chronik-effect/platform/input/FileText.ts"
+import { SECURITY_PROTOCOLS } from "@chronik-effect/server/config/Listeners.ts"
+import * as Result from "effect/Result"
 import { nameToShow, parseProperties } from "../settings/Properties.ts"
 import { readChoice } from "../settings/Setting.ts"
-import { readBytes, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { type SaslProperties, saslIn, type Take } from "./SaslProperties.ts"
 
 export interface ClientConfig {

@@ -7,10 +7,10 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Prepared, prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import type { Kind, Plan } from "@chronik-effect/plans/engine/Plan.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../args/Command.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { hasTerminalInput, print, stderr, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../args/Command.ts"
 import { isSet } from "../args/Flags.ts"
 
 export type ShownPlan = Pick<Plan, "effects" | "warnings" | "unknowns">

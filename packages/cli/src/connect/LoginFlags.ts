@@ -1,6 +1,7 @@
 /** Chooses among the flags that name a login. */
-import type { Parsed } from "../args/Command.ts"
+
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { Parsed } from "../args/Command.ts"
 
 /** What a cluster's connection flags start with. The source of `mirror` has "from-", and no environment variables. */
 export type FlagPrefix = "" | "from-"

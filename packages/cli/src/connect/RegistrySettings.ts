@@ -4,11 +4,11 @@
  */
 
 import { basicAuthorization, parseRegistryUrls } from "@chronik-effect/client/registry/HttpTransport.ts"
+import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { type ClientAccess, clientConfigOf, given, passwordLogin } from "./ClientAccess.ts"
-import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 
 export interface RegistrySettings {
   /** Undefined means that the broker is asked. */

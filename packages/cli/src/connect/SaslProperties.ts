@@ -3,9 +3,9 @@ import { fileURLToPath } from "node:url"
 import { isExtension } from "@chronik-effect/client/connection/BearerToken.ts"
 import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
 import { clientJaasOptions } from "@chronik-effect/core/config/Jaas.ts"
-import * as Option from "effect/Option"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
+import * as Option from "effect/Option"
 import { type Extensions, type TokenSource, tokenEndpoint, tokenFile } from "./TokenSources.ts"
 
 /** Returns a property's value, and marks the property as used. */

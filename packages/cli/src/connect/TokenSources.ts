@@ -1,14 +1,19 @@
 /** Gets a command's OAUTHBEARER tokens from a file, a program or an identity provider. No error shows a secret. */
 import { existsSync, readFileSync, statSync } from "node:fs"
-import { type BearerLogin, fetchBearerToken, isToken, withoutTokens } from "@chronik-effect/client/connection/BearerToken.ts"
+import {
+  type BearerLogin,
+  fetchBearerToken,
+  isToken,
+  withoutTokens
+} from "@chronik-effect/client/connection/BearerToken.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { httpCall } from "@chronik-effect/platform/http/HttpCall.ts"
+import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import type { LoginFlag } from "./LoginFlags.ts"
 
 interface Failure {

@@ -5,8 +5,8 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import * as Effect from "effect/Effect"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Effect from "effect/Effect"
 
 /** Fails with a "Did you mean" message if one of `topics` does not exist, and with the original error otherwise. */
 export const explainUnknownTopic = (

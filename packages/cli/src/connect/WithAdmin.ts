@@ -2,18 +2,18 @@
  * Runs a command with an admin client, and turns the client's errors into messages for the terminal.
  */
 
+import type { AdminApi, AdminError, AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
+import type { TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
+import { DEFAULT_ADDRESS, isAdminError, openClients } from "@chronik-effect/admin/NodeClient.ts"
+import { localAdminAddress } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import type { AdminApi, AdminError, AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
-import { localAdminAddress } from "@chronik-effect/admin/transport/LocalCluster.ts"
-import { DEFAULT_ADDRESS, isAdminError, openClients } from "@chronik-effect/admin/NodeClient.ts"
-import type { TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
-import type { Parsed } from "../args/Command.ts"
-import { promptPassword } from "../args/Prompt.ts"
+import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { reportLostOutput, stdout, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import type { Parsed } from "../args/Command.ts"
+import { promptPassword } from "../args/Prompt.ts"
 import { readInt } from "../settings/Setting.ts"
-import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { loginFlagOf } from "./LoginFlags.ts"
 
 export interface AdminTarget {

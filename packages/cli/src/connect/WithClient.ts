@@ -2,6 +2,7 @@
  * Runs a command with a Kafka client, and turns the client's errors into messages for the terminal.
  */
 
+import { localBootstrap } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import {
   type KafkaClient,
@@ -10,14 +11,13 @@ import {
   parseBootstrap
 } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Scope from "effect/Scope"
-import { localBootstrap } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import type { Parsed } from "../args/Command.ts"
-import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { readInt } from "../settings/Setting.ts"
 import { accessOf } from "./ClientAccess.ts"
 import type { FlagPrefix } from "./LoginFlags.ts"

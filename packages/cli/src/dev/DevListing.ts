@@ -2,9 +2,9 @@
 
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
-import { removeFile, renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
 import { clusterFile, type LocalCluster } from "@chronik-effect/admin/transport/LocalCluster.ts"
 import { isPrivateFolder } from "@chronik-effect/admin/transport/LocalKey.ts"
+import { removeFile, renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { DevNode } from "./DevNode.ts"
 

@@ -1,6 +1,6 @@
 /**
  * Timers, clocks and random numbers that a test cannot fake. The build redirects the bundles' uses of the globals to
- * this module (`buildTimers.ts`), including those in Effect's scheduler, `Clock`, `Random` and `Hash`.
+ * this module (`packages/cli/build/Timers.ts`), including those in Effect's scheduler, `Clock`, `Random` and `Hash`.
  *
  * Each function is taken once, when the package is loaded, so a later fake does not reach it. Vitest and `node:test`
  * also patch `node:timers`. If they already have, an equivalent is built from a function that no runner patches.

@@ -1,9 +1,10 @@
 /** The flags of `produce` that choose schemas. The registry's client is loaded only if one of them is given. */
-import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
+
 import type { SchemaChoice } from "@chronik-effect/client/registry/RecordEncoder.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import * as Result from "effect/Result"
 import type { Parsed } from "../args/Command.ts"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { readInt } from "../settings/Setting.ts"
 import type { Encoding } from "./RecordInput.ts"
 

@@ -5,8 +5,8 @@
 import { isUtf8 } from "node:buffer"
 import { encodingOf } from "@chronik-effect/core/config/TextFile.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
-import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import { type PartitionedRecord, recordOfJson } from "./RecordJson.ts"
 
 export interface Encoding {

@@ -6,11 +6,11 @@
  * `valueSchemaId` and `valueJson`.
  */
 
-import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
+import type { DecodedParts } from "@chronik-effect/client/registry/RecordDecoder.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
+import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
 import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
-import type { DecodedParts } from "@chronik-effect/client/registry/RecordDecoder.ts"
 
 export interface PartitionedRecord extends RecordInput {
   readonly partition?: number

@@ -2,9 +2,9 @@
  * Writes records to stdout, as raw bytes or as the JSON lines that `produce --json` reads.
  */
 
+import type { Decoded, DecodedParts } from "@chronik-effect/client/registry/RecordDecoder.ts"
 import { escapedJson } from "@chronik-effect/core/base/Escapes.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
-import type { Decoded, DecodedParts } from "@chronik-effect/client/registry/RecordDecoder.ts"
 import { type RecordPiece, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Template } from "./RecordFormat.ts"
 import { recordAsJson, withDecodedFields } from "./RecordJson.ts"

@@ -4,9 +4,10 @@
  * The banner states explicitly what an acknowledgement guarantees. `plain` renders it without colors, for logs and
  * pipes.
  */
+
+import { type Paint, plain } from "@chronik-effect/platform/terminal/Paint.ts"
 import { DEFAULT_LISTENER } from "@chronik-effect/server/config/Listeners.ts"
 import type { StartReport } from "@chronik-effect/server/config/StartReport.ts"
-import { type Paint, plain } from "@chronik-effect/platform/terminal/Paint.ts"
 
 const count = (n: number, one: string, many = `${one}s`): string =>
   `${n.toLocaleString("en-US")} ${n === 1 ? one : many}`

@@ -1,8 +1,9 @@
 /** Renders the requests in flight for the terminal: one line per request, and then the nodes that have a problem. */
-import { shortened } from "@chronik-effect/core/base/Printable.ts"
+
 import type { InFlight, InFlightRequest } from "@chronik-effect/admin/api/AdminApi.ts"
-import type { Paint } from "@chronik-effect/platform/terminal/Paint.ts"
+import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import type { Paint } from "@chronik-effect/platform/terminal/Paint.ts"
 import { type Column, renderTable } from "./table.ts"
 import { milliseconds } from "./waterfall.ts"
 

@@ -1,10 +1,10 @@
 /** Renders a trace for the terminal: one line per stage, with a bar that shows its position in time. */
 
+import type { Trace, TraceSpan } from "@chronik-effect/admin/api/AdminApi.ts"
 import { latencyMs, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
-import type { Trace, TraceSpan } from "@chronik-effect/admin/api/AdminApi.ts"
-import type { Paint } from "@chronik-effect/platform/terminal/Paint.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import type { Paint } from "@chronik-effect/platform/terminal/Paint.ts"
 
 const BAR = 36
 const WIDTH_BY = 24

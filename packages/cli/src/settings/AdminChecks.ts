@@ -1,9 +1,10 @@
 /** Combines and validates the settings of the admin port. */
+
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import type { AdminSetting, NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeDefaults.ts"
 import * as Result from "effect/Result"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Draft } from "./Setting.ts"
 
 type AdminDraft = Pick<Draft, "adminHost" | "adminPort" | "adminKeyFile" | "metricsKeyFile">

@@ -1,6 +1,7 @@
 /** The inputs from which settings are read: flags, environment variables and files. */
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 
 export type Env = Readonly<Record<string, string | undefined>>
 

@@ -12,10 +12,10 @@ import {
   parseListenerKey
 } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import * as Result from "effect/Result"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import {
   byName,
   controllerListener,

@@ -6,8 +6,8 @@
  * rejected, or accepted without effect.
  */
 import { isAboutSecurity, JAAS_FILE, keepsEmptyValue } from "@chronik-effect/core/config/SettingRule.ts"
-import { bitnamiPaths, bitnamiProperties, isBitnami, isBitnamiVariable } from "./BitnamiVariables.ts"
 import { isKafkaName } from "@chronik-effect/server/config/BrokerSettings.ts"
+import { bitnamiPaths, bitnamiProperties, isBitnami, isBitnamiVariable } from "./BitnamiVariables.ts"
 import { exists, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { ImageVariables, propertyOf } from "./ImageVariables.ts"
 import { MEMBERSHIP_KEYS } from "./KafkaCluster.ts"

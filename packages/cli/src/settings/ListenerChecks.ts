@@ -6,10 +6,10 @@ import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { harmlessHint } from "@chronik-effect/core/config/SettingRule.ts"
 import { reviewBroker } from "@chronik-effect/server/config/BrokerReview.ts"
+import { isSecret } from "@chronik-effect/server/config/BrokerSettings.ts"
 import { listenersOf, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
-import { isSecret } from "@chronik-effect/server/config/BrokerSettings.ts"
 import type { Resolution } from "./Resolution.ts"
 
 /**

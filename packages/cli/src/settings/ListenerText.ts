@@ -2,9 +2,10 @@
  * Parses and formats listener settings such as `inside=0.0.0.0:9092,advertised=kafka:9092`. Several listeners are
  * separated by commas or given in separate flags.
  */
+
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Advertised, ListenerSetting } from "@chronik-effect/server/config/Listeners.ts"
 import { isSecurityProtocol, SECURITY_PROTOCOLS } from "@chronik-effect/server/config/Listeners.ts"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 
 type Draft = { -readonly [Key in keyof ListenerSetting]: ListenerSetting[Key] }
 

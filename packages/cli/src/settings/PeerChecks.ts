@@ -1,8 +1,9 @@
 /** Validates the cluster settings that depend on each other. */
+
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { bindsEverywhere, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { hasAuthorizer, isAnonymousSuperUser, restrictsClients } from "./Protection.ts"
 import type { Draft } from "./Setting.ts"
 

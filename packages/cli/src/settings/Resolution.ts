@@ -3,8 +3,8 @@
  * all of them.
  */
 import type { ConfigEnvironment } from "@chronik-effect/core/config/ConfigProviders.ts"
-import * as Result from "effect/Result"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Result from "effect/Result"
 import type { Draft } from "./Setting.ts"
 
 export interface Resolution {

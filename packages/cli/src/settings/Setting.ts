@@ -6,6 +6,8 @@
  */
 
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { localPath } from "@chronik-effect/platform/input/LocalPath.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type {
   Advertised,
   LogFormat,
@@ -21,8 +23,6 @@ import {
   LOG_LEVELS
 } from "@chronik-effect/server/config/NodeDefaults.ts"
 import type { Flag } from "../args/Command.ts"
-import { localPath } from "@chronik-effect/platform/input/LocalPath.ts"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { ARCHIVE_SETTINGS } from "./ArchiveSettings.ts"
 import { listenerText, readListeners } from "./ListenerText.ts"
 import { readSwitch } from "./Switch.ts"

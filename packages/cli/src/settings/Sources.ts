@@ -8,13 +8,19 @@
  */
 
 import { didYouMean, nearest } from "@chronik-effect/core/base/Suggest.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import {
+  applyBrokerSetting,
+  brokerNameOfVariable,
+  isKafkaName,
+  isSecret,
+  lowerSizes
+} from "@chronik-effect/server/config/BrokerSettings.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { parse as parseToml, TomlError } from "smol-toml"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { adminOf, avoidListenerPorts } from "./AdminChecks.ts"
 import { archiveOf } from "./ArchiveSettings.ts"
-import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret, lowerSizes } from "@chronik-effect/server/config/BrokerSettings.ts"
 import { expandHome, injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { applyImageDefaults, mountedProperties, warnAboutIgnoredKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"

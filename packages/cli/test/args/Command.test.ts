@@ -1,7 +1,7 @@
 import { didYouMean, editDistance, nearest } from "@chronik-effect/core/base/Suggest.ts"
+import { CliFailure, EXIT_USAGE } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { describe, expect, it } from "vitest"
 import { type Command, parse } from "../../src/args/Command.ts"
-import { CliFailure, EXIT_USAGE } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { ROOT } from "../../src/Commands.ts"
 import { renderHelp } from "../../src/render/help.ts"
 

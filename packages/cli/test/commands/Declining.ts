@@ -1,8 +1,8 @@
 /** Runs a command line as if on a terminal whose user answers no. */
 import { Readable } from "node:stream"
 import tty from "node:tty"
-import { vi } from "vitest"
 import { stderr } from "@chronik-effect/platform/terminal/Output.ts"
+import { vi } from "vitest"
 import { commandLine, type Printed } from "./CommandLine.ts"
 
 export async function declining(...argv: ReadonlyArray<string>): Promise<Printed> {

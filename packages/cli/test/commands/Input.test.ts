@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, describe, expect, it } from "vitest"
 import { type Command, commandsOf } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
 import { signedCertificates } from "../../src/commands/cert/Cert.ts"
 import { readCommandConfig } from "../../src/connect/CommandConfig.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { commandLine, type Printed } from "./CommandLine.ts"
 
 const [home, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "chronik-input-"))]

@@ -11,8 +11,8 @@ import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import { afterEach, expect, it, onTestFinished, vi } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, createTopic, produce, utf8 } from "../../../../test/badinput/Requests.ts"
-import { SpanLog } from "../../../server/test/observe/SpanLog.ts"
 import { fileWith } from "../../../plans/test/apply/Files.ts"
+import { SpanLog } from "../../../server/test/observe/SpanLog.ts"
 import { commandLine } from "./CommandLine.ts"
 
 const YEAR_MS = 365 * 86_400_000

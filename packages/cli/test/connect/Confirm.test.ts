@@ -1,9 +1,9 @@
 /** Destructive commands in scripts, in dry runs, and on a real pseudo-terminal. */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
+import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
-import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { fileWith } from "../../../plans/test/apply/Files.ts"
 import { commandLine, type Printed } from "../commands/CommandLine.ts"
 

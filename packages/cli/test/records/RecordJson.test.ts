@@ -1,6 +1,6 @@
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { viewOf } from "@chronik-effect/server/admin/handlers/RecordHandlers.ts"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"

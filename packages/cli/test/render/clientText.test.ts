@@ -1,7 +1,8 @@
 /** Clients choose their ids and group names, so these must not control the operator's terminal. */
+
+import { plain } from "@chronik-effect/platform/terminal/Paint.ts"
 import { expect, it } from "vitest"
 import { renderInFlight } from "../../src/render/inFlight.ts"
-import { plain } from "@chronik-effect/platform/terminal/Paint.ts"
 import { renderTable } from "../../src/render/table.ts"
 import { renderTrace } from "../../src/render/waterfall.ts"
 

@@ -1,5 +1,5 @@
-import { expect, it } from "vitest"
 import type { FiberView } from "@chronik-effect/admin/api/AdminApi.ts"
+import { expect, it } from "vitest"
 import { renderFibers } from "../../src/render/fibers.ts"
 
 /** A fiber as a node of the previous release reports it. */

@@ -1,7 +1,7 @@
-import { foldSameWaits, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
-import { expect, it } from "vitest"
 import type { Trace, TraceSpan } from "@chronik-effect/admin/api/AdminApi.ts"
+import { foldSameWaits, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
 import { plain } from "@chronik-effect/platform/terminal/Paint.ts"
+import { expect, it } from "vitest"
 import { renderTrace } from "../../src/render/waterfall.ts"
 
 const span = (kind: TraceSpan["kind"], name: string, fromMs: number, toMs: number): TraceSpan => ({

@@ -1,10 +1,10 @@
 import { resolve } from "node:path"
+import { valuesOf } from "@chronik-effect/embedded/broker/NodeValues.ts"
 import { expect, it } from "vitest"
 import { parse } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
-import { valuesOf } from "@chronik-effect/embedded/broker/NodeValues.ts"
-import { resolveSettings } from "../../src/settings/Sources.ts"
 import { checkSettings } from "../../src/commands/serve/ServeTesting.ts"
+import { resolveSettings } from "../../src/settings/Sources.ts"
 
 const settings = (line: string, env = {}, file = "") =>
   resolveSettings({ flags: parse(ROOT, ["serve", ...line.split(" ")]).flags, env, readFile: () => file })

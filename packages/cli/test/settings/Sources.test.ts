@@ -1,8 +1,8 @@
+import { CliFailure, EXIT_USAGE } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
 import { describe, expect, it } from "vitest"
-import { CliFailure, EXIT_USAGE } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { resolveSettings, type SourceInput } from "../../src/settings/Sources.ts"
 
 interface Given {

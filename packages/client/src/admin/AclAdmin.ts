@@ -26,8 +26,8 @@ import {
 } from "@chronik-effect/core/security/Authorizer.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
-import { describeConfigs } from "./ConfigAdmin.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { describeConfigs } from "./ConfigAdmin.ts"
 
 /** A code that this release does not know has its number as its name. */
 export const aclOfNames = (acl: AclAsked): Acl => ({

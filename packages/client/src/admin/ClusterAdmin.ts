@@ -19,9 +19,9 @@ import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_De
 import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_UnregisterBroker.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
-import { describeConfigs } from "./ConfigAdmin.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { describeConfigs } from "./ConfigAdmin.ts"
 
 export interface NodeStatus {
   readonly node: number

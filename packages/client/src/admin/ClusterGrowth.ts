@@ -9,9 +9,9 @@ import { type PlacedPartition, spread } from "@chronik-effect/core/metadata/Spre
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { type ClusterStatus, clusterStatus, electPreferred, type Rejected, startMoves } from "./ClusterAdmin.ts"
 import { alterConfigs, describeConfigs } from "./ConfigAdmin.ts"
-import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 const POLL_MS = 250
 

@@ -6,6 +6,7 @@
  */
 import { sorting } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi, type OffsetFetchRequest } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
@@ -17,16 +18,15 @@ import {
   type ConsumerGroupDescribeResponse
 } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import type { ShareGroupDescribeResponse } from "@chronik-effect/core/protocol/messages/77_ShareGroupDescribe.ts"
-import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
 import {
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription
 } from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient } from "@chronik-effect/core/protocol/records/CoordinatorRecord.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { lookUpShareGroup } from "./ShareGroupAdmin.ts"
 

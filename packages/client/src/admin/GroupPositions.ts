@@ -4,8 +4,8 @@
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
-import * as Admin from "./TopicAdmin.ts"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
+import type { KafkaClient } from "../connection/KafkaClient.ts"
 import {
   type DescribedGroup,
   describeGroup,
@@ -16,8 +16,8 @@ import {
   setGroupOffsets,
   type TopicPartition
 } from "./GroupAdmin.ts"
-import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { lookUpShareGroup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
+import * as Admin from "./TopicAdmin.ts"
 
 /** The number of partitions that are queried concurrently. */
 const CONCURRENCY = 16

@@ -10,8 +10,8 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
-import { type ClusterStatus, type Rejected, reassign } from "./ClusterAdmin.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { type ClusterStatus, type Rejected, reassign } from "./ClusterAdmin.ts"
 
 const BROKER = 4
 const SET = 0

@@ -16,9 +16,9 @@ import {
   ListTransactionsApi,
   type ListTransactionsResponse
 } from "@chronik-effect/core/protocol/messages/66_ListTransactions.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 export type ListedTransaction = ListTransactionsResponse["transactionStates"][number]

@@ -7,10 +7,10 @@ import {
   type AlterUserScramCredentialsRequest
 } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { SCRAM_ITERATIONS_DEFAULT, type ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
-import * as Effect from "effect/Effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import { digestOf, newSalt, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { deriveKey } from "@chronik-effect/platform/crypto/Secret.ts"
+import * as Effect from "effect/Effect"
+import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 export interface UserCredential {

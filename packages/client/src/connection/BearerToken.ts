@@ -1,8 +1,8 @@
 /** Gets an OAUTHBEARER token from the user's callback, and checks it. No error shows a token. */
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import * as Effect from "effect/Effect"
 import { ClientError } from "./ClientError.ts"
-import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 
 export interface BearerLogin {
   /** Returns a token or `{ token, extensions }`, or a promise of either. A `ClientError` that it throws is passed on. */

@@ -10,14 +10,14 @@ import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_Sasl
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
 import { parseScramChallenge, scramName } from "@chronik-effect/core/security/ScramMessages.ts"
+import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import { sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { type BearerToken, withoutTokens } from "./BearerToken.ts"
 import { type ClientError, clientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
-import { sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 
 export interface ClientLogin {
   readonly user: string

@@ -15,13 +15,21 @@ import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import { isTooLong, VALUE_BYTES_MAX } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { decodingList, hasLongList } from "@chronik-effect/core/protocol/LongLists.ts"
-import type { Partially } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { ApiVersionsApi, type ApiVersionsResponse } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
-import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
+import {
+  type ClientSocket,
+  type ClientTls,
+  type Connect,
+  type ConnectFailed,
+  connectSocket
+} from "@chronik-effect/platform/net/NetClient.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -32,8 +40,6 @@ import { brokerError, type ClientError, clientError } from "./ClientError.ts"
 import type { ClientLogin } from "./ClientLogin.ts"
 import { ConnectionWatch } from "./ConnectionWatch.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
-import { type ClientSocket, type ClientTls, type Connect, type ConnectFailed, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { logIn, type Reauthentication } from "./Reauthentication.ts"
 
 export interface ConnectionOptions {

@@ -1,7 +1,8 @@
 /** Tells a request that a cluster denies or lacks from one that it cannot serve right now. */
-import type { ClientError } from "./ClientError.ts"
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
+import type { ClientError } from "./ClientError.ts"
 
 export const isRefusal = ({ kind, retriable }: ClientError): boolean =>
   !retriable && (kind === "broker" || kind === "unsupported")

@@ -14,11 +14,11 @@ import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { ControlType, controlType } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type ReadRecord, type RecordReader } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 export interface FetchPlace {

@@ -10,15 +10,15 @@
 import { grouping } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
+import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { EARLIEST, LATEST } from "../admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
-import { fetchOnce, recordsOf, visitBatches } from "./Fetch.ts"
-import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { BrokerAddress, KafkaClient } from "../connection/KafkaClient.ts"
+import { fetchOnce, recordsOf, visitBatches } from "./Fetch.ts"
 
 const REMEMBERED_MAX = 100_000
 /** A read counts once more for each of these that it returns or decompresses. */

@@ -3,8 +3,8 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import { EARLIEST, LATEST, listOffset } from "../admin/TopicAdmin.ts"
 import type { ClientError } from "../connection/ClientError.ts"
-import { recordsOf } from "./Fetch.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { recordsOf } from "./Fetch.ts"
 import { RangeWalk } from "./RangeWalk.ts"
 
 const isWithheld = ({ code }: ClientError): boolean => code === ErrorCode.OFFSET_NOT_AVAILABLE

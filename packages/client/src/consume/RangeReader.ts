@@ -8,8 +8,8 @@ import * as Effect from "effect/Effect"
 import { EARLIEST, offsetAt, topicConfigs } from "../admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
-import { type Fetched, fetchMany, noRecordsError } from "./Fetch.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { type Fetched, fetchMany, noRecordsError } from "./Fetch.ts"
 import {
   type BatchOptions,
   classify,

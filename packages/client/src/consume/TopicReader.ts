@@ -8,12 +8,12 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
+import { type Bound, lostRecordsError, requireEnds } from "../admin/LogBounds.ts"
 import * as Admin from "../admin/TopicAdmin.ts"
 import { ClientError } from "../connection/ClientError.ts"
-import { recordsIn } from "./Fetch.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { recordsIn } from "./Fetch.ts"
 import { startOfLast } from "./LastRecords.ts"
-import { type Bound, lostRecordsError, requireEnds } from "../admin/LogBounds.ts"
 import { hasMoved, type Range, type Read, readNext, readRound } from "./RangeReader.ts"
 
 export type StartAt =

@@ -16,13 +16,13 @@ import { type DiskUse, HEALTH_KEY, type HealthItem } from "@chronik-effect/core/
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import * as Effect from "effect/Effect"
-import { type ArchiveHealth, archiveHealth } from "./ArchiveHealth.ts"
-import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import { type ClusterStatus, clusterStatus, type NodeStatus, type PartitionStatus } from "../admin/ClusterAdmin.ts"
-import { clusterWarnings } from "./ClusterWarnings.ts"
 import { RESOURCE_TYPES } from "../admin/ConfigAdmin.ts"
+import { brokerError, type ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import { type ArchiveHealth, archiveHealth } from "./ArchiveHealth.ts"
+import { clusterWarnings } from "./ClusterWarnings.ts"
 
 export interface NodeProblem {
   readonly node: number

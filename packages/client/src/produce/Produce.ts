@@ -16,11 +16,11 @@ import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_Ini
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { incrementSequence } from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as Effect from "effect/Effect"
 import * as Semaphore from "effect/Semaphore"
 import { brokerError, ClientError, clientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 
 export type Acks = -1 | 0 | 1

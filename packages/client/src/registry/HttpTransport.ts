@@ -1,9 +1,9 @@
 /** Reaches a schema registry over HTTP. Its messages never contain credentials, not even those in a URL. */
 
-import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { registryUrlsIn } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
-import * as Effect from "effect/Effect"
 import { httpCall, keepAliveAgent } from "@chronik-effect/platform/http/HttpCall.ts"
+import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
+import * as Effect from "effect/Effect"
 import { type RegistryTransport, RegistryUnreachable } from "./RegistryTransport.ts"
 
 export interface RegistryAccess {

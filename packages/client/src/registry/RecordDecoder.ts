@@ -4,8 +4,9 @@
  * Any binary data may start like a schema id, so the requests are rationed. A failed lookup is remembered for
  * `RETRY_MS`. In that time, keys and values each get `MISSES_MAX` failed lookups, and a registry that is down gets none.
  */
-import { isSliceOver, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import type { DecodedView } from "@chronik-effect/core/admin/RecordRpcs.ts"
+import { isSliceOver, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { framedPart, type RecordBytes } from "@chronik-effect/schemas/records/FramedParts.ts"
 import type { RecordPart, SchemaHandle } from "@chronik-effect/schemas/records/Framing.ts"
 import * as Clock from "effect/Clock"

@@ -6,15 +6,15 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { describe, expect, it } from "vitest"
 import { listOffset } from "../../src/admin/TopicAdmin.ts"
-import { readPartition } from "../../src/consume/Fetch.ts"
-import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { type KafkaClient, makeKafkaClient, parseBootstrap } from "../../src/connection/KafkaClient.ts"
-import { makeProducer } from "../../src/produce/Produce.ts"
+import { readPartition } from "../../src/consume/Fetch.ts"
 import { TopicReader } from "../../src/consume/TopicReader.ts"
+import { makeProducer } from "../../src/produce/Produce.ts"
 import { type Asked, startFakeBroker } from "../FakeBroker.ts"
 
 const APIS = [ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, InitProducerIdApi]

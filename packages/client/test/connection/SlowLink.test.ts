@@ -1,10 +1,10 @@
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { clientError } from "../../src/connection/ClientError.ts"
 import { connect } from "../../src/connection/Connection.ts"
-import { type Connect, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { SharedConnection } from "../../src/connection/SharedConnection.ts"
 import { startFakeBroker } from "../FakeBroker.ts"
 

@@ -4,6 +4,7 @@ import { useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
 import { useCall, useItems } from "../api/Hooks.ts"
 import { bytes, count, formatTime, plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Archive } from "../parts/Archive.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { NodeActions } from "../parts/NodeActions.tsx"
@@ -11,7 +12,6 @@ import { Empty, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
 import { useOrder } from "../parts/Order.ts"
 import { Table } from "../parts/Table.tsx"
 import { Throughput } from "../parts/Throughput.tsx"
-import { hrefOf } from "../model/Route.ts"
 
 const POLL_MS = 2_000
 const EVENTS = 100

@@ -4,11 +4,11 @@ import { useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
 import { count, plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { ALL_ROWS, measuredRows, useOrder } from "../parts/Order.ts"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
-import { hrefOf } from "../model/Route.ts"
 
 const POLL_MS = 5_000
 

@@ -5,12 +5,12 @@ import type { May } from "../api/Allowed.ts"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Confirm } from "../parts/Dialog.tsx"
 import { Problem } from "../parts/Notes.tsx"
 import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
 import { RowButton, Table } from "../parts/Table.tsx"
-import { hrefOf } from "../model/Route.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
 
 const POLL_MS = 5_000

@@ -4,11 +4,11 @@ import { useState } from "preact/hooks"
 import type { Payload, Success } from "../api/Calls.ts"
 import { useItems } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../model/Format.ts"
+import { recordHref } from "../model/Route.ts"
 import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
 import { type Change, PlanDialog } from "../parts/PlanDialog.tsx"
 import { SCROLLABLE } from "../parts/Scrollable.ts"
-import { recordHref } from "../model/Route.ts"
 import { withVisibleControls } from "../text/Bytes.ts"
 
 interface Props {

@@ -2,10 +2,10 @@
 
 import type { Success } from "../api/Calls.ts"
 import { count, lagTime, plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Empty, Facts } from "../parts/Notes.tsx"
 import { type Order, useOrder } from "../parts/Order.ts"
 import { Table } from "../parts/Table.tsx"
-import { hrefOf } from "../model/Route.ts"
 
 type GroupView = Success<"Group">
 

@@ -6,13 +6,13 @@ import { useAllowed } from "../api/Allowed.ts"
 import { call, type Payload, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { bytes, count, plural } from "../model/Format.ts"
+import { goTo, hrefOf } from "../model/Route.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
 import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { ALL_ROWS, measuredRows, type Order, useOrder } from "../parts/Order.ts"
 import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
-import { goTo, hrefOf } from "../model/Route.ts"
 
 const POLL_MS = 5_000
 

@@ -5,12 +5,12 @@ import { useAllowed } from "../api/Allowed.ts"
 import type { Success } from "../api/Calls.ts"
 import { type CallState, useCall } from "../api/Hooks.ts"
 import { count, formatDuration, formatTime, plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Bar, Choice, Search } from "../parts/Fields.tsx"
 import { Empty, Facts, Problem, Unloaded, Waiting } from "../parts/Notes.tsx"
 import { ALL_ROWS, useOrder } from "../parts/Order.ts"
 import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
-import { hrefOf } from "../model/Route.ts"
 
 const POLL_MS = 5_000
 /** The search for hanging transactions asks every partition, so it runs less often. */

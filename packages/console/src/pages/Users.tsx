@@ -4,12 +4,12 @@ import { useState } from "preact/hooks"
 import { type May, useAllowed } from "../api/Allowed.ts"
 import { useCall } from "../api/Hooks.ts"
 import { plural } from "../model/Format.ts"
+import { hrefOf } from "../model/Route.ts"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { useOrder } from "../parts/Order.ts"
 import { PlanDialog } from "../parts/PlanDialog.tsx"
 import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
-import { hrefOf } from "../model/Route.ts"
 import { Quotas } from "./Quotas.tsx"
 
 const POLL_MS = 5_000

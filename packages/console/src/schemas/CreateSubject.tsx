@@ -2,10 +2,10 @@
 import { useState } from "preact/hooks"
 import { CallError, call } from "../api/Calls.ts"
 import { useAction } from "../api/Hooks.ts"
+import { goTo } from "../model/Route.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { ALL_ROWS } from "../parts/Order.ts"
-import { goTo } from "../model/Route.ts"
 
 const TYPES = [
   ["", "Detect from the text"],

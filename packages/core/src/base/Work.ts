@@ -1,6 +1,6 @@
 /**
  * Work that grows with the cluster, written as a generator that yields after each step. A step should take well under
- * a millisecond. `client/io/Slices` runs such work between the node's other tasks.
+ * a millisecond. `platform/runtime/Slices.ts` runs such work between the node's other tasks.
  *
  * **Gotchas** Anything can change at a `yield`. Work must read immutable data, or check its state again in each step.
  */

@@ -24,20 +24,8 @@ import {
   type Ticket
 } from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import {
-  type CommitCommand,
-  type DeleteGroupCommand,
-  type DeleteOffsetsCommand,
-  type GroupCommand,
-  type GroupResult,
-  type HeartbeatCommand,
-  type JoinCommand,
-  type LeaveCommand,
-  rejection,
-  type SyncCommand
-} from "./model/Commands.ts"
-import { subscribedTopics } from "./classic/ConsumerSubscription.ts"
 import { ClassicGroup, type GroupTimerEvent } from "./classic/ClassicGroup.ts"
+import { subscribedTopics } from "./classic/ConsumerSubscription.ts"
 import { join, validateJoin } from "./classic/Join.ts"
 import { heartbeat, leave, recordHeartbeat, sessionExpired } from "./classic/Membership.ts"
 import {
@@ -51,13 +39,23 @@ import {
   syncPhaseExpired
 } from "./classic/Rebalance.ts"
 import { onAssignmentCommitted, onAssignmentLost, sync } from "./classic/Sync.ts"
-import { type ConsumerEnvironment, defaultConsumerEnvironment } from "./state/ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "./state/ConsumerGroup.ts"
 import { ConsumerGroups } from "./consumer/ConsumerGroups.ts"
 import { validateConsumerCommit } from "./consumer/ConsumerOffsets.ts"
+import {
+  type CommitCommand,
+  type DeleteGroupCommand,
+  type DeleteOffsetsCommand,
+  type GroupCommand,
+  type GroupResult,
+  type HeartbeatCommand,
+  type JoinCommand,
+  type LeaveCommand,
+  rejection,
+  type SyncCommand
+} from "./model/Commands.ts"
 import { GROUPS_MAX, type GroupConfig } from "./model/GroupConfig.ts"
 import type { GroupRecord } from "./model/GroupRecord.ts"
-import type { Group, GroupEntry } from "./state/GroupTable.ts"
+import { isShareRecord } from "./model/ShareRecord.ts"
 import { planCommit, validateCommit } from "./offsets/CommitOffsets.ts"
 import { planGroupDeletion, planOffsetDeletion } from "./offsets/Deletion.ts"
 import { planExpiry } from "./offsets/Expiry.ts"
@@ -66,9 +64,11 @@ import { OffsetTransactions } from "./offsets/OffsetTransactions.ts"
 import { deleteShareGroup } from "./share/Administration.ts"
 import { decideShare, rejectOtherProtocol } from "./share/ShareDispatch.ts"
 import { expireSessions } from "./share/ShareMembership.ts"
-import { isShareRecord } from "./model/ShareRecord.ts"
 import { ShareTable } from "./share/ShareTable.ts"
 import { removeDeletedTopics } from "./share/StoredState.ts"
+import { type ConsumerEnvironment, defaultConsumerEnvironment } from "./state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "./state/ConsumerGroup.ts"
+import type { Group, GroupEntry } from "./state/GroupTable.ts"
 
 type MemberCommand = JoinCommand | SyncCommand | HeartbeatCommand | LeaveCommand
 type GroupDecision = Decision<GroupRecord, GroupResult>

@@ -5,14 +5,14 @@
 import { ZERO_UUID } from "../base/Uuid.ts"
 import { visiting, type Work } from "../base/Work.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import { NO_BYTES } from "./model/Commands.ts"
 import { metadataFor } from "./classic/Member.ts"
 import { validateConsumerFetch } from "./consumer/ConsumerOffsets.ts"
 import { type ConsumerGroupDescription, describeConsumer, noConsumerGroup } from "./consumer/ConsumerViews.ts"
 import { preferredAssignor } from "./consumer/TargetAssignment.ts"
 import type { GroupMachine } from "./GroupMachine.ts"
-import type { Group, GroupEntry } from "./state/GroupTable.ts"
+import { NO_BYTES } from "./model/Commands.ts"
 import type { ShareGroup } from "./share/ShareGroup.ts"
+import type { Group, GroupEntry } from "./state/GroupTable.ts"
 
 export interface MemberDescription {
   readonly memberId: string

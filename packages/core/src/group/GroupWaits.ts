@@ -2,10 +2,11 @@
  * Explains why a JoinGroup or SyncGroup request of a classic group is waiting, and afterwards what it waited for. No
  * other group request waits for other members.
  */
-import type { GroupCommand } from "./model/Commands.ts"
+
 import type { ClassicGroup, RebalanceEvent } from "./classic/ClassicGroup.ts"
 import type { Member } from "./classic/Member.ts"
 import type { GroupMachine } from "./GroupMachine.ts"
+import type { GroupCommand } from "./model/Commands.ts"
 
 const groupOf = (machine: GroupMachine, command: GroupCommand): ClassicGroup | undefined =>
   command._tag === "Join" || command._tag === "Sync" ? machine.classicGroup(command.groupId) : undefined

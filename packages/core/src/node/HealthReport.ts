@@ -9,8 +9,8 @@
 import type { ArchiveStatus } from "../archive/Status.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { NodeRelease } from "../metadata/Upgrade.ts"
-import type { HostedReplica } from "./HostedReplica.ts"
 import type { Problem } from "../model/Problem.ts"
+import type { HostedReplica } from "./HostedReplica.ts"
 
 export const HEALTH_KEY = "chronik.health"
 

@@ -9,6 +9,7 @@ import type { Api } from "./codec/Api.ts"
 import { codecOf, type Partially } from "./codec/Message.ts"
 import { ProtocolError } from "./codec/ProtocolError.ts"
 import { Reader } from "./codec/Reader.ts"
+import { Writer } from "./codec/Writer.ts"
 import {
   decodeRequestHeader,
   decodeResponseHeader,
@@ -16,7 +17,6 @@ import {
   encodeResponseHeader,
   type RequestHeader
 } from "./RequestHeader.ts"
-import { Writer } from "./codec/Writer.ts"
 
 const LENGTH_BYTES = 4
 

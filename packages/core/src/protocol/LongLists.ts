@@ -8,8 +8,8 @@ import type { Api } from "./codec/Api.ts"
 import { type Codec, codecOfPlan } from "./codec/Message.ts"
 import { type PlanField, planOf } from "./codec/Plan.ts"
 import { Reader } from "./codec/Reader.ts"
-import { decodeResponseHeader, encodeResponseHeader } from "./RequestHeader.ts"
 import { Writer } from "./codec/Writer.ts"
+import { decodeResponseHeader, encodeResponseHeader } from "./RequestHeader.ts"
 
 const ELEMENTS_PER_STEP = 256
 const LENGTH_BYTES = 4

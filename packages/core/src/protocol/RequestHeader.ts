@@ -12,8 +12,9 @@
  * unknown. The body must not be read. The dispatcher then responds if the API is ApiVersions, and otherwise closes the
  * connection.
  */
-import type { Api } from "./codec/Api.ts"
+
 import { apis } from "./ApiKeys.ts"
+import type { Api } from "./codec/Api.ts"
 import type { Reader } from "./codec/Reader.ts"
 import type { Writer } from "./codec/Writer.ts"
 

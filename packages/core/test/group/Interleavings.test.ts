@@ -6,9 +6,9 @@
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
+import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import { defaultGroupConfig } from "../../src/group/model/GroupConfig.ts"
-import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 

@@ -3,8 +3,8 @@
  * back until they commit or fail. Only `tick` advances time. The trace is a list of lines.
  */
 import { type Decision, NO_TICKET, type TicketResponse } from "../../src/coordinator/Decision.ts"
-import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import type { GroupMachine } from "../../src/group/GroupMachine.ts"
+import type { GroupCommand, GroupResult } from "../../src/group/model/Commands.ts"
 import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
 import type { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { showRecord, showResult } from "./Show.ts"

@@ -7,10 +7,10 @@
  * CODE`.
  */
 import { atOnce } from "../../src/base/Work.ts"
-import type { GroupCommand, GroupResult, JoinCommand } from "../../src/group/model/Commands.ts"
-import { defaultGroupConfig, type GroupConfig } from "../../src/group/model/GroupConfig.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
 import { describeGroup, fetchOffsets, listGroups } from "../../src/group/GroupViews.ts"
+import type { GroupCommand, GroupResult, JoinCommand } from "../../src/group/model/Commands.ts"
+import { defaultGroupConfig, type GroupConfig } from "../../src/group/model/GroupConfig.ts"
 import { ErrorCode, errorName } from "../../src/model/ErrorCode.ts"
 import { MachineDriver } from "./MachineDriver.ts"
 import { shownAssignment, shownMetadata } from "./Show.ts"

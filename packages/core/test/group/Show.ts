@@ -8,8 +8,8 @@ import {
   MemberState,
   type Partitions
 } from "../../src/group/model/ConsumerRecord.ts"
-import type { TopicPartitions } from "../../src/group/model/PartitionSets.ts"
 import type { GroupRecord } from "../../src/group/model/GroupRecord.ts"
+import type { TopicPartitions } from "../../src/group/model/PartitionSets.ts"
 import { isShareRecord } from "../../src/group/model/ShareRecord.ts"
 import { errorName } from "../../src/model/ErrorCode.ts"
 import { ConsumerProtocolAssignment } from "../../src/protocol/records/ConsumerProtocol.ts"

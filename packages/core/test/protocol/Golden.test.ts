@@ -6,18 +6,18 @@
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import { interpretedCodec } from "../../src/protocol/codec/Interpreter.ts"
-import { codecOf } from "../../src/protocol/codec/Message.ts"
-import { planOf } from "../../src/protocol/codec/Plan.ts"
-import { Reader } from "../../src/protocol/codec/Reader.ts"
 import {
   decodeRequestHeader,
   decodeResponseHeader,
   encodeRequestHeader,
   encodeResponseHeader
 } from "@chronik-effect/core/protocol/RequestHeader.ts"
-import { Writer } from "../../src/protocol/codec/Writer.ts"
 import { describe, expect, test } from "vitest"
+import { interpretedCodec } from "../../src/protocol/codec/Interpreter.ts"
+import { codecOf } from "../../src/protocol/codec/Message.ts"
+import { planOf } from "../../src/protocol/codec/Plan.ts"
+import { Reader } from "../../src/protocol/codec/Reader.ts"
+import { Writer } from "../../src/protocol/codec/Writer.ts"
 
 interface Golden {
   readonly client: string

@@ -1,11 +1,11 @@
 import { expect, it } from "@effect/vitest"
 import { atOnce } from "../../src/base/Work.ts"
 import type { Api } from "../../src/protocol/codec/Api.ts"
+import { ProtocolError } from "../../src/protocol/codec/ProtocolError.ts"
 import { decodeResponse, encodeResponseFrame } from "../../src/protocol/Frame.ts"
 import { decodingList, encodingList } from "../../src/protocol/LongLists.ts"
 import { ListGroupsApi } from "../../src/protocol/messages/16_ListGroups.ts"
 import { ListTransactionsApi } from "../../src/protocol/messages/66_ListTransactions.ts"
-import { ProtocolError } from "../../src/protocol/codec/ProtocolError.ts"
 
 it.each([
   [0, 0],

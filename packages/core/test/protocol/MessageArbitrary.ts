@@ -1,4 +1,6 @@
 /** Generates random values of any message in any version, with their expected decoded form. */
+
+import fc from "fast-check"
 import {
   type Field,
   type Fields,
@@ -8,7 +10,6 @@ import {
   type PrimitiveKind
 } from "../../src/protocol/codec/Descriptor.ts"
 import { makeDefaultStruct, planOf } from "../../src/protocol/codec/Plan.ts"
-import fc from "fast-check"
 
 type Value = Record<string, unknown>
 

@@ -1,7 +1,6 @@
 /** Every message that the codec supports, discovered from the tables and modules so that no list needs maintaining. */
 
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import { type Message, OPEN } from "../../src/protocol/codec/Descriptor.ts"
 import * as consumerGroup from "@chronik-effect/core/protocol/records/ConsumerGroupRecords.ts"
 import * as consumerProtocol from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
 import * as groupMetadata from "@chronik-effect/core/protocol/records/GroupMetadata.ts"
@@ -9,6 +8,7 @@ import * as offsetCommit from "@chronik-effect/core/protocol/records/OffsetCommi
 import * as shareGroup from "@chronik-effect/core/protocol/records/ShareGroupRecords.ts"
 import * as transactionLog from "@chronik-effect/core/protocol/records/TransactionLog.ts"
 import * as transactionMarker from "@chronik-effect/core/protocol/records/TransactionMarker.ts"
+import { type Message, OPEN } from "../../src/protocol/codec/Descriptor.ts"
 
 export const recordMessages: ReadonlyArray<Message<unknown>> = [
   consumerGroup,

@@ -1,9 +1,10 @@
 /** Turns the start of a node into what a caller in the same process sees. */
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
+
 import { brokerClient } from "@chronik-effect/admin/transport/BrokerClient.ts"
 import { noteBrokerWithoutPort } from "@chronik-effect/admin/transport/BrokerWithoutPort.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { explainStart } from "@chronik-effect/server/config/StartErrors.ts"
+import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import type { EmbeddedBroker } from "./EmbeddedBroker.ts"
 
 /** Replaces the error of a failed start with one that says what is wrong and what to do. */

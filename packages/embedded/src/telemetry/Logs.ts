@@ -1,5 +1,6 @@
 /** Passes the broker's log lines to the loggers of the embedding program. */
 import type { LogLine } from "@chronik-effect/server/observe/Observer.ts"
+import type { BrokerOptions } from "@chronik-effect/testkit/index.ts"
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -7,7 +8,6 @@ import * as Exit from "effect/Exit"
 import * as Logger from "effect/Logger"
 import * as References from "effect/References"
 import * as Tracer from "effect/Tracer"
-import type { BrokerOptions } from "@chronik-effect/testkit/index.ts"
 import { makeFailureReport } from "./FailureReport.ts"
 import { spanOf } from "./Spans.ts"
 

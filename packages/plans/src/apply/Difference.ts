@@ -5,7 +5,6 @@
  * A name is checked only if it is about to be created, because an export must apply whatever the cluster has.
  */
 import { isIP } from "node:net"
-import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { DEFAULT_ITERATIONS, nameProblem } from "@chronik-effect/client/admin/UserAdmin.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
@@ -23,8 +22,9 @@ import {
   WILDCARD,
   WILDCARD_PRINCIPAL
 } from "@chronik-effect/core/security/Acl.ts"
-import { canonicalName } from "../../../cli/src/commands/quota/QuotaText.ts"
+import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { deniesWrites } from "@chronik-effect/transfer/mirror/fence/Fence.ts"
+import { canonicalName } from "../../../cli/src/commands/quota/QuotaText.ts"
 import { isSystemTopic, lostPermission, protectedPrincipals, SYSTEM_CONFIG, topicProtection } from "./Protected.ts"
 import {
   type Caller,

@@ -1,7 +1,8 @@
 /** Finds the steps of a start that would undo a change by an operator. A node can restart at any time, unattended. */
+
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
-import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
 import { stepText } from "./Report.ts"

@@ -1,16 +1,20 @@
 /** Reads a cluster's topics, users, ACLs and quotas through the Kafka protocol. */
 import { authorizerOptions, listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
-import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { clientQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
+import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import {
+  type KafkaClient,
+  type KafkaClientOptions,
+  makeKafkaClient
+} from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/46_ListPartitionReassignments.ts"
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
-import * as Effect from "effect/Effect"
-import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { readConfigs } from "@chronik-effect/transfer/import/TopicRequests.ts"
+import * as Effect from "effect/Effect"
 import type { Caller, Credential, Declared, Limit, Present, PresentTopic, Section } from "./State.ts"
 
 export interface Target {

@@ -1,7 +1,7 @@
 /** Runs reviewed steps in their order, and succeeds only when the cluster shows their result. */
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import * as Effect from "effect/Effect"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Effect from "effect/Effect"
 import { differenceOf, isOwnPassword, rankOf } from "./Difference.ts"
 import { AT_ONCE, lacksAuthorizer, observe, type Target } from "./Observe.ts"
 import type { Planned } from "./Plans.ts"

@@ -1,9 +1,9 @@
 /** Words the steps and the mistakes of a run. */
 
-import { entityText } from "../kinds/QuotaWarnings.ts"
 import { aclWithNames, PatternType, WILDCARD } from "@chronik-effect/core/security/Acl.ts"
-import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { entityText } from "../kinds/QuotaWarnings.ts"
 import type { Remark, Step } from "./State.ts"
 
 export function stepText(step: Step): string {

@@ -19,11 +19,11 @@ import {
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readBytes, readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { limitsOf } from "../../../cli/src/commands/quota/QuotaText.ts"
 import type { Env } from "../../../cli/src/settings/Environment.ts"
-import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readInt } from "../../../cli/src/settings/Setting.ts"
 import {
   type Declared,

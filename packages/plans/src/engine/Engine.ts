@@ -4,14 +4,14 @@
  * Kafka's protocol has no conditional changes, so another client can act between the last check and the change.
  */
 
+import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
-import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Attempts } from "./Attempts.ts"
 import { type Kind, type Look, type Plan, verdictOf } from "./Plan.ts"
 import { GroupsMax } from "./Readers.ts"

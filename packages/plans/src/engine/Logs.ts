@@ -1,13 +1,18 @@
 /** Observes topics and the offsets of their partitions. One request covers many partitions. */
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
-import { chunksOf } from "effect/Array"
-import * as Effect from "effect/Effect"
+
+import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, ClientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
-import type { TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import {
+  ConnectionPurpose,
+  type KafkaClient,
+  type TopicMetadata
+} from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
-import { ConnectionPurpose, type KafkaClient, type TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { chunksOf } from "effect/Array"
+import * as Effect from "effect/Effect"
 import { type Look, sumOf } from "./Plan.ts"
 
 const PARTITIONS_PER_REQUEST = 500

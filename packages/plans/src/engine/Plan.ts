@@ -1,10 +1,11 @@
 /** The types of plans, and the pure rule that decides whether a plan may still be applied. */
+
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Change, ChangePlan, PlanEffect } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { murmur2 } from "@chronik-effect/core/record/Partitioner.ts"
 import type * as Effect from "effect/Effect"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 
 export type { Change, PlanEffect }
 export type ChangeOf<Call extends Change["call"]> = Extract<Change, { readonly call: Call }>

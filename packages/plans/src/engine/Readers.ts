@@ -1,13 +1,5 @@
 /** Finds the groups that read a topic, and the records that a deletion would take from them. */
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
-import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
-import { chunksOf } from "effect/Array"
-import * as Context from "effect/Context"
-import * as Effect from "effect/Effect"
-import * as Fiber from "effect/Fiber"
-import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+
 import {
   BY_NAME_MAX,
   GROUPS_MISSING,
@@ -17,8 +9,17 @@ import {
   type TopicPartition
 } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
+import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { chunksOf } from "effect/Array"
+import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
 import { countOf, type Span } from "./Logs.ts"
 import { counted, type Look, listed } from "./Plan.ts"
 

@@ -1,11 +1,11 @@
 /** The plan for aborting a transaction in one partition. */
 
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import * as Effect from "effect/Effect"
 import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Effect from "effect/Effect"
 import { requirePartitions } from "../engine/Logs.ts"
 import type { ChangeOf, Kind } from "../engine/Plan.ts"
 

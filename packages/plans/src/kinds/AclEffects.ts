@@ -1,4 +1,6 @@
 /** Decides who loses or gains access when ACLs are created or deleted. Pure. */
+
+import type { Caller } from "@chronik-effect/client/connection/KafkaClient.ts"
 import {
   type Acl,
   aclKey,
@@ -15,7 +17,6 @@ import {
 import { Authorizer, type Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText } from "@chronik-effect/core/security/Principal.ts"
 import * as Result from "effect/Result"
-import type { Caller } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Decision, fingerprint, type PlanEffect } from "../engine/Plan.ts"
 
 export interface AccessSettings {

@@ -1,14 +1,15 @@
 /** The plans for creating and deleting ACLs. */
+
+import * as AclAdmin from "@chronik-effect/client/admin/AclAdmin.ts"
+import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { type Acl, EVERY_ACL, PatternType } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
-import * as AclAdmin from "@chronik-effect/client/admin/AclAdmin.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { type AccessSettings, decideAcls, type SeenAccess } from "./AclEffects.ts"
 import type { ChangeOf, Kind, Look } from "../engine/Plan.ts"
+import { type AccessSettings, decideAcls, type SeenAccess } from "./AclEffects.ts"
 
 const RESOURCES_ASKED_MAX = 10
 

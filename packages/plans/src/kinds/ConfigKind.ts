@@ -1,19 +1,21 @@
 /** The plan for changing the configs of a topic, a group or brokers. */
+
+import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { listTopics } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import {
-  brokerTransition,
-  type Edits,
-  inheritedTransition,
-  ownTransition,
-  type Transition,
-  unknownTransition,
-  type Value
-} from "./ConfigValues.ts"
-import { topicWarnings, valueWarnings } from "./ConfigWarnings.ts"
+import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
+import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
+import { sizeWarnings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
+import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import { chunksOf } from "effect/Array"
+import * as Effect from "effect/Effect"
 import { lookAtTopic } from "../engine/Logs.ts"
 import {
   type Basis,
@@ -29,17 +31,16 @@ import {
   sumOf
 } from "../engine/Plan.ts"
 import { lookAtReaders, type Reader, unreadWarning } from "../engine/Readers.ts"
-import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
-import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
-import { sizeWarnings, withinSizeLimit } from "@chronik-effect/core/config/SizeLimits.ts"
-import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
-import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
-import { chunksOf } from "effect/Array"
-import * as Effect from "effect/Effect"
+import {
+  brokerTransition,
+  type Edits,
+  inheritedTransition,
+  ownTransition,
+  type Transition,
+  unknownTransition,
+  type Value
+} from "./ConfigValues.ts"
+import { topicWarnings, valueWarnings } from "./ConfigWarnings.ts"
 import {
   type Affected,
   LOSS_CONFIGS,

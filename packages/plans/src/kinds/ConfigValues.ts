@@ -1,9 +1,10 @@
 /** Predicts the effective configs after a change, from what DescribeConfigs reports before it. It is pure. */
+
+import type { ConfigResource, DescribedConfig } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
-import type { ConfigResource, DescribedConfig } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 
 export interface Value {
   /** Null if the config has no value or a secret one, and undefined if its value is unknown. */

@@ -5,8 +5,8 @@ import { LEFT_MIRROR, mirrorPhase } from "@chronik-effect/core/config/MirrorSour
 import { unitWarning } from "@chronik-effect/core/config/RetentionChange.ts"
 import { type EffectiveConfigs, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import type { Transition, Values } from "./ConfigValues.ts"
 import { present } from "../engine/Plan.ts"
+import type { Transition, Values } from "./ConfigValues.ts"
 
 /** What follows if one of these configs is lowered. */
 const LOWERED: ReadonlyArray<readonly [RegExp, string]> = [

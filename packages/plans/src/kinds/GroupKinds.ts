@@ -1,20 +1,11 @@
 /** The plans for deleting a group, deleting its offsets and discarding its dead jobs. */
-import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { byTopicPartition, resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { countOf, keyOf, logsOf, placesOf, requirePartitions, type Span } from "../engine/Logs.ts"
-import {
-  type ChangeOf,
-  counted,
-  type Decision,
-  idFact,
-  type Kind,
-  type Look,
-  present
-} from "../engine/Plan.ts"
 import { deleteShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { deleteGroupAndRetries } from "@chronik-effect/queue/letters/GroupDeletion.ts"
 import { letterOf } from "@chronik-effect/queue/letters/Letters.ts"
@@ -22,6 +13,8 @@ import * as Redrive from "@chronik-effect/queue/letters/Redrive.ts"
 import { loadMarks } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { scan } from "@chronik-effect/queue/topics/Pages.ts"
 import * as Effect from "effect/Effect"
+import { countOf, keyOf, logsOf, placesOf, requirePartitions, type Span } from "../engine/Logs.ts"
+import { type ChangeOf, counted, type Decision, idFact, type Kind, type Look, present } from "../engine/Plan.ts"
 import { type GroupState, lookAtGroup, membersWarning, moversWarning, offsetsFact } from "./GroupState.ts"
 
 const SCAN_BYTES_MAX = 16 * 1024 * 1024

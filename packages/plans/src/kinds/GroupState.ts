@@ -1,10 +1,10 @@
 /** What the plans for a group have in common: its members, its waiting jobs and the facts about its offsets. */
 import { lookUpGroup, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { type Basis, counted, fingerprint, type Look } from "../engine/Plan.ts"
 import { countWaiting, jobGroupOf } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { retryTopicOf, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Effect from "effect/Effect"
+import { type Basis, counted, fingerprint, type Look } from "../engine/Plan.ts"
 
 export interface GroupState {
   /** "none" if the group does not exist, and undefined if that is unknown. */

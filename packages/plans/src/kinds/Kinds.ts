@@ -1,17 +1,18 @@
 /** Every kind of change that goes through Kafka's protocol, by the name of its admin call. */
+
+import type { Change, ChangeOf, Kind } from "../engine/Plan.ts"
 import { abortTransaction } from "./AbortTransaction.ts"
 import { createAcls, deleteAcls } from "./Acls.ts"
-import { deleteUser, expireDelegationToken, setPassword } from "./Logins.ts"
-import { forgetNode, nodeRemoval } from "./Nodes.ts"
-import type { Change, ChangeOf, Kind } from "../engine/Plan.ts"
-import { alterQuotas } from "./Quotas.ts"
-import { reassign, setReplicationFactor, spreadReplicas } from "./Replicas.ts"
-import { resetPartition } from "./ResetPartition.ts"
-import { updateFeature } from "./Versions.ts"
 import { alterConfigs } from "./ConfigKind.ts"
 import { deleteGroup, deleteOffsets, discard } from "./GroupKinds.ts"
+import { deleteUser, expireDelegationToken, setPassword } from "./Logins.ts"
+import { forgetNode, nodeRemoval } from "./Nodes.ts"
+import { alterQuotas } from "./Quotas.ts"
+import { reassign, setReplicationFactor, spreadReplicas } from "./Replicas.ts"
 import { resetGroup } from "./ResetKind.ts"
+import { resetPartition } from "./ResetPartition.ts"
 import { addPartitions, deleteRecords, deleteTopic } from "./TopicKinds.ts"
+import { updateFeature } from "./Versions.ts"
 
 export const KINDS = {
   deleteTopic,

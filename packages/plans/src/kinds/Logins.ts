@@ -1,11 +1,12 @@
 /** The plans that end a way to authenticate: deleting a user, replacing a password and expiring a delegation token. */
+
+import * as TokenAdmin from "@chronik-effect/client/admin/TokenAdmin.ts"
+import * as UserAdmin from "@chronik-effect/client/admin/UserAdmin.ts"
+import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { samePrincipal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import * as TokenAdmin from "@chronik-effect/client/admin/TokenAdmin.ts"
-import * as UserAdmin from "@chronik-effect/client/admin/UserAdmin.ts"
 import { type Basis, type ChangeOf, counted, type Kind } from "../engine/Plan.ts"
 
 type Users = ReadonlyArray<UserAdmin.KnownUser>

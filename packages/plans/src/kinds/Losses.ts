@@ -3,10 +3,6 @@
 import { EARLIEST_LOCAL } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
-import type { Transition, Values } from "./ConfigValues.ts"
-import { apart, countOf, keyOf, logsOf, placesOf, type Span, spansBefore } from "../engine/Logs.ts"
-import { counted, digits, type Look, type PlanEffect, present } from "../engine/Plan.ts"
-import { lookAtReaders, unreadBy } from "../engine/Readers.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { limitOf, newlyDeleted, type RetentionRules } from "@chronik-effect/core/config/RetentionChange.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
@@ -17,6 +13,10 @@ import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { type Range, scan } from "@chronik-effect/queue/topics/Pages.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import { apart, countOf, keyOf, logsOf, placesOf, type Span, spansBefore } from "../engine/Logs.ts"
+import { counted, digits, type Look, type PlanEffect, present } from "../engine/Plan.ts"
+import { lookAtReaders, unreadBy } from "../engine/Readers.ts"
+import type { Transition, Values } from "./ConfigValues.ts"
 
 const SCAN_BYTES_MAX = 8 * 1024 * 1024
 

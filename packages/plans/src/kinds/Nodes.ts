@@ -1,8 +1,9 @@
 /** The plans for removing a node, and for forgetting one. */
-import * as Effect from "effect/Effect"
-import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { type ClusterStatus, clusterStatus, unregisterNode } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { leavingProblem, removalProblem, setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import * as Effect from "effect/Effect"
 import { type Basis, type ChangeOf, counted, fingerprint, type Kind, type PlanEffect } from "../engine/Plan.ts"
 import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
 

@@ -1,5 +1,9 @@
 /** Finds quotas that a broker accepts, but that limit no client. */
 
+import { listenersIn } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import {
   type ClientQuota,
@@ -11,10 +15,6 @@ import {
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
-import { listenersIn } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
 
 const NOUNS = { "client-id": "client ID", ip: "IP address", user: "user" } as const
 

@@ -1,10 +1,10 @@
 /** The plan for changing the client quotas of one entity. */
 
-import { type ClientQuota, entityKey, type QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
-import * as Effect from "effect/Effect"
+import * as QuotaAdmin from "@chronik-effect/client/admin/QuotaAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import * as QuotaAdmin from "@chronik-effect/client/admin/QuotaAdmin.ts"
+import { type ClientQuota, entityKey, type QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import * as Effect from "effect/Effect"
 import { type ChangeOf, counted, type Kind, type PlanEffect } from "../engine/Plan.ts"
 import { entityText, type Logins, loginsOf, quotaWarnings } from "./QuotaWarnings.ts"
 

@@ -1,11 +1,12 @@
 /** The plans that move replicas: a reassignment, a new replication factor, and spreading all replicas. */
-import type { PlacedPartition } from "@chronik-effect/core/metadata/Spread.ts"
-import * as Effect from "effect/Effect"
+
+import * as ClusterAdmin from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { factorProblem } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import * as ClusterAdmin from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { factorProblem } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import type { PlacedPartition } from "@chronik-effect/core/metadata/Spread.ts"
+import * as Effect from "effect/Effect"
 import { type ChangeOf, counted, type Decision, fingerprint, type Kind, type PlanEffect } from "../engine/Plan.ts"
 import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "./Versions.ts"
 

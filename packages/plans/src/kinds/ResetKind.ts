@@ -1,6 +1,5 @@
 /** The plan for resetting the offsets of a group. */
-import { findTopic, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { lookUpGroup, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import {
   type GroupRef,
@@ -9,20 +8,14 @@ import {
   resolveGroup,
   storeOffsets
 } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { findTopic, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { keyOf, requirePartitions } from "../engine/Logs.ts"
-import {
-  type ChangeOf,
-  counted,
-  idFact,
-  type Kind,
-  listed,
-  type PlanEffect,
-  present
-} from "../engine/Plan.ts"
 import { withoutRetryTopics } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import { keyOf, requirePartitions } from "../engine/Logs.ts"
+import { type ChangeOf, counted, idFact, type Kind, listed, type PlanEffect, present } from "../engine/Plan.ts"
 import { type GroupState, lookAtGroup, membersWarning, moversWarning, offsetsFact } from "./GroupState.ts"
 
 type Change = ChangeOf<"resetGroup">

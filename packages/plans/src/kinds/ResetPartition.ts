@@ -2,14 +2,20 @@
  * The plan for resetting a partition without an intact replica. New records reuse the lost offsets, so the reset also
  * moves back the groups that would otherwise skip those records. A repair keeps all offsets, and moves no group.
  */
-import { REPAIR_PREFIX, restartOffsetIn } from "@chronik-effect/core/protocol/ResetElection.ts"
-import * as Effect from "effect/Effect"
+
+import { listGroups, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import {
+  type GroupRef,
+  resolveGroup,
+  storedOffsets,
+  storeOffsets
+} from "@chronik-effect/client/admin/GroupPositions.ts"
+import * as ResetAdmin from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { EARLIEST, findTopic, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { listGroups, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { type GroupRef, resolveGroup, storedOffsets, storeOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import * as ResetAdmin from "@chronik-effect/client/admin/ResetAdmin.ts"
+import { REPAIR_PREFIX, restartOffsetIn } from "@chronik-effect/core/protocol/ResetElection.ts"
+import * as Effect from "effect/Effect"
 import { type ChangeOf, fingerprint, type Kind, type Look, type PlanEffect } from "../engine/Plan.ts"
 
 type Reset = ChangeOf<"resetPartition">

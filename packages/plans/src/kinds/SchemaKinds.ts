@@ -1,9 +1,10 @@
 /** The plans for changes in a schema registry. */
-import { type ChangeOf, counted, type Kind, listed, present } from "../engine/Plan.ts"
-import * as Effect from "effect/Effect"
-import * as Schema from "effect/Schema"
+
 import { RegistryError, segmentOf } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import type { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
+import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
+import { type ChangeOf, counted, type Kind, listed, present } from "../engine/Plan.ts"
 
 type Deletion = ChangeOf<"deleteSubject" | "deleteSchemaVersion">
 type SchemaKind<C, Seen, Result = void> = Kind<C, Seen, Result, RegistryClient, RegistryError>

@@ -2,6 +2,14 @@
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
+import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { countWaiting, waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
+import { retryTopicOf, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
+import { configsOf, ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
 import {
   countOf,
   keyOf,
@@ -13,24 +21,8 @@ import {
   type Span,
   spansBefore
 } from "../engine/Logs.ts"
-import {
-  type ChangeOf,
-  counted,
-  idFact,
-  type Kind,
-  listed,
-  type PlanEffect,
-  present
-} from "../engine/Plan.ts"
+import { type ChangeOf, counted, idFact, type Kind, listed, type PlanEffect, present } from "../engine/Plan.ts"
 import { lookAtReaders, type Reader, unreadWarning } from "../engine/Readers.ts"
-import { durationInWords } from "@chronik-effect/core/config/RetentionChange.ts"
-import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { countWaiting, waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
-import { retryTopicOf, WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { configsOf, ifAllowed } from "@chronik-effect/queue/topics/TopicSetup.ts"
-import * as Clock from "effect/Clock"
-import * as Effect from "effect/Effect"
 import { roleOf, roleWarning } from "./TopicRoles.ts"
 
 const RECENT_MS = 600_000

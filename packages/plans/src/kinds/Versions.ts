@@ -1,10 +1,11 @@
 /** The plans for ending an upgrade and for changing a feature flag, and the risk of moving replicas in an upgrade. */
+
+import * as FeatureAdmin from "@chronik-effect/client/admin/FeatureAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
 import * as Effect from "effect/Effect"
-import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
-import * as FeatureAdmin from "@chronik-effect/client/admin/FeatureAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { ChangeOf, Kind, Look, PlanEffect } from "../engine/Plan.ts"
 
 /** Undefined if no node has reported its release. */

@@ -1,9 +1,9 @@
 /** `apply` with SASL and ACLs, against this broker and against Apache Kafka. */
 import { rmSync } from "node:fs"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { freeNodePorts, LIGHT_JVM, launchKafka } from "../../../../test/kafka/Launcher.ts"
 import { freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { fileWith, manyTopics, SAMPLE } from "./Files.ts"
 

@@ -1,6 +1,7 @@
 /** `apply` beside other tools that change the same cluster. */
-import { expect, test } from "vitest"
+
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
+import { expect, test } from "vitest"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { fileWith } from "./Files.ts"
 

@@ -1,17 +1,17 @@
 /** What the plans about records, configs, offsets and schemas show, through the admin API of a real broker. */
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { prepare } from "../../src/engine/Engine.ts"
-import type { Change, Plan } from "../../src/engine/Plan.ts"
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Change as ChangeSchema } from "@chronik-effect/core/admin/PlanRpcs.ts"
 import { connectQueue, RejectJob } from "@chronik-effect/queue/index.ts"
 import { waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { KINDS } from "../../src/kinds/Kinds.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { uncapitalize } from "effect/String"
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { IN_TIME } from "../../../../test/support/Time.ts"
+import { prepare } from "../../src/engine/Engine.ts"
+import type { Change, Plan } from "../../src/engine/Plan.ts"
+import { KINDS } from "../../src/kinds/Kinds.ts"
 
 const DAY_MS = 86_400_000
 const broker = await startBroker({ schemaRegistry: true, config: { "log.retention.hours": 120 } })

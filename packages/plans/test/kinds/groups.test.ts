@@ -2,11 +2,11 @@
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { groupLags } from "@chronik-effect/server/admin/handlers/GroupLags.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
-import { fileWith } from "../apply/Files.ts"
 import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { fileWith } from "../apply/Files.ts"
 
 const commit = (bootstrap: string, topic: string, groups: ReadonlyArray<string>): Promise<unknown> =>
   Effect.flatMap(makeKafkaClient({ bootstrap }), (client) =>

@@ -2,11 +2,12 @@
  * Makes and applies plans in seeded orders, between traffic and other operators' changes. After each step, a real broker
  * must agree with a model that knows nothing of a plan's basis.
  */
+
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { afterAll, expect, it } from "vitest"
 import { ATTEMPTS_MAX, Attempts } from "../../src/engine/Attempts.ts"
 import type { Change, Plan } from "../../src/engine/Plan.ts"
-import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { afterAll, expect, it } from "vitest"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 
 const broker = await startBroker()
 const admin = broker.adminClient

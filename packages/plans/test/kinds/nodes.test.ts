@@ -1,8 +1,8 @@
 /** Plans across the nodes of a cluster, and the log lines of calls with and without a plan. */
 
-import { expect, it, vi } from "vitest"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
+import { expect, it, vi } from "vitest"
 import { freePort } from "../../../../test/support/BrokerProcess.ts"
 import { IN_TIME } from "../../../../test/support/Time.ts"
 

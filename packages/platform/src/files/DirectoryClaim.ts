@@ -19,9 +19,9 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { Effect, type Scope } from "effect"
 import { runtime } from "../runtime/Runtime.ts"
 import { codeOf, reasonOf } from "../runtime/Thrown.ts"
-import { Effect, type Scope } from "effect"
 import { close, fitsSocketAddress, LockImpossible, listen, probe, temporarySocketPath } from "./LockSocket.ts"
 import { makeDirectory } from "./MakeDirectory.ts"
 

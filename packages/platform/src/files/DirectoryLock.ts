@@ -12,8 +12,8 @@
  * through its heartbeat, from other hosts.
  */
 import * as fs from "node:fs"
-import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 import { Data, Effect, type Scope } from "effect"
+import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 import { claimDirectory, type DirectoryClaim, holderOf } from "./DirectoryClaim.ts"
 import { close, LockImpossible, listen, probe, temporarySocketPath } from "./LockSocket.ts"
 import { isBoundByOthers } from "./SocketOwner.ts"

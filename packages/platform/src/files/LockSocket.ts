@@ -8,8 +8,8 @@
 import * as net from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
-import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 import { Data, Effect } from "effect"
+import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 
 /** The lock could not be created, so it is unknown whether the directory is in use. */
 export class LockImpossible extends Data.TaggedError("LockImpossible")<{

@@ -1,9 +1,9 @@
 /** One outgoing HTTP request, with a deadline and a size limit. It never follows a redirect. */
 import type { Agent, IncomingMessage } from "node:http"
-import { type ClientTls, connectionProblem, tlsOptionsOf } from "../net/NetClient.ts"
-import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
+import { type ClientTls, connectionProblem, tlsOptionsOf } from "../net/NetClient.ts"
+import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 
 export interface HttpCall {
   /** The scheme, the host and the port. */

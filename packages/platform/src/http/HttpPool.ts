@@ -3,9 +3,9 @@
  * progress. Redirects are never followed, and request bodies are not copied.
  */
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http"
-import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 import { Data, Effect, type Scope } from "effect"
 import { countDownloaded } from "../memory/HeapGarbage.ts"
+import { codeOf, reasonOf } from "../runtime/Thrown.ts"
 import { makeConnections, type Outgoing } from "./HttpProxy.ts"
 
 /** Some proxies never send `100 Continue`. */

@@ -5,8 +5,8 @@
 
 import { existsSync } from "node:fs"
 import { fileURLToPath } from "node:url"
-import { reasonOf } from "../runtime/Thrown.ts"
 import { isUrl, parseLocation } from "@chronik-effect/transfer/objects/Location.ts"
+import { reasonOf } from "../runtime/Thrown.ts"
 import { usage } from "../terminal/CliFailure.ts"
 import { warn } from "../terminal/Output.ts"
 

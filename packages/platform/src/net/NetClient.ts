@@ -10,9 +10,9 @@ import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
 import * as Context from "effect/Context"
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
+import { reasonOf } from "../runtime/Thrown.ts"
 import { idleDescriptor, writeTo } from "./DirectWrite.ts"
 import type { NameCache } from "./NameCache.ts"
-import { reasonOf } from "../runtime/Thrown.ts"
 
 export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
   readonly host: string

@@ -1,5 +1,4 @@
 import { deflateRawSync, gzipSync, zstdCompressSync } from "node:zlib"
-import { compress, decompress } from "../../src/compression/Compression.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -9,10 +8,11 @@ import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { CODEC_NAMES, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { acceptBatch } from "@chronik-effect/server/handlers/produce/IncomingBatch.ts"
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import clientBatches from "../../../core/test/record/client-batches.json" with { type: "json" }
-import { acceptBatch } from "@chronik-effect/server/handlers/produce/IncomingBatch.ts"
+import { compress, decompress } from "../../src/compression/Compression.ts"
 
 const BYTES_MAX = 64 * 1024 * 1024
 const codecs = Object.values(Codec)

@@ -1,9 +1,9 @@
 import { constants, zstdCompressSync } from "node:zlib"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { describe, expect, it } from "vitest"
-import { fromCLibrary } from "../../src/runtime/CLibrary.ts"
 import { decompress, decompressProduced } from "../../src/compression/Compression.ts"
 import { zstdDecompressBorrowed } from "../../src/compression/ZstdContext.ts"
+import { fromCLibrary } from "../../src/runtime/CLibrary.ts"
 
 const { ZSTD_c_checksumFlag, ZSTD_c_contentSizeFlag, ZSTD_c_windowLog } = constants
 const BYTES_MAX = 8 * 1024 * 1024

@@ -4,9 +4,9 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { fileURLToPath } from "node:url"
-import { type ClaimOptions, claimDirectory } from "../../src/files/DirectoryClaim.ts"
 import { expect, it } from "@effect/vitest"
 import { Clock, Duration, Effect } from "effect"
+import { type ClaimOptions, claimDirectory } from "../../src/files/DirectoryClaim.ts"
 
 const CLAIM = fileURLToPath(new URL("../../src/files/DirectoryClaim.ts", import.meta.url))
 

@@ -5,11 +5,11 @@ import { syncBuiltinESMExports } from "node:module"
 import os from "node:os"
 import * as path from "node:path"
 import { fileURLToPath } from "node:url"
-import { lockAt, lockDirectory } from "../../src/files/DirectoryLock.ts"
-import { temporarySocketPath } from "../../src/files/LockSocket.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Exit } from "effect"
 import { onTestFinished, vi } from "vitest"
+import { lockAt, lockDirectory } from "../../src/files/DirectoryLock.ts"
+import { temporarySocketPath } from "../../src/files/LockSocket.ts"
 
 const LOCK = fileURLToPath(new URL("../../src/files/DirectoryLock.ts", import.meta.url))
 

@@ -3,11 +3,11 @@
 import fs from "node:fs"
 import { syncBuiltinESMExports } from "node:module"
 import * as os from "node:os"
-import { directoryWithoutSync } from "../../src/files/DirectorySync.ts"
 import { Disk, type DiskError } from "@chronik-effect/server/io/disk/Disk.ts"
 import { layer } from "@chronik-effect/server/io/disk/DiskNode.ts"
 import { Effect } from "effect"
 import { afterEach, describe, expect, it } from "vitest"
+import { directoryWithoutSync } from "../../src/files/DirectorySync.ts"
 
 const real = { fsync: fs.fsync, fsyncSync: fs.fsyncSync }
 const disk = Effect.runSync(Disk.pipe(Effect.provide(layer)))

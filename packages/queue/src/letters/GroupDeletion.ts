@@ -1,10 +1,11 @@
 /** Deletes a group with the retries that it has finished, which a new group of the same name would run again. */
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { deleteGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
 import { findDeadLetterTopic } from "../topics/GroupTopics.ts"

@@ -1,8 +1,8 @@
 /** Lists a group's waiting jobs and dead jobs. It only reads, and the limit bounds how much. */
 
-import { sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
 import { findDeadLetterTopic, findJobGroup, type JobGroup, waitingIn } from "../topics/GroupTopics.ts"

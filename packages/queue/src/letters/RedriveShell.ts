@@ -1,8 +1,8 @@
 /** Runs the steps of a `RedriveMachine` against a cluster. */
 
-import { BatchingProducer, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { BatchingProducer, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import {
   openTransactions,
   refusesRecord,

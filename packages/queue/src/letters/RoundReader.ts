@@ -1,9 +1,9 @@
 /** Reads the letters of a redrive in rounds, and prepares the retry topics for their jobs. */
 
-import { sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClient, retrying } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
 import type { JobGroup } from "../topics/GroupTopics.ts"

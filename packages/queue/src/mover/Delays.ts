@@ -1,8 +1,9 @@
 /** A queue's use of wait topics: it runs a mover for each. */
-import type { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import type { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"

@@ -1,7 +1,7 @@
 /** The shell of `MoveMachine`: it stands for election, and performs the machine's steps while it is elected. */
 
-import type { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { backoffMs, recover } from "@chronik-effect/client/share/ShareSession.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"

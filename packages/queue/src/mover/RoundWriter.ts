@@ -1,14 +1,15 @@
 /** Stores the copies of a mover's rounds, and knows whether the next round can be a transaction. */
-import { type BatchingProducer, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
+
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { ConnectionPurpose, type KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { recover } from "@chronik-effect/client/share/ShareSession.ts"
+import { type BatchingProducer, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import {
   openTransactions,
   type TransactionBatch,
   type TransactionOffsets,
   type Transactions
 } from "@chronik-effect/client/produce/Transactions.ts"
+import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"

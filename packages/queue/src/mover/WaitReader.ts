@@ -1,10 +1,10 @@
 /** The requests with which a mover reads a wait topic and deletes its moved jobs. */
 
+import { groupOffsetsAt, PENDING_OFFSET } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, ClientError, clientError, notRetriable } from "@chronik-effect/client/connection/ClientError.ts"
-import { recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
-import { groupOffsetsAt, PENDING_OFFSET } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { recordsIn } from "@chronik-effect/client/consume/Fetch.ts"
 import { type Range, readRound } from "@chronik-effect/client/consume/RangeReader.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"

@@ -1,6 +1,7 @@
 /** Stores the delayed jobs of one topic in its wait topic. The jobs that arrive during one round form the next. */
-import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
+
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"

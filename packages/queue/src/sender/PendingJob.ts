@@ -1,6 +1,7 @@
 /** A job that is not stored yet. There can be millions, so it gets its id and its headers only when it is sent. */
-import { type Pending, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
+
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { type Pending, type Stored, sizeOf } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type * as Exit from "effect/Exit"
 import { randomUUID } from "../api/Host.ts"

@@ -1,6 +1,5 @@
 /** Finds the topics that hold a share group's jobs, and the offsets of the jobs that wait. */
 
-import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import {
   type DescribedGroup,
@@ -9,8 +8,9 @@ import {
   listReadableGroups,
   lookUpGroup
 } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"

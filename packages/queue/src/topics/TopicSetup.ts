@@ -1,12 +1,12 @@
 /** Creates the topics that hold copies of jobs, so that a copy is as safe as its original. */
 
-import { createTopic, type NewTopic, topicConfigs, validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { alterConfigs, describeConfigs, describeConfigsAt } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { listFeatures } from "@chronik-effect/client/admin/FeatureAdmin.ts"
+import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { createTopic, type NewTopic, topicConfigs, validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { type KafkaClient, retrying } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
-import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"
 import {

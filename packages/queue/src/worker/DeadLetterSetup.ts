@@ -1,7 +1,7 @@
 /** Prepares a group's dead-letter topic. The worker writes most letters, and the broker those of jobs that crash workers. */
 
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { alterConfigs, describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
 import * as Effect from "effect/Effect"

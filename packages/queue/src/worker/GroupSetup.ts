@@ -1,6 +1,5 @@
 /** Gives a share group the configs that a job queue needs. A config that is already set is never changed. */
 
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import {
   alterConfigs,
   type ConfigResource,
@@ -8,6 +7,7 @@ import {
   describeConfigs,
   describeConfigsAt
 } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 
 import * as Effect from "effect/Effect"

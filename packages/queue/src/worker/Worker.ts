@@ -1,7 +1,7 @@
 /** The life of a worker: it prepares its group and topics, joins the group, runs jobs and stops. */
 
-import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { ensureTopic } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { CLOSE_MS_MAX, shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
 import { recover } from "@chronik-effect/client/share/ShareSession.ts"

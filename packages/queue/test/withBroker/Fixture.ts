@@ -1,9 +1,13 @@
 /** The fixture of the queue's tests: a topic and a group of their own, and a record of what the workers report. */
 
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import { afterAll, expect, onTestFinished } from "vitest"
 import {
   connectQueue,
   type Handler,
@@ -12,10 +16,6 @@ import {
   type QueueOptions,
   type WorkOptions
 } from "../../src/index.ts"
-import * as Effect from "effect/Effect"
-import type * as Scope from "effect/Scope"
-import { afterAll, expect, onTestFinished } from "vitest"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 
 let topics = 0
 

@@ -19,7 +19,7 @@ const settings = {
 try {
   const kafka = await launchKafka({ directory, nodes, settings, version: "4.4.0" })
   const env = { ...process.env, QUEUE_TEST_BROKERS: nodes.map(({ client }) => `127.0.0.1:${client}`).join() }
-  const vitest = spawn("vitest", ["run", "test/queue/anyBroker"], { env, stdio: "inherit" })
+  const vitest = spawn("vitest", ["run", "packages/queue/test/withBroker/anyBroker"], { env, stdio: "inherit" })
   const [code] = await once(vitest, "exit").finally(kafka.stop)
   process.exitCode = code ?? 1
 } finally {

@@ -1,14 +1,14 @@
 /** The queue's behavior on any broker. `npm run test:queue:kafka` runs this file against Apache Kafka. */
 
-import { addPartitions, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { addPartitions, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
-import { JobQueue } from "../../src/effect.ts"
-import { connectQueue, type Job, RejectJob } from "../../src/index.ts"
 import { Deferred, Effect, Schema, type Scope, Stream, type Tracer } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { describe, expect, it, vi } from "vitest"
+import { JobQueue } from "../../src/effect.ts"
+import { connectQueue, type Job, RejectJob } from "../../src/index.ts"
 import { anyBroker, forever, range, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

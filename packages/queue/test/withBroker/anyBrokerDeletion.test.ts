@@ -1,17 +1,18 @@
 /** What becomes of delayed jobs and retries when their topic or their group is deleted. */
-import { deleteTopic, EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { deleteGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { setShareOffsets, shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { deleteTopic, EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { appendSkip } from "@chronik-effect/testkit/operations/ClockJobs.ts"
+import { Effect } from "effect"
+import { describe, expect, it } from "vitest"
 import { deleteGroupAndRetries } from "../../src/letters/GroupDeletion.ts"
 import { listJobs } from "../../src/letters/JobList.ts"
 import { header } from "../../src/topics/JobHeaders.ts"
 import { retryTopicOf, waitTopicOf } from "../../src/topics/JobTopics.ts"
 import { topicExists } from "../../src/topics/TopicSetup.ts"
-import { appendSkip } from "@chronik-effect/testkit/operations/ClockJobs.ts"
-import { Effect } from "effect"
-import { describe, expect, it } from "vitest"
 import { anyBroker, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

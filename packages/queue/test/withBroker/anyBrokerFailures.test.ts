@@ -1,8 +1,9 @@
 /** How a worker schedules and reports failed jobs. `npm run test:queue:kafka` runs this file against Apache Kafka. */
-import { failJob, JobQueue } from "../../src/effect.ts"
-import { RejectJob, RetryJob, type WorkOptions } from "../../src/index.ts"
+
 import { Effect, Schema, Stream } from "effect"
 import { describe, expect, it } from "vitest"
+import { failJob, JobQueue } from "../../src/effect.ts"
+import { RejectJob, RetryJob, type WorkOptions } from "../../src/index.ts"
 import { anyBroker, range, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

@@ -1,14 +1,15 @@
 /** How a mover takes over an unfinished round. `npm run test:queue:kafka` runs this file against Apache Kafka. */
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { describeTransaction } from "@chronik-effect/client/admin/TransactionAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
+import { Effect } from "effect"
+import { expect, it } from "vitest"
 import { dueContentOf } from "../../src/mover/Copies.ts"
 import { waitTopicOf } from "../../src/topics/JobTopics.ts"
 import { ensureWaitTopic } from "../../src/topics/TopicSetup.ts"
-import { Effect } from "effect"
-import { expect, it } from "vitest"
 import { anyBroker, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

@@ -3,9 +3,9 @@ import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { openTransactions, type Transaction } from "@chronik-effect/client/produce/Transactions.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { rangesOf, scan } from "../../src/topics/Pages.ts"
 import * as Effect from "effect/Effect"
 import { expect, it } from "vitest"
+import { rangesOf, scan } from "../../src/topics/Pages.ts"
 import { anyBroker, range, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

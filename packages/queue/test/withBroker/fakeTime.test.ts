@@ -1,7 +1,8 @@
 /** A broker that runs from source uses the fake timers too, and would lose its pending ones if it outlived them. */
-import { RetryJob } from "../../src/index.ts"
-import { it, onTestFinished, vi } from "vitest"
+
 import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { it, onTestFinished, vi } from "vitest"
+import { RetryJob } from "../../src/index.ts"
 import { setUp } from "./Fixture.ts"
 
 it("delays and retries a job while fake time follows real time", async () => {

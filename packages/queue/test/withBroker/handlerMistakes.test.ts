@@ -1,8 +1,9 @@
 /** A handler's choice of an outcome survives the usual slips. */
-import { JobQueue } from "../../src/effect.ts"
-import { RejectJob, RetryJob } from "../../src/index.ts"
+
 import { Effect, Schema } from "effect"
 import { expect, it } from "vitest"
+import { JobQueue } from "../../src/effect.ts"
+import { RejectJob, RetryJob } from "../../src/index.ts"
 import { anyBroker, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

@@ -1,6 +1,7 @@
 /** What idle workers ask of their brokers. */
-import { expect, it } from "vitest"
+
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
+import { expect, it } from "vitest"
 import { range, setUp } from "./Fixture.ts"
 
 it("the workers of a queue share one look for their topics, and poll for more than a second", async () => {

@@ -1,20 +1,21 @@
 /** The queue passes over no job at the limit of a read, and deletes none while it is in doubt. */
+
+import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { EARLIEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
-import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { openTransactions } from "@chronik-effect/client/produce/Transactions.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
+import { appendSkip } from "@chronik-effect/testkit/operations/ClockJobs.ts"
+import { Effect } from "effect"
+import { afterAll, afterEach, expect, it } from "vitest"
 import { deleteGroupAndRetries } from "../../src/letters/GroupDeletion.ts"
 import { fetchPages, stableProgress } from "../../src/mover/WaitReader.ts"
 import { keepTopicOf, retryTopicOf, waitTopicOf } from "../../src/topics/JobTopics.ts"
 import { Owners } from "../../src/topics/Owners.ts"
 import { rangesOf, scan } from "../../src/topics/Pages.ts"
 import { ensureWaitTopic } from "../../src/topics/TopicSetup.ts"
-import { appendSkip } from "@chronik-effect/testkit/operations/ClockJobs.ts"
-import { Effect } from "effect"
-import { afterAll, afterEach, expect, it } from "vitest"
-import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
 import { range, setUp } from "./Fixture.ts"
 
 const HOUR_MS = 3_600_000

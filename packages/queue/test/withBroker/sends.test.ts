@@ -2,18 +2,23 @@
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { resolve } from "node:path"
-import { JobQueue } from "../../src/effect.ts"
+import { layerMemory } from "@chronik-effect/embedded/effect.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { TestBroker, TestCluster } from "@chronik-effect/testkit/runners/effect.ts"
 import { Effect, Layer, Schema } from "effect"
 import { expect, it, onTestFinished } from "vitest"
-import { layerMemory } from "@chronik-effect/embedded/effect.ts"
-import { TestBroker, TestCluster } from "@chronik-effect/testkit/runners/effect.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
+import { JobQueue } from "../../src/effect.ts"
 
 it.each([0, 3_600_000])("sends with a delay of %i are rejected before an outage fills the heap", async (delayMs) => {
   const broker = await startBroker()
   onTestFinished(broker.close)
   using gate = broker.faults.on("Produce").hold()
-  const args = ["--max-old-space-size=96", resolve("packages/queue/test/withBroker/floodingSender.ts"), broker.bootstrap, `${delayMs}`]
+  const args = [
+    "--max-old-space-size=96",
+    resolve("packages/queue/test/withBroker/floodingSender.ts"),
+    broker.bootstrap,
+    `${delayMs}`
+  ]
   const sender = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] })
   onTestFinished(() => void sender.kill())
   const exited = once(sender, "exit")

@@ -1,8 +1,8 @@
 /** What a worker leaves behind: its hooks at a stop, its handlers' contexts, its group's lag and discarded jobs. */
 import { AsyncLocalStorage } from "node:async_hooks"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
-import { RejectJob, RetryJob } from "../../src/index.ts"
 import { describe, expect, it, vi } from "vitest"
+import { RejectJob, RetryJob } from "../../src/index.ts"
 import { anyBroker, forever, range, setUp } from "./Fixture.ts"
 
 const broker = await anyBroker()

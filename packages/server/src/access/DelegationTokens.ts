@@ -6,8 +6,6 @@
  * created.
  */
 
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -21,6 +19,8 @@ import {
   principalText,
   samePrincipal
 } from "@chronik-effect/core/security/Principal.ts"
+import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Effect, HashMap } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type ProposalResult, proposeSecurity } from "./SecurityChanges.ts"

@@ -13,10 +13,10 @@
  * `moreCalls`: those calls do not belong to a run of the node, and the test kit restarts the node with them.
  */
 
-import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { LOGIN_HEADER } from "@chronik-effect/core/admin/Headers.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
+import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Cause, Context, Effect, Fiber, type Scope } from "effect"
 import * as HttpMiddleware from "effect/http/HttpMiddleware"
 import * as HttpRouter from "effect/http/HttpRouter"
@@ -25,18 +25,18 @@ import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { LoadServer } from "../io/http/HttpPort.ts"
 import { clientHostOf, type RequestsInProgress, serveHttp } from "../io/http/HttpServer.ts"
+import { INSPECT } from "./caller/Permissions.ts"
 import { type CallGroup, makeAdminCalls } from "./calls/AdminCalls.ts"
+import { type AdminUser, claimOf, makeLogIn, saslListenerOf } from "./calls/Login.ts"
+import { type Fault, fault, reply, replyWithFault } from "./calls/Responses.ts"
+import { demand, makeUserCalls } from "./calls/UserCalls.ts"
 import type { HandlerServices } from "./handlers/AdminHandlers.ts"
 import { type AdminKeys, type Exposure, makeGuard } from "./http/Guard.ts"
 import { callOverJson, listCalls } from "./http/JsonCalls.ts"
-import type { MetricServices } from "./metrics/Metrics.ts"
 import { OVERLOADED, RequestPlaces } from "./http/RequestPlaces.ts"
-import { type Fault, fault, reply, replyWithFault } from "./calls/Responses.ts"
 import { caughtUp, consoleFile, metricsPage, pathOf, readinessWithRegistry } from "./http/Routes.ts"
 import { callOverRpc } from "./http/RpcCalls.ts"
-import { type AdminUser, claimOf, makeLogIn, saslListenerOf } from "./calls/Login.ts"
-import { INSPECT } from "./caller/Permissions.ts"
-import { demand, makeUserCalls } from "./calls/UserCalls.ts"
+import type { MetricServices } from "./metrics/Metrics.ts"
 
 export type NodeServices = HandlerServices | MetricServices | Scope.Scope
 

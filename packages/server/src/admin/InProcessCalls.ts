@@ -1,8 +1,8 @@
 /** Serves admin calls to the program that embeds the node. They need neither the admin port nor a key. */
 import { Effect, Fiber, Latch, Stream } from "effect"
 import type { RpcMessage } from "effect/rpc"
-import { makeAdminCalls } from "./calls/AdminCalls.ts"
 import type { NodeRef } from "./AdminServer.ts"
+import { makeAdminCalls } from "./calls/AdminCalls.ts"
 import { responsesTo } from "./http/RpcCalls.ts"
 
 const makeServer = Effect.gen(function* () {

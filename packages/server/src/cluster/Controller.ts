@@ -24,6 +24,7 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Problem } from "@chronik-effect/core/model/Problem.ts"
 import type { AdminCallback } from "@chronik-effect/core/node/AdminRequests.ts"
 import {
   ControllerDriver,
@@ -31,7 +32,6 @@ import {
   type ProposalCallback
 } from "@chronik-effect/core/node/ControllerDriver.ts"
 import type { PromiseReply } from "@chronik-effect/core/node/HostedReplica.ts"
-import type { Problem } from "@chronik-effect/core/model/Problem.ts"
 import type { AdminRequest, ControlMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Cause, Data, Deferred, Effect, Schedule, type Tracer } from "effect"
 import type { Actor, Behavior, Rejection, Spawn } from "../actor/Actor.ts"

@@ -3,9 +3,9 @@
  * be one that this module finds by itself, so a typing mistake cannot reach the files that a node uses.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { Clock, Data, Effect } from "effect"
 import { holderOf } from "@chronik-effect/platform/files/DirectoryClaim.ts"
 import { lockDirectory } from "@chronik-effect/platform/files/DirectoryLock.ts"
+import { Clock, Data, Effect } from "effect"
 import { attemptDisk, Disk } from "../io/disk/Disk.ts"
 import * as DiskNode from "../io/disk/DiskNode.ts"
 import { listSaved } from "../replication/SavedFiles.ts"

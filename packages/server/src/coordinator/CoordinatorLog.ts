@@ -5,8 +5,6 @@
  * The interface is kept narrow so that a coordinator can also run on an in-memory log.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
-import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import type { BatchOrigin } from "@chronik-effect/core/coordinator/Decision.ts"
@@ -19,6 +17,8 @@ import {
   sizeInBytes
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Cause, Data, Effect } from "effect"
 import type { Append, AppendFailed } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"

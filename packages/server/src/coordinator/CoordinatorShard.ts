@@ -21,7 +21,6 @@
  * `CoordinatorRuntime` decides which shards exist on this node.
  */
 
-import { isSliceOver, pace, runSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import {
@@ -32,6 +31,7 @@ import {
 } from "@chronik-effect/core/coordinator/Decision.ts"
 import { Sweeps } from "@chronik-effect/core/coordinator/Sweeps.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { isSliceOver, pace, runSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, Latch } from "effect"
 import type { Actor, Rejection, Spawn } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"

@@ -3,7 +3,7 @@
  * records once they are committed, and only then sends the responses. If an append fails, the state machine rejects the
  * decisions in it.
  */
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import type {
   BatchOrigin,
   CoordinatorMachine,
@@ -13,6 +13,7 @@ import type {
 } from "@chronik-effect/core/coordinator/Decision.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { CoordinatorKind, EncodedRecord } from "./CoordinatorKind.ts"
 import { BATCH_OVERHEAD_BYTES, bytesOf, type CoordinatorLog } from "./CoordinatorLog.ts"

@@ -8,16 +8,8 @@
 
 import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
-import {
-  type EndTransactionCommand,
-  type GroupCommand,
-  type GroupResult,
-  rejection
-} from "@chronik-effect/core/group/model/Commands.ts"
 import type { ConsumerGroupDescription } from "@chronik-effect/core/group/consumer/ConsumerViews.ts"
-import type { GroupConfig } from "@chronik-effect/core/group/model/GroupConfig.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
-import type { GroupRecord, ProducerIdentity } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import {
   describeConsumerGroup,
   describeGroup,
@@ -33,6 +25,14 @@ import {
   validateOffsetFetch
 } from "@chronik-effect/core/group/GroupViews.ts"
 import { rebalanceWaitedFor, rebalanceWaitsFor } from "@chronik-effect/core/group/GroupWaits.ts"
+import {
+  type EndTransactionCommand,
+  type GroupCommand,
+  type GroupResult,
+  rejection
+} from "@chronik-effect/core/group/model/Commands.ts"
+import type { GroupConfig } from "@chronik-effect/core/group/model/GroupConfig.ts"
+import type { GroupRecord, ProducerIdentity } from "@chronik-effect/core/group/model/GroupRecord.ts"
 import { memberUuid } from "@chronik-effect/core/group/model/MemberId.ts"
 import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
 import { describeShareGroup, type ShareGroupDescription } from "@chronik-effect/core/group/share/ShareViews.ts"

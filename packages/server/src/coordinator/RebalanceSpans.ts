@@ -1,6 +1,7 @@
 /** A span for each rebalance of a classic group, from its first JoinGroup request until the group is stable or empty. */
-import type { GroupCommand } from "@chronik-effect/core/group/model/Commands.ts"
+
 import type { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
+import type { GroupCommand } from "@chronik-effect/core/group/model/Commands.ts"
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Tracer } from "effect"
 import type { Spans } from "../observe/Spans.ts"

@@ -14,12 +14,13 @@
  *
  * A handler's fiber runs under the request's server span. The `hot` handlers have no live span (see `RequestSpans`).
  */
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+
+import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { encodingList, hasLongList } from "@chronik-effect/core/protocol/LongLists.ts"
-import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Cause, Effect, Layer, Scope } from "effect"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Request, RequestHandler } from "../network/RequestHandler.ts"

@@ -14,12 +14,12 @@
  * (`core/metadata/Decide`).
  */
 
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decodeSnapshot, encodingSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Context, Deferred, Effect, Layer, Queue, Semaphore } from "effect"
 import { Actor } from "../actor/Actor.ts"
 import { GrowingTimeout } from "../actor/GrowingTimeout.ts"

@@ -18,7 +18,6 @@
  * the same effect.
  */
 
-import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
@@ -31,6 +30,7 @@ import {
   type TransferOutcome
 } from "@chronik-effect/core/raft/Raft.ts"
 import type { RaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Cause, Deferred, Effect, Random, Schedule } from "effect"
 import { Actor, type Behavior, type Rejection, type Spawn } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"

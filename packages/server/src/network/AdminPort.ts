@@ -7,14 +7,14 @@
 
 import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
 import { Clock, Context, Effect, Layer, type Scope } from "effect"
 import { usesTls } from "../config/Listeners.ts"
 import { type AdminSetting, advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
-import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
+import type { AdminAddress } from "../config/StartReport.ts"
 import { type HttpPort, type LoadServer, listenHttp } from "../io/http/HttpPort.ts"
 import type { ListenError } from "../io/net/Net.ts"
 import type { CertificateRejected, TlsServer } from "../io/tls/TlsServer.ts"
-import type { AdminAddress } from "../config/StartReport.ts"
 import { type Certificates, hasCertificate, makeCertificates, monitored } from "./Certificates.ts"
 
 /**

@@ -3,11 +3,11 @@
  * own setup.
  */
 
-import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { clientAuthOf, type Listener, listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { type SubjectMapping, subjectMapping } from "@chronik-effect/core/security/SubjectMapping.ts"
+import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect, Result } from "effect"
 import { protocolMap, usesTls } from "../config/Listeners.ts"
 import type { StoreValues } from "../config/LiveStores.ts"

@@ -10,10 +10,10 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { anonymous, type Principal } from "@chronik-effect/core/security/Principal.ts"
-import type { EndOfTickTask } from "../io/process/EventLoopTick.ts"
 import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import type { FeedEvents, NetSocket, SocketEvents } from "../io/net/Net.ts"
 import type { Lease, Slab } from "../io/net/Slabs.ts"
+import type { EndOfTickTask } from "../io/process/EventLoopTick.ts"
 import type { AuthenticatingConnection } from "./Authenticator.ts"
 import { IncomingRequest, type RequestOwner, RequestState } from "./IncomingRequest.ts"
 import { type FrameOwner, Input } from "./Input.ts"

@@ -14,8 +14,8 @@
  * **Ownership:** `stash`, `assembly` and `backlog` each hold one reference to their slab.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { RECEIVE_LEAD_BYTES, type Slab } from "../io/net/Slabs.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { otherProtocol } from "./OtherProtocols.ts"
 import type { Participant, Traffic } from "./Traffic.ts"
 

@@ -11,13 +11,13 @@
  * timer of its own.
  */
 
-import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/platform/net/NetClient.ts"
 import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/platform/net/NetClient.ts"
 import { Clock, Context, Deferred, Duration, Effect, Exit, Layer, type Scope } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { type SecurityProtocol, usesSasl } from "../config/Listeners.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import type { ListenError, NetSocket } from "../io/net/Net.ts"
 import { openPipe } from "../io/net/Pipe.ts"
 import { asIdle } from "../observe/Fibers.ts"

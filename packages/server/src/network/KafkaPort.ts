@@ -6,10 +6,10 @@
  * it connected through, so clients inside and outside a container can reach the same broker at different addresses.
  */
 import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
 import { Context, Effect, Layer } from "effect"
 import { DEFAULT_LISTENER, type ListenerSetting, type SecurityProtocol, usesTls } from "../config/Listeners.ts"
 import { advertisedAddress } from "../config/NodeConfig.ts"
-import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
 import { type ListenError, type Listening, listen } from "../io/net/Net.ts"
 import type { Certificates } from "./Certificates.ts"
 

@@ -8,8 +8,8 @@
  * the operator finds it before any node requires TLS.
  */
 
-import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
 import { ALLOW_PLAINTEXT } from "@chronik-effect/core/config/PeerTls.ts"
+import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect, Layer } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { Ports } from "../io/net/Net.ts"

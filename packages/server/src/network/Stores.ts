@@ -2,7 +2,6 @@
  * Converts the `ssl.*` settings of one listener into options for Node's TLS. The files are read again when they change.
  */
 
-import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import {
   jksConversionHint,
@@ -12,6 +11,7 @@ import {
 } from "@chronik-effect/core/config/KeyStores.ts"
 import { listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { bytesOfFile, isSmallFile } from "../io/disk/FileText.ts"

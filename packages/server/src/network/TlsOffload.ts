@@ -1,7 +1,8 @@
 /** Decides where the TLS work of the Kafka listeners runs: in threads if `num.tls.threads` asks for them. */
-import { Effect, type Scope } from "effect"
-import { coreCount, memoryBytes } from "@chronik-effect/platform/runtime/Host.ts"
+
 import { divideMemory } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { coreCount, memoryBytes } from "@chronik-effect/platform/runtime/Host.ts"
+import { Effect, type Scope } from "effect"
 import type { NetSocket } from "../io/net/Net.ts"
 import type { TlsServer } from "../io/tls/TlsServer.ts"
 

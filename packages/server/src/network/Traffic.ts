@@ -13,8 +13,8 @@
  * in sweeps.
  */
 
-import { EventLoopTick } from "../io/process/EventLoopTick.ts"
 import { SLAB_BYTES, Slabs } from "../io/net/Slabs.ts"
+import { EventLoopTick } from "../io/process/EventLoopTick.ts"
 import { Recorder } from "../observe/Recorder.ts"
 import { AcceptRounds } from "./AcceptRounds.ts"
 

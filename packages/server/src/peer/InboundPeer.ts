@@ -5,7 +5,6 @@
  * service of this node). Invalid bytes close only this connection.
  */
 
-import type { ClientSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
 import {
   type ConnectionKind,
@@ -13,8 +12,9 @@ import {
   type LinkKind,
   type TunnelKind
 } from "@chronik-effect/core/peer/Handshake.ts"
-import { monotonicMicros } from "../io/process/EventLoopTick.ts"
+import type { ClientSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import type { NetSocket } from "../io/net/Net.ts"
+import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Credentials, HandshakeAcceptor, type Step } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
 import type { PeerIdentity, TunnelService } from "./Peers.ts"

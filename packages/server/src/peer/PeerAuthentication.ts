@@ -3,7 +3,6 @@
  * for a rejection.
  */
 
-import { keyedHash, nonce, sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 import {
   type ConnectionKind,
   claimsWith,
@@ -14,6 +13,7 @@ import {
   proofInput
 } from "@chronik-effect/core/peer/Handshake.ts"
 import { PEER_PROTOCOL_VERSION, PEER_REVISION } from "@chronik-effect/core/peer/PeerRpcs.ts"
+import { keyedHash, nonce, sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 import type { PeerIdentity } from "./Peers.ts"
 
 export interface Credentials {

@@ -7,6 +7,9 @@
  * because a network failure does not close connections.
  */
 
+import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { NameCache } from "@chronik-effect/platform/net/NameCache.ts"
 import {
   type ClientSocket,
@@ -14,9 +17,6 @@ import {
   type ConnectFailed,
   connectSocket
 } from "@chronik-effect/platform/net/NetClient.ts"
-import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
-import { printable } from "@chronik-effect/core/base/Printable.ts"
-import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
 import { type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import { type Credentials, HandshakeInitiator, type Step } from "./PeerAuthentication.ts"

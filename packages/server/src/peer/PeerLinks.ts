@@ -3,17 +3,17 @@
  * messages on them.
  */
 
-import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { ConnectionKind, LinkKind, TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
+import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { Context, Duration, Effect, Exit, Layer, Scope, type Tracer } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { monotonicMsOf, PeerClocks } from "../actor/WallClock.ts"
-import { EventLoopTick, monotonicMicros } from "../io/process/EventLoopTick.ts"
-import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { type ListenError, listen } from "../io/net/Net.ts"
+import { EventLoopTick, monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { WaitDescriptions } from "../observe/Fibers.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { InboundPeer } from "./InboundPeer.ts"

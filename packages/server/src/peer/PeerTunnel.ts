@@ -5,8 +5,8 @@
  * A tunnel is opened on demand and is not reopened. Each write arrives as one piece.
  */
 
-import { type ClientSocket, type ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { encodeHandshake, type TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
+import { type ClientSocket, type ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { Deferred, Effect } from "effect"
 import { type Credentials, HandshakeInitiator } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"

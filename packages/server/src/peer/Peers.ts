@@ -15,9 +15,9 @@
  * This service does not interpret messages, and does not decide which nodes are up or which node leads.
  */
 
-import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerAddress, PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
+import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { Context, type Effect, type Tracer } from "effect"
 
 export type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"

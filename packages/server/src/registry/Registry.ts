@@ -5,6 +5,8 @@
  * A read first waits until the state is current, so a client sees on every node what it has registered on one. A
  * lookup by id does not wait if it finds its schema, so consumers keep working while the topic is unavailable.
  */
+
+import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
@@ -13,7 +15,6 @@ import type { Plan, Step } from "@chronik-effect/schemas/registry/Route.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
 import { Cause, Effect, Fiber, Option, type Scope, Semaphore } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
-import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
 import type { RegistryHealth, RegistryPort } from "../network/RegistryPort.ts"

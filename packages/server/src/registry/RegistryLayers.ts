@@ -2,11 +2,12 @@
  * The two layers of the schema registry. `layerPort` binds the port early, so that the node can advertise it and a port
  * in use fails the start. `layerRunning` starts the registry behind that port once the node serves clients.
  */
-import { Context, Effect, Layer } from "effect"
+
 import { BuiltInRegistry } from "@chronik-effect/client/registry/RegistryTransport.ts"
+import { hostName, routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
+import { Context, Effect, Layer } from "effect"
 import { usesTls } from "../config/Listeners.ts"
 import { advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
-import { hostName, routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
 import { listenHttp } from "../io/http/HttpPort.ts"
 import { addressText } from "../metadata/BrokerSettings.ts"
 import { watchRestore } from "../metadata/RestoreWatch.ts"

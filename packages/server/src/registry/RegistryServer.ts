@@ -2,19 +2,20 @@
  * The HTTP server of the registry's port. It authenticates the client, reads the body, and passes the request to the
  * registry. It is loaded on the first connection.
  */
+
+import type { RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { Effect, Semaphore, Stream } from "effect"
 import * as HttpMiddleware from "effect/http/HttpMiddleware"
 import { HttpServerRequest } from "effect/http/HttpServerRequest"
 import * as HttpServerResponse from "effect/http/HttpServerResponse"
-import type { RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { type ListenerSetting, usesSasl } from "../config/Listeners.ts"
 import type { LoadServer } from "../io/http/HttpPort.ts"
 import { INVALID_QUERY, queryOf } from "../io/http/HttpQuery.ts"
 import { clientCertificateOf, clientHostOf, RequestsInProgress, serveHttp } from "../io/http/HttpServer.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import type { Certificates } from "../network/Certificates.ts"
 import { isForeignHost } from "../network/HostCheck.ts"
 import { makeLoginWarning } from "../security/HttpLogin.ts"

@@ -1,7 +1,8 @@
 /** Limits the time of a request, and the number of a node's pending writes. */
+
+import type { RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { Effect, Option, Semaphore } from "effect"
-import type { RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 
 export const REQUEST_MS_MAX = 25_000
 /** Leaves some of the port's 4,096 connections to reads while writes are stuck. */

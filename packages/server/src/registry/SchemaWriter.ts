@@ -12,13 +12,13 @@
  * may try again, and the actor restarts.
  */
 
-import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Draft } from "@chronik-effect/schemas/registry/Draft.ts"
 import { type EncodedRecord, encodeRecords } from "@chronik-effect/schemas/registry/Records.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"

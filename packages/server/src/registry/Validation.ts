@@ -6,14 +6,14 @@
  * through another node, so the state catches up before the batch is rejected.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
-import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { Codec, codecId, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import type { RecordError } from "@chronik-effect/core/record/Validation.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { headerPrefix, type RecordPart, type SchemaHandle, schemaAt } from "@chronik-effect/schemas/records/Framing.ts"
 import type { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
 import { aliasOf } from "@chronik-effect/schemas/registry/Settings.ts"

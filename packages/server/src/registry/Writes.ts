@@ -1,11 +1,12 @@
 /** Takes a write to the node that leads `_schemas`, and tries again while the leadership is changing. */
+
+import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { runsRegistry, SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
 import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
 import { Effect, Schedule, Semaphore } from "effect"
-import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { SchemaLog } from "./SchemaLog.ts"

@@ -15,9 +15,9 @@
  */
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { Effect, Queue, type Scope } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
 

@@ -5,9 +5,10 @@
  * The follower names its producers, because an offset cannot tell which of them have written again further on. The
  * leader responds with durations, so the clocks need not agree. Without a response, the estimated times stay.
  */
-import { inSlices, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import type { PayloadOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
+import { inSlices, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, Queue } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { type Call, PeerRpc } from "../peer/PeerRpc.ts"

@@ -4,11 +4,11 @@ import { formatEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { RESTORE_PLAN } from "@chronik-effect/core/metadata/RestoreVariables.ts"
-import { Effect, HashMap } from "effect"
 import { readHistory } from "@chronik-effect/transfer/archive/History.ts"
 import { readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { type ChosenPoint, choosePoint, timeText } from "@chronik-effect/transfer/archive/Points.ts"
 import { readNotices, retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { Effect, HashMap } from "effect"
 import { NodeConfig, type RestoreSetting } from "../config/NodeConfig.ts"
 import {
   type Metadata,

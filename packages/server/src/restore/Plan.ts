@@ -2,9 +2,9 @@
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { RESTORE_PLAN } from "@chronik-effect/core/metadata/RestoreVariables.ts"
+import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Data, Effect, type Scope } from "effect"
 import * as Schema from "effect/Schema"
-import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import type { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
 
 export type Metadata = MetadataStore["Service"]

@@ -21,15 +21,21 @@ import { type Decision, decideCreatePartitions, NEW_PARTITIONS_MAX } from "@chro
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { RESTORED_FROM } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { dropUnusedTiers, hasRecords, isTiered, presetTier } from "@chronik-effect/core/metadata/Tiers.ts"
+import { loadPoint } from "@chronik-effect/transfer/archive/LostEntries.ts"
+import { timeText } from "@chronik-effect/transfer/archive/Points.ts"
+import { Losses, lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
+import {
+  logsOf,
+  type Point,
+  type RestoreProgress,
+  restoreLogs,
+  sourceOf
+} from "@chronik-effect/transfer/import/RestoreLogs.ts"
+import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Clock, Effect, Random, Result } from "effect"
 import { unenforceable } from "../access/OpenPeerPort.ts"
 import { ownershipsOf, variableOf } from "../archive/journal/Ownership.ts"
 import { randomId } from "../archive/service/RandomId.ts"
-import { loadPoint } from "@chronik-effect/transfer/archive/LostEntries.ts"
-import { timeText } from "@chronik-effect/transfer/archive/Points.ts"
-import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { Losses, lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
-import { logsOf, type Point, type RestoreProgress, restoreLogs, sourceOf } from "@chronik-effect/transfer/import/RestoreLogs.ts"
 import { Upgrade } from "../cluster/Upgrade.ts"
 import { usesSasl } from "../config/Listeners.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"

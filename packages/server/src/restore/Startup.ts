@@ -5,11 +5,11 @@
 
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
-import { Cause, Deferred, Effect, Schedule } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
+import { Cause, Deferred, Effect, Schedule } from "effect"
+import { supervise } from "../actor/Supervisor.ts"
 import { Upgrade } from "../cluster/Upgrade.ts"
 import { NodeConfig, type RestoreSetting } from "../config/NodeConfig.ts"
 import { processEnvironment } from "../io/process/Environment.ts"

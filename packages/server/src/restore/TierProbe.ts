@@ -2,20 +2,21 @@
  * Looks for damage in the tiers that a restore inherits. Reading them all could take days, so it reads the ranges that
  * the archive or a listing reports, and a sample of the rest.
  */
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { type ArchivedLog, bytesOf, logKey } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { type DamagedRange, KnownDamage, rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { isLive } from "@chronik-effect/core/archive/Reach.ts"
-import { Effect } from "effect"
+import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { readKnownDamage } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { type ArchiveError, damaged, readExtent } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readPage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import { makeRescue } from "@chronik-effect/transfer/archive/Rescue.ts"
 import { survey } from "@chronik-effect/transfer/archive/Survey.ts"
-import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import type { Losses } from "@chronik-effect/transfer/import/Losses.ts"
-import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
+import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 
 /** Tiers up to this size are read as a whole. Of larger ones, a few evenly spaced extents are. */
 const WHOLE_BYTES_MAX = 64 * 1024 * 1024

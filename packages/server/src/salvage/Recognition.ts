@@ -1,5 +1,5 @@
 /** Recognizes the group offsets and the schemas by their records, if the metadata that named their logs is lost. */
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
+
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
@@ -8,6 +8,7 @@ import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { PlannedBatch } from "./LogPlan.ts"
 
 export const OFFSETS_TOPIC = "__consumer_offsets"

@@ -5,11 +5,11 @@
  * responses are sent. The client gets an error when it next authenticates.
  */
 
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
+import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Clock, Effect, type Fiber, Layer } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"

@@ -3,9 +3,9 @@
  * require authentication, and the other nodes through their peer ports.
  */
 
-import type { Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import { type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import type { Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { KafkaListener } from "../network/KafkaListener.ts"

@@ -7,8 +7,8 @@
  */
 
 import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
-import { type Connect, ConnectFailed, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { type Connect, ConnectFailed, connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect, Option } from "effect"
 import { usesTls } from "../config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"

@@ -7,8 +7,8 @@
  */
 
 import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
-import { hmac } from "@chronik-effect/platform/crypto/Secret.ts"
 import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts"
+import { hmac } from "@chronik-effect/platform/crypto/Secret.ts"
 
 /**
  * Returns a node's principal. No client can authenticate as this principal, and the authorizer allows it to do

@@ -7,13 +7,13 @@
  * same mechanism (KIP-368). Otherwise its first request after the expiry closes the connection.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
+import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
+import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
-import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError.ts"
-import { Reader } from "@chronik-effect/core/protocol/codec/Reader.ts"
 import { principalText, samePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Cause, Effect } from "effect"
 import type { AuthenticatingConnection } from "../network/Authenticator.ts"

@@ -5,10 +5,10 @@
  * An unknown user gets a challenge like any other user, and the same error as for a wrong password.
  */
 
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { provesPassword, serverSignature } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import type { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { parseScramFinal, parseScramFirst, type ScramFirst } from "@chronik-effect/core/security/ScramMessages.ts"
+import { provesPassword, serverSignature } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Effect } from "effect"
 import {
   bytesOf,

@@ -3,9 +3,10 @@
  *
  * It has a kind of tunnel to itself. An older node therefore rejects it, and cannot mistake it for the node's own.
  */
-import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
+
 import { TunnelUser } from "@chronik-effect/core/peer/PeerSchemas.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { Effect, Schema } from "effect"
 import { SchemaBinary } from "effect/encoding"
 import type { KafkaListener } from "../network/KafkaListener.ts"

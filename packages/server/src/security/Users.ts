@@ -7,10 +7,6 @@
  * disk I/O. Once a password has been verified, it is recognized by a fast hash.
  */
 
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import { newSalt, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
-import { keyedHash, sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
-import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import {
   type DelegationToken,
@@ -20,6 +16,10 @@ import {
   ScramMechanism
 } from "@chronik-effect/core/security/Credentials.ts"
 import { anonymous, NODE, type Principal, parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { newSalt, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
+import { keyedHash, sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
+import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Effect, HashMap, Result, Semaphore } from "effect"
 import { bytesOf } from "./Mechanism.ts"
 

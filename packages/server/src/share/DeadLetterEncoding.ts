@@ -1,8 +1,9 @@
 /** Chooses the compression with which a batch of dead letters fits into its topic. */
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CODEC_NAMES, Codec, codecId, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Effect } from "effect"
 import { compressInThread } from "../io/threads/CodecPool.ts"
 

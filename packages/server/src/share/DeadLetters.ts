@@ -3,7 +3,6 @@
  * write is committed, so it is written at least once. If the topic cannot take it, it waits, and the reason is logged.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
 import type { ShareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
@@ -17,6 +16,7 @@ import { openRecords, type RecordReader } from "@chronik-effect/core/record/Reco
 import { type Content, DeadLetterBatch } from "@chronik-effect/core/share/DeadLetterBatch.ts"
 import { recordsIn } from "@chronik-effect/core/share/DeliveryState.ts"
 import type { DeadLetterWork } from "@chronik-effect/core/share/ShareWork.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Clock, Effect, Result } from "effect"
 import { createTopic } from "../metadata/TopicCreation.ts"
 import type { Partition } from "../replication/Partition.ts"

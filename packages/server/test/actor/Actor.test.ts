@@ -1,10 +1,10 @@
 import { Actor, type Behavior } from "@chronik-effect/server/actor/Actor.ts"
 import { atMost, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
-import { afterNextPoll, monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber, Logger, Scope } from "effect"
 import { TestClock } from "effect/testing"
+import { afterNextPoll, monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 
 const nextTick = Effect.callback<void>((resume) => afterNextPoll(() => resume(Effect.void)))
 

@@ -1,7 +1,7 @@
 /** Quotas, delegation tokens and the other operator calls, on a real node with SASL, an authorizer and an audit log. */
 
-import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
 import { groupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { ClientLogin } from "@chronik-effect/client/connection/ClientLogin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"

@@ -2,8 +2,8 @@
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest"
-import { CONNECTIONS_MAX, REQUESTS_MAX } from "../../src/io/http/HttpPort.ts"
 import type { RunningNode } from "../../src/config/StartReport.ts"
+import { CONNECTIONS_MAX, REQUESTS_MAX } from "../../src/io/http/HttpPort.ts"
 import { ANY_PORT, ask, call, startNode } from "./Node.ts"
 
 const HOST = "Host: localhost\r\n"

@@ -1,3 +1,4 @@
+import { describeGroup } from "@chronik-effect/core/group/GroupViews.ts"
 import type {
   CommitResult,
   GroupCommand,
@@ -5,7 +6,6 @@ import type {
   JoinResult,
   SyncResult
 } from "@chronik-effect/core/group/model/Commands.ts"
-import { describeGroup } from "@chronik-effect/core/group/GroupViews.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, Logger, Scheduler } from "effect"

@@ -1,10 +1,10 @@
 /** What a coordinator tells a request's trace, while the request waits and afterwards, and the coordinator's spans. */
 
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import type { GroupCommand } from "@chronik-effect/core/group/model/Commands.ts"
 import { defaultGroupConfig } from "@chronik-effect/core/group/model/GroupConfig.ts"
-import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { describe, expect, vi } from "@effect/vitest"
 import { Effect, Fiber, Tracer } from "effect"
 import { TestClock } from "effect/testing"

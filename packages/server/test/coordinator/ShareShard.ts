@@ -1,11 +1,11 @@
 /** One share group on a coordinator shard with an in-memory log, and commands to send to it. */
 import { atOnce } from "@chronik-effect/core/base/Work.ts"
-import type { GroupCommand, GroupResult } from "@chronik-effect/core/group/model/Commands.ts"
-import { defaultConsumerEnvironment } from "@chronik-effect/core/group/state/ConsumerEnvironment.ts"
-import { defaultGroupConfig } from "@chronik-effect/core/group/model/GroupConfig.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
+import type { GroupCommand, GroupResult } from "@chronik-effect/core/group/model/Commands.ts"
+import { defaultGroupConfig } from "@chronik-effect/core/group/model/GroupConfig.ts"
 import type { ShareHeartbeat } from "@chronik-effect/core/group/model/ShareCommands.ts"
 import { describeShareGroup } from "@chronik-effect/core/group/share/ShareViews.ts"
+import { defaultConsumerEnvironment } from "@chronik-effect/core/group/state/ConsumerEnvironment.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import {

@@ -3,7 +3,6 @@ import type { Command, CreateTopic } from "@chronik-effect/core/metadata/Command
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
 import { NodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
-import { Disk } from "../../src/io/disk/Disk.ts"
 import { type LogSink, MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { METADATA_LOG_ID } from "@chronik-effect/server/metadata/RaftRecords.ts"
@@ -13,6 +12,7 @@ import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { Wal, WalEvents, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
+import { Disk } from "../../src/io/disk/Disk.ts"
 
 export const CLUSTER = "test-cluster"
 export const SELF: Member = { node: 1, directoryId: "directory-1" }

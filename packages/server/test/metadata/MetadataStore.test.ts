@@ -1,6 +1,5 @@
 import { encodeCommand, pack } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
-import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
@@ -9,6 +8,7 @@ import { TestClock } from "effect/testing"
 import { startCountingCalls } from "../../../../test/support/CallCount.ts"
 import { failureOf } from "../../../../test/support/Reasons.ts"
 import { turns } from "../../../../test/support/Until.ts"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { creation, layerManual, ManualLog, registration, startNode, topicId } from "./MetadataHarness.ts"
 
 const manual = <A, E>(

@@ -1,6 +1,5 @@
 import { type Configuration, type Entry, EntryKind, type HardState } from "@chronik-effect/core/raft/Entry.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import {
   encodeHardState,
   entryRecordBytes,
@@ -12,6 +11,7 @@ import * as SnapshotFile from "@chronik-effect/server/metadata/SnapshotFile.ts"
 import type { Wal, WalRecordVisitor } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 
 const SELF = { node: 1, directoryId: "directory-1" }
 const OTHER = { node: 2, directoryId: "directory-2" }

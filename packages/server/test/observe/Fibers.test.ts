@@ -1,10 +1,10 @@
 import { Actor, type Behavior } from "@chronik-effect/server/actor/Actor.ts"
 import { atMost, supervise, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
-import { monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 import { asIdle, FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { expect, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, FiberDiagnostics, Logger, Queue, Scope, Supervisor } from "effect"
 import { TestClock } from "effect/testing"
+import { monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 
 const quiet = Effect.provide(Logger.layer([]))
 

@@ -3,8 +3,8 @@
  * requests of every shape, stalls, traffic that overwrites every ring, follower restarts, and reads at any time.
  */
 
-import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { installRuntime, runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { NoResponse } from "@chronik-effect/server/admin/traces/OtherNodes.ts"
 import { requestsOf } from "@chronik-effect/server/admin/traces/TraceHandlers.ts"
 import { replicaWrite, type Sources, tracesFrom } from "@chronik-effect/server/admin/traces/TraceMaker.ts"

@@ -1,8 +1,8 @@
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { leaseRegion } from "../../src/io/net/Slabs.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "@chronik-effect/server/peer/PeerFrames.ts"
 import { describe, expect, it } from "vitest"
+import { leaseRegion } from "../../src/io/net/Slabs.ts"
 
 const NOISE = new Prng(1).bytes(3_100_000)
 

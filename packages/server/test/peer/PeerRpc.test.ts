@@ -1,11 +1,13 @@
 /** Calls between two nodes, with the real peer protocol on a network in memory. */
-import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
+
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { RequestRpcs } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
+import { PeerNetwork, peerAddressOf } from "@chronik-effect/testkit/cluster/PeerNetwork.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Arbitrary, Context, Deferred, Effect, Exit, Fiber, Layer, Logger, Queue, Scope, type Tracer } from "effect"
 import { TestClock } from "effect/testing"
@@ -19,7 +21,6 @@ import { Peers, PeerTunnels } from "../../src/peer/Peers.ts"
 import { UNSENT_REQUESTS_MAX } from "../../src/peer/rpc/Connection.ts"
 import { INCOMING_REQUESTS_MAX } from "../../src/peer/rpc/Handlers.ts"
 import { layerPeerRpc } from "../../src/peer/rpc/Layer.ts"
-import { PeerNetwork, peerAddressOf } from "@chronik-effect/testkit/cluster/PeerNetwork.ts"
 
 const NONE = [ErrorCode.NONE]
 const RETRY = [ErrorCode.COORDINATOR_NOT_AVAILABLE]

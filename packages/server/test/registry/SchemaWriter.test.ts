@@ -1,7 +1,8 @@
 /** The schema writer on a real partition. The tests decide when the registry's state catches up with that partition. */
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
 import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"

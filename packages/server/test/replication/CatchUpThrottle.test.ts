@@ -1,6 +1,6 @@
-import { afterNextPoll, EventLoopTick } from "../../src/io/process/EventLoopTick.ts"
 import { type CatchUpReader, CatchUpThrottle, CHUNK_BYTES } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
 import { describe, expect, it } from "vitest"
+import { afterNextPoll, EventLoopTick } from "../../src/io/process/EventLoopTick.ts"
 
 const rounds = async (count: number): Promise<void> => {
   for (let i = 0; i < count; i++) await new Promise<void>((resolve) => afterNextPoll(resolve))

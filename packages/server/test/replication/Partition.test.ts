@@ -2,7 +2,6 @@ import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
-import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import type { ReplicaSignal } from "@chronik-effect/server/replication/CommitPath.ts"
@@ -17,6 +16,7 @@ import { PartitionState } from "@chronik-effect/server/replication/PartitionStat
 import { Deferred, Effect, Exit, Fiber } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { append, makeBatch, openStream, SETTINGS, start as startStorage } from "../storage/log/PartitionStoreWorld.ts"
 import { batchOf, Responses, readOffsets, run, startNode, turns, until } from "./PartitionHarness.ts"
 

@@ -1,11 +1,10 @@
 /** A WAL, partition logs and the batch proposer on a simulated disk, with manually created partitions. Tests only. */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
-import { Disk } from "../../src/io/disk/Disk.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import * as BatchProposerModule from "@chronik-effect/server/replication/BatchProposer.ts"
 import { BatchProposer } from "@chronik-effect/server/replication/BatchProposer.ts"
@@ -20,6 +19,7 @@ import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Layer, Logger, type Scope } from "effect"
 import type { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { turns, until } from "../../../../test/support/Until.ts"
+import { Disk } from "../../src/io/disk/Disk.ts"
 import { SETTINGS } from "../storage/log/PartitionStoreWorld.ts"
 
 export interface Node {

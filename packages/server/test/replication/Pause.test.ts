@@ -4,7 +4,6 @@ import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { HostedReplicas } from "@chronik-effect/core/node/HostedReplicas.ts"
 import { type Assignment, defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
-import { afterCallback, monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { CatchUpThrottle } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
 import { PartitionReplica, type ReplicaParts } from "@chronik-effect/server/replication/PartitionReplica.ts"
@@ -14,6 +13,7 @@ import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.
 import { Effect, Queue } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
+import { afterCallback, monotonicMicros } from "../../src/io/process/EventLoopTick.ts"
 import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
 
 const SELF = { node: 1, directoryId: "here" }

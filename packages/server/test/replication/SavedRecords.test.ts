@@ -1,6 +1,5 @@
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { Discard } from "@chronik-effect/core/replication/Output.ts"
-import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { listSaved } from "@chronik-effect/server/replication/SavedFiles.ts"
 import {
@@ -12,6 +11,7 @@ import {
 import { expect, it } from "@effect/vitest"
 import { Effect, Queue } from "effect"
 import { TestClock } from "effect/testing"
+import * as DiskMemory from "../../src/io/disk/DiskMemory.ts"
 import { appendWaiting, DATA, makeBatch, openStream, start } from "../storage/log/PartitionStoreWorld.ts"
 
 /** `SavedRecords` only passes it back. */

@@ -1,11 +1,11 @@
 import { rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
-import { Effect } from "effect"
-import { expect, it } from "vitest"
-import { MemoryStore } from "../../../transfer/test/objects/MemoryStore.ts"
 import { writeReport } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { Losses } from "@chronik-effect/transfer/import/Losses.ts"
-import { probeTiers } from "../../src/restore/TierProbe.ts"
+import { Effect } from "effect"
+import { expect, it } from "vitest"
 import { batchAt, HandMadeArchive, TIMELINE, topicOf } from "../../../transfer/test/import/HandMadeArchive.ts"
+import { MemoryStore } from "../../../transfer/test/objects/MemoryStore.ts"
+import { probeTiers } from "../../src/restore/TierProbe.ts"
 
 it("finds missing and reported packs beyond its sample, and admits what it has not read", async () => {
   const store = new MemoryStore()

@@ -1,11 +1,12 @@
 /** A `PartitionStoreWorld` on a simulated disk that closes with the test, and keeps what it logs. Tests only. */
-import { writeWhole } from "../../src/io/disk/Disk.ts"
+
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { parentOf } from "@chronik-effect/server/storage/segment/Names.ts"
 import { Effect, Logger } from "effect"
 import { SimulatedDisk } from "../../../../test/durability/SimulatedDisk.ts"
 import { turns, until } from "../../../../test/support/Until.ts"
+import { writeWhole } from "../../src/io/disk/Disk.ts"
 import { appendWaiting, makeBatch, start } from "./log/PartitionStoreWorld.ts"
 
 export { SimulatedDisk, turns, until }

@@ -1,9 +1,10 @@
 /** The `apply` option of a test broker or a test cluster. */
-import type { Harness } from "../harness/Harness.ts"
-import { withClient } from "../harness/KitClient.ts"
-import * as Effect from "effect/Effect"
+
 import { loadForStart } from "@chronik-effect/plans/apply/Startup.ts"
 import type { FileSource } from "@chronik-effect/plans/apply/StateFile.ts"
+import * as Effect from "effect/Effect"
+import type { Harness } from "../harness/Harness.ts"
+import { withClient } from "../harness/KitClient.ts"
 import { warn } from "./Warnings.ts"
 
 /** Reads the file once, so that every reset returns to the same state. */

@@ -1,6 +1,7 @@
 /** What all asynchronous calls of the kit share. */
-import { durationMs } from "../rules/Duration.ts"
+
 import type { Harness } from "../harness/Harness.ts"
+import { durationMs } from "../rules/Duration.ts"
 import type { WaitOptions } from "./Duration.ts"
 
 /**

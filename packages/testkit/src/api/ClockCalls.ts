@@ -1,8 +1,8 @@
 /** Builds the `clock` of the kit. */
 import { boolean, checkArgument, fields } from "@chronik-effect/core/base/Arguments.ts"
-import { duration, durationMs } from "../rules/Duration.ts"
-import { advanceClock } from "../operations/ClockAdvance.ts"
 import type { Harness } from "../harness/Harness.ts"
+import { advanceClock } from "../operations/ClockAdvance.ts"
+import { duration, durationMs } from "../rules/Duration.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { AdvanceOptions, Clock } from "./Clock.ts"
 import type { Duration } from "./Duration.ts"

@@ -1,7 +1,7 @@
 /** A test cluster. Its code is loaded by the first call of `startCluster`. */
 
-import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import type { EmbeddedBroker } from "@chronik-effect/embedded/broker/EmbeddedBroker.ts"
+import { checkNode } from "@chronik-effect/platform/runtime/NodeVersion.ts"
 import { withCallerStack } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Kit } from "./Kit.ts"

@@ -10,9 +10,9 @@ import {
   satisfying,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
-import { duration } from "../rules/Duration.ts"
 import * as Leaders from "../cluster/Leaders.ts"
 import type { TestCluster } from "../cluster/TestCluster.ts"
+import { duration } from "../rules/Duration.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { Cluster, ClusterNode, ClusterRestartOptions, NodeIds, SettleOptions } from "./Cluster.ts"
 import type { WaitOptions } from "./Duration.ts"

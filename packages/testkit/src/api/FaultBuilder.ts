@@ -1,24 +1,13 @@
 /** Turns a builder chain into a rule in the harness's fault table. */
 import { checkArgument, fields, integer } from "@chronik-effect/core/base/Arguments.ts"
-import { durationMs } from "../rules/Duration.ts"
-import {
-  describeMatch,
-  type FaultAction,
-  type FaultRule,
-  type RequestMatch
-} from "../rules/FaultRule.ts"
-import { apiSelector, errorName, inapplicableField, MATCH_CHECKS } from "../rules/RuleChecks.ts"
-import { predicate } from "../rules/Where.ts"
-import {
-  disconnectAll,
-  disposeFault,
-  verifyFaults,
-  waitForHits,
-  waitUntilHeld
-} from "../operations/FaultCalls.ts"
 import type { InstalledFault } from "../harness/FaultTable.ts"
 import { fillDisk } from "../harness/FullDisk.ts"
 import type { Harness } from "../harness/Harness.ts"
+import { disconnectAll, disposeFault, verifyFaults, waitForHits, waitUntilHeld } from "../operations/FaultCalls.ts"
+import { durationMs } from "../rules/Duration.ts"
+import { describeMatch, type FaultAction, type FaultRule, type RequestMatch } from "../rules/FaultRule.ts"
+import { apiSelector, errorName, inapplicableField, MATCH_CHECKS } from "../rules/RuleChecks.ts"
+import { predicate } from "../rules/Where.ts"
 import { kitCall } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Fault, FaultBuilder, Faults, Gate } from "./Faults.ts"

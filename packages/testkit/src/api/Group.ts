@@ -2,19 +2,14 @@
 
 import { byCount, type Deliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
-import { duration } from "../rules/Duration.ts"
 import { evictMembers } from "../harness/Eviction.ts"
-import { commitBeyondEnd } from "../operations/GroupMistakes.ts"
-import { requireGroup, totalDeliveries, totalLag } from "../operations/Groups.ts"
-import {
-  waitForDeliveries,
-  waitUntilCaughtUp,
-  waitUntilReady,
-  waitUntilRebalancing
-} from "../operations/GroupWaits.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { callClient } from "../harness/KitClient.ts"
+import { commitBeyondEnd } from "../operations/GroupMistakes.ts"
+import { requireGroup, totalDeliveries, totalLag } from "../operations/Groups.ts"
+import { waitForDeliveries, waitUntilCaughtUp, waitUntilReady, waitUntilRebalancing } from "../operations/GroupWaits.ts"
 import { pendingRetries } from "../operations/Retries.ts"
+import { duration } from "../rules/Duration.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import { warn } from "./Warnings.ts"

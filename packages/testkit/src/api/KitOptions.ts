@@ -11,12 +11,12 @@ import {
   text
 } from "@chronik-effect/core/base/Arguments.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import { duration, durationMs } from "../rules/Duration.ts"
+import { EMBEDDED_CHECKS } from "@chronik-effect/embedded/broker/OptionChecks.ts"
+import type { FileSource } from "@chronik-effect/plans/apply/StateFile.ts"
+import { lowerSizes } from "@chronik-effect/server/config/BrokerSettings.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { createTopics } from "../operations/Topics.ts"
-import type { FileSource } from "@chronik-effect/plans/apply/StateFile.ts"
-import { EMBEDDED_CHECKS } from "@chronik-effect/embedded/broker/OptionChecks.ts"
-import { lowerSizes } from "@chronik-effect/server/config/BrokerSettings.ts"
+import { duration, durationMs } from "../rules/Duration.ts"
 import type { KitOptions, TopicOptions } from "./Options.ts"
 
 const TOPIC: Checks<TopicOptions> = {

@@ -1,7 +1,8 @@
 /** `connectBroker`: the kit's calls for a test broker in another process. The client is loaded on the first connect. */
+
+import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { checkArgument, fields, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
 import type { ApiName, ErrorName, RequestFacts } from "../rules/LoggedRequest.ts"
-import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import type { StopOptions } from "./Broker.ts"
 import { withCallerStack } from "./Calls.ts"
 import type { Clock } from "./Clock.ts"

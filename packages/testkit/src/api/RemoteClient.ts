@@ -1,11 +1,12 @@
 /** Gives the testing calls the shape of the kit. The client of the calls rejects unknown and invalid options. */
+
+import type { AdminApi, AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
+import { makePromised } from "@chronik-effect/admin/client/Promised.ts"
+import { makeTestingClient, type TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
+import { overHttp } from "@chronik-effect/admin/transport/Http.ts"
 import type { FaultState, StoredRecord, TestingInput } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { checkArgument, recordOf as objectOf } from "@chronik-effect/core/base/Arguments.ts"
 import { WaitTimeoutError } from "../operations/Wait.ts"
-import type { AdminApi, AdminOptions } from "@chronik-effect/admin/api/AdminApi.ts"
-import { overHttp } from "@chronik-effect/admin/transport/Http.ts"
-import { makePromised } from "@chronik-effect/admin/client/Promised.ts"
-import { makeTestingClient, type TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
 import { withCallerStack } from "./Calls.ts"
 import { noAction, timesOf } from "./FaultBuilder.ts"
 import { outgoingRecords } from "./Produce.ts"

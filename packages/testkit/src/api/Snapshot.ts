@@ -1,7 +1,7 @@
 /** The public form of a snapshot. */
 import { type Check, checkArgument, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
-import { readSnapshot, type SnapshotData, saveSnapshot } from "../harness/Snapshot.ts"
 import { localPathArgument } from "@chronik-effect/platform/input/LocalPath.ts"
+import { readSnapshot, type SnapshotData, saveSnapshot } from "../harness/Snapshot.ts"
 import { withCallerStack } from "./Calls.ts"
 
 export interface SavedState {

@@ -9,11 +9,11 @@ import {
   text
 } from "@chronik-effect/core/base/Arguments.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import type { Harness } from "../harness/Harness.ts"
+import * as Reading from "../operations/Reading.ts"
 import { duration } from "../rules/Duration.ts"
 import { recordText } from "../rules/SentBatches.ts"
 import { fitsWhere } from "../rules/Where.ts"
-import type { Harness } from "../harness/Harness.ts"
-import * as Reading from "../operations/Reading.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { DecodedData, RecordsOptions, Topic, TopicRecord, WaitForRecordsOptions } from "./Records.ts"
 

@@ -1,7 +1,6 @@
 /** One node of a test cluster: the layers of `Cluster.ts` on the cluster's network and clock. */
 
 import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
-import { Clock, Context, Deferred, Effect, Layer } from "effect"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { BrokerLifecycle } from "@chronik-effect/server/cluster/BrokerLifecycle.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
@@ -14,6 +13,7 @@ import { PeerRpc } from "@chronik-effect/server/peer/PeerRpc.ts"
 import { PeerTunnels } from "@chronik-effect/server/peer/Peers.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Started } from "@chronik-effect/server/Started.ts"
+import { Clock, Context, Deferred, Effect, Layer } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { NodeSockets } from "../harness/NodeSockets.ts"
 import { type NodeLayer, TestNode } from "../harness/TestNode.ts"

@@ -6,11 +6,12 @@
  * follows real time, but advances by at most `STEP_MS_MAX` between two ticks of a timer. A timeout of 200 ms therefore
  * lasts at least 13 iterations of the event loop, and a heartbeat between reachable nodes needs about four.
  */
-import { Effect, Layer } from "effect"
+
 import { ClusterTiming } from "@chronik-effect/server/actor/ClusterTiming.ts"
 import { supervise, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import { asIdle } from "@chronik-effect/server/observe/Fibers.ts"
+import { Effect, Layer } from "effect"
 
 const TICK_MS = 10
 const STEP_MS_MAX = 15

@@ -12,10 +12,10 @@ import {
   type Connect,
   ConnectFailed
 } from "@chronik-effect/platform/net/NetClient.ts"
-import { Effect } from "effect"
 import type { PeerSetting } from "@chronik-effect/server/config/NodeConfig.ts"
-import { afterCallback, afterNextPoll } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import type { Listening, NetSocket, SocketEvents } from "@chronik-effect/server/io/net/Net.ts"
+import { afterCallback, afterNextPoll } from "@chronik-effect/server/io/process/EventLoopTick.ts"
+import { Effect } from "effect"
 
 /** Nothing binds or resolves this address. */
 export const peerAddressOf = (node: number): PeerSetting => ({ node, host: `node-${node}.in-process`, port: 9093 })

@@ -2,8 +2,9 @@
  * Pauses a node, as SIGSTOP would. Its timers do not fire, and it accepts, reads and writes nothing on its Kafka port,
  * although the connections stay open. Time goes on, so the node finds its deadlines expired when it resumes.
  */
-import { type Clock, Effect, Latch } from "effect"
+
 import type { FeedEvents, Listening, NetSocket } from "@chronik-effect/server/io/net/Net.ts"
+import { type Clock, Effect, Latch } from "effect"
 
 export class Suspension {
   readonly #running = Latch.makeUnsafe(true)

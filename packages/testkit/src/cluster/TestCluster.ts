@@ -5,11 +5,11 @@
 
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
-import { afterCallback } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import type { CallAdmin } from "@chronik-effect/server/config/StartReport.ts"
-import { catchUpWithClock } from "../operations/ClockAdvance.ts"
+import { afterCallback } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { noResponses } from "../harness/TestNode.ts"
+import { catchUpWithClock } from "../operations/ClockAdvance.ts"
 import { type Wait, waitFor } from "../operations/Wait.ts"
 import { ClusterClient } from "./ClusterClient.ts"
 import { ClusterNode } from "./ClusterNode.ts"

@@ -3,11 +3,11 @@
  * unreachable, so that a call retries at the new leader instead of waiting for its timeout.
  */
 
-import { ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import { PeerUnavailable } from "@chronik-effect/core/peer/RequestRpcs.ts"
-import { Deferred, Effect } from "effect"
+import { ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
 import type { Call, PeerRpc } from "@chronik-effect/server/peer/PeerRpc.ts"
 import type { PeerTunnels } from "@chronik-effect/server/peer/Peers.ts"
+import { Deferred, Effect } from "effect"
 import { peerAddressOf } from "./PeerNetwork.ts"
 
 export class Tunnels {

@@ -2,10 +2,10 @@
 
 import { assignmentOf } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { LoggedRequest } from "../rules/LoggedRequest.ts"
-import { Context } from "effect"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { Context } from "effect"
+import type { LoggedRequest } from "../rules/LoggedRequest.ts"
 import type { Harness } from "./Harness.ts"
 import { noteQueueClient } from "./QueueClients.ts"
 import { beginHistory, HISTORY_APIS, noteHistory, noteJoin, noteLeave } from "./ReadHistory.ts"

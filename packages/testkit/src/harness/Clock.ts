@@ -1,7 +1,8 @@
 /** The state of a test clock, which all nodes of a harness share. `ClockAdvance.ts` moves it. */
-import { type Leaps, logKey, NO_LEAPS, skippedBeforeMs, skippedSinceMs } from "../rules/Leaps.ts"
+
 import type { Skipped } from "@chronik-effect/server/actor/SkippedTime.ts"
 import type { Connection, Request } from "@chronik-effect/server/network/RequestHandler.ts"
+import { type Leaps, logKey, NO_LEAPS, skippedBeforeMs, skippedSinceMs } from "../rules/Leaps.ts"
 
 /** Immutable, so that snapshots can share it. */
 export interface ClockState {

@@ -3,16 +3,16 @@
  * group protocols and for static members: the group rebalances, and the member's next request gets UNKNOWN_MEMBER_ID.
  */
 
+import { type GroupMember, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { type GroupMember, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
-import { Effect } from "effect"
 import type { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
+import { Effect } from "effect"
 import type { Harness } from "./Harness.ts"
 import { callClient } from "./KitClient.ts"
 

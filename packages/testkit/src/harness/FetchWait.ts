@@ -8,9 +8,9 @@
  */
 import type { FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
-import { Layer } from "effect"
 import { FetchWaitMs } from "@chronik-effect/server/handlers/fetch/01_Fetch.ts"
 import type { Connection } from "@chronik-effect/server/network/RequestHandler.ts"
+import { Layer } from "effect"
 import type { Harness } from "./Harness.ts"
 
 const WAIT_MS_MIN = 2

@@ -3,9 +3,10 @@
  *
  * A node that runs without a harness loads nothing from this folder.
  */
-import { Claims } from "../rules/Claims.ts"
-import { Deferred, Effect, Exit } from "effect"
+
 import type { NodeServices } from "@chronik-effect/server/admin/AdminServer.ts"
+import { Deferred, Effect, Exit } from "effect"
+import { Claims } from "../rules/Claims.ts"
 import { watchClaims } from "./ClaimWatch.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import { Clock } from "./Clock.ts"

@@ -4,9 +4,10 @@
  * The cluster id stays, because clients complain when it changes. The producer ids continue where they left off.
  * Otherwise an old and a new producer could share an id, and the records of one would be dropped as the other's retries.
  */
-import { Effect } from "effect"
+
 import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
+import { Effect } from "effect"
 
 export interface IssuedIds {
   readonly clusterId: string

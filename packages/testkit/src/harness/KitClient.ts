@@ -5,8 +5,8 @@
 
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { Deferred, Effect } from "effect"
 import { inProcessClients } from "@chronik-effect/server/security/InProcessClient.ts"
+import { Deferred, Effect } from "effect"
 import type { Harness } from "./Harness.ts"
 import type { TestNode } from "./TestNode.ts"
 

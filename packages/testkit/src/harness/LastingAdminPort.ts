@@ -2,13 +2,14 @@
  * The admin port of a test node. The first run binds it, and it stays bound until `close`. Its HTTP server can
  * therefore respond to a call that replaces the node.
  */
-import { Context, Effect, Exit, Layer, Scope } from "effect"
-import type { CallGroup } from "@chronik-effect/server/admin/calls/AdminCalls.ts"
+
 import type { NodeRef } from "@chronik-effect/server/admin/AdminServer.ts"
+import type { CallGroup } from "@chronik-effect/server/admin/calls/AdminCalls.ts"
 import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
 import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { Platform } from "@chronik-effect/server/Layers.ts"
 import { AdminPort } from "@chronik-effect/server/network/AdminPort.ts"
+import { Context, Effect, Exit, Layer, Scope } from "effect"
 
 export class LastingAdminPort {
   /** Loads calls to serve besides the admin API. It runs on the port's first connection. */

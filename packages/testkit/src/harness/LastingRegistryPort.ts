@@ -1,8 +1,9 @@
 /** The schema registry's port of a test node. The first run binds it, so its URL stays the same until `close`. */
-import { type Context, Effect, Exit, Layer, Scope } from "effect"
+
 import { layerLogging } from "@chronik-effect/server/config/Logging.ts"
 import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RegistryPortLayer } from "@chronik-effect/server/SchemaRegistry.ts"
+import { type Context, Effect, Exit, Layer, Scope } from "effect"
 
 export class LastingRegistryPort {
   readonly #scope = Scope.makeUnsafe()

@@ -3,9 +3,9 @@
  * for its old members at the first join, and an open transaction would block `read_committed` consumers.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { Effect } from "effect"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
+import { Effect } from "effect"
 import { removeShareMember } from "./Eviction.ts"
 
 /** Each attempt waits a quarter of a second for the coordinator's state to load. */

@@ -6,8 +6,15 @@
  */
 
 import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "@chronik-effect/platform/net/NetClient.ts"
+import {
+  type Listen,
+  type ListenError,
+  type Listening,
+  type ListenOptions,
+  type NetSocket,
+  Ports
+} from "@chronik-effect/server/io/net/Net.ts"
 import { Context, Effect, Exit, Scope } from "effect"
-import { type Listen, type ListenError, type Listening, type ListenOptions, type NetSocket, Ports } from "@chronik-effect/server/io/net/Net.ts"
 import { type Acceptor, RefusingPort } from "./RefusingPort.ts"
 
 /** The number of connections that may wait at one port. */

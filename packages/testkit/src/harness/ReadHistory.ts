@@ -4,10 +4,10 @@
  */
 import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import type { LoggedRequest } from "../rules/LoggedRequest.ts"
-import { Context } from "effect"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { Context } from "effect"
+import type { LoggedRequest } from "../rules/LoggedRequest.ts"
 import type { Harness } from "./Harness.ts"
 
 type Fact =

@@ -7,9 +7,15 @@
  */
 
 import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
-import { Effect, Queue, Scope } from "effect"
 import { bindsEverywhere } from "@chronik-effect/server/config/NodeConfig.ts"
-import { type ListenError, type Listening, type ListenOptions, type NetSocket, Ports } from "@chronik-effect/server/io/net/Net.ts"
+import {
+  type ListenError,
+  type Listening,
+  type ListenOptions,
+  type NetSocket,
+  Ports
+} from "@chronik-effect/server/io/net/Net.ts"
+import { Effect, Queue, Scope } from "effect"
 
 const CONNECT_MS_MAX = 60_000
 const IGNORED = { data: () => {}, closed: () => {} }

@@ -6,8 +6,8 @@
  * whether its result is complete.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { ApiName } from "@chronik-effect/core/protocol/ApiNames.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { errorsIn } from "../rules/ErrorResponses.ts"
 import type { LogFilter } from "../rules/FaultRule.ts"
 import type { ErrorName, LoggedRequest, Outcome, SentBatch } from "../rules/LoggedRequest.ts"

@@ -3,16 +3,16 @@
  * has everything that was acknowledged, and the original node does not have to pause or flush.
  */
 
+import { isDirectoryLocked } from "@chronik-effect/platform/files/DirectoryLock.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
-import { Effect } from "effect"
+import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { readImage, writeImage } from "@chronik-effect/server/io/disk/DirectoryImage.ts"
-import { isDirectoryLocked } from "@chronik-effect/platform/files/DirectoryLock.ts"
 import { copyImage, type MemoryImage } from "@chronik-effect/server/io/disk/DiskMemory.ts"
 import { disk } from "@chronik-effect/server/io/disk/DiskNode.ts"
-import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { MEMORY_DIRECTORY } from "@chronik-effect/server/Layers.ts"
 import { NODE_FILE, readNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { Effect } from "effect"
 import type { ClockState } from "./Clock.ts"
 import type { Harness } from "./Harness.ts"
 import { endLeftovers } from "./Leftovers.ts"

@@ -4,9 +4,9 @@
  * logs, as a delayed fetch does. Nothing is watched while no test waits.
  */
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
-import { Effect, type Scope } from "effect"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { Effect, type Scope } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 
 /** Calls `changed` at the next change of any log on one node. Returns a function that stops watching. */

@@ -7,8 +7,6 @@
 
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
-import { checkLeap, logKey, nextStepMs, withEnds, withLeap } from "../rules/Leaps.ts"
-import { Effect, Exit, Fiber } from "effect"
 import type { NodeServices } from "@chronik-effect/server/admin/AdminServer.ts"
 import type { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import type { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
@@ -20,10 +18,12 @@ import { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import type { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import type { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import type { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
+import { Effect, Exit, Fiber } from "effect"
+import type { Harness } from "../harness/Harness.ts"
+import { checkLeap, logKey, nextStepMs, withEnds, withLeap } from "../rules/Leaps.ts"
 import { abortTimedOut, awaitMarkers, expireOffsetsAndIds, transactionDeadlinesMs } from "./ClockCoordinators.ts"
 import { settleJobs, skipWaits } from "./ClockJobs.ts"
 import { ageLogs, canCommit, isCompacted } from "./ClockLogs.ts"
-import type { Harness } from "../harness/Harness.ts"
 import { waitFor } from "./Wait.ts"
 
 export interface Advance {

@@ -1,11 +1,11 @@
 /** Makes the coordinators of one node run their periodic checks now. Each effect completes when the results are committed. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { NO_TIMEOUT, TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
-import { Effect } from "effect"
 import { SkippedTime } from "@chronik-effect/server/actor/SkippedTime.ts"
 import type { CoordinatorShard } from "@chronik-effect/server/coordinator/CoordinatorShard.ts"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
+import { Effect } from "effect"
 
 /** Reads a shard once it has loaded. Returns nothing if the shard has closed. Each attempt waits for the load. */
 const readLoaded = <Machine, Command, Record, Response, A>(

@@ -1,9 +1,10 @@
 /** Takes the job queue through skipped time. A skip is a record in the wait topic, so it reaches other processes too. */
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { groupOffsets, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { listTransactions } from "@chronik-effect/client/admin/TransactionAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
-import { listTransactions } from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { waitingIn } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { skipRecord } from "@chronik-effect/queue/topics/JobHeaders.ts"
@@ -14,12 +15,12 @@ import {
   WAIT_PREFIX,
   waitTopicOf
 } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { Effect } from "effect"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { totalLag, viewGroup } from "./Groups.ts"
+import { Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { withClient } from "../harness/KitClient.ts"
 import { queueMembers, storingRequests } from "../harness/QueueClients.ts"
+import { totalLag, viewGroup } from "./Groups.ts"
 import { type Outcome, waitFor } from "./Wait.ts"
 
 const POLL_MS = 10

@@ -5,8 +5,6 @@
  * sees it. Other results do not depend on when the check runs.
  */
 import { segmentMsMax } from "@chronik-effect/core/log/SegmentRolls.ts"
-import { nextStepMs } from "../rules/Leaps.ts"
-import { Effect } from "effect"
 import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
@@ -17,7 +15,9 @@ import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
+import { Effect } from "effect"
 import type { Clock } from "../harness/Clock.ts"
+import { nextStepMs } from "../rules/Leaps.ts"
 
 /** Whether a replica leads, and can commit. */
 export const canCommit = (partition: Partition): boolean =>

@@ -1,10 +1,11 @@
 /** The calls on faults and on the request log that the library and the admin API share. */
-import { describeMatch, type LogFilter } from "../rules/FaultRule.ts"
-import type { LoggedRequest } from "../rules/LoggedRequest.ts"
-import { fitsWhere } from "../rules/Where.ts"
+
 import type { InstalledFault } from "../harness/FaultTable.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { IDLE_LIMITS, LOG_LIMITS, matchesEntry } from "../harness/RequestLog.ts"
+import { describeMatch, type LogFilter } from "../rules/FaultRule.ts"
+import type { LoggedRequest } from "../rules/LoggedRequest.ts"
+import { fitsWhere } from "../rules/Where.ts"
 import { counted } from "./Text.ts"
 import { waitFor } from "./Wait.ts"
 

@@ -1,8 +1,5 @@
 /** Describes a consumer group or share group: its members, and how far it has read. */
 
-import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import {
   type DescribedGroup,
   groupOffsets,
@@ -10,18 +7,21 @@ import {
   lookUpGroup,
   membersOf
 } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import type { TopicPartition } from "../rules/Claims.ts"
 import { withoutRetryTopics } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { retryTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { Context, Effect } from "effect"
 import { shareProgress } from "@chronik-effect/server/admin/caller/ShareProgress.ts"
 import { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
+import { Context, Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { callClient } from "../harness/KitClient.ts"
+import type { TopicPartition } from "../rules/Claims.ts"
 import { boundsOf, partitionsOf, type Range, visitRange } from "./Ranges.ts"
 import { lookUpTopic } from "./Topics.ts"
 

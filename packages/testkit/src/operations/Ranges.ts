@@ -2,8 +2,8 @@
 
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { collectRecords } from "@chronik-effect/client/consume/Fetch.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { collectRecords } from "@chronik-effect/client/consume/Fetch.ts"
 import { readNext } from "@chronik-effect/client/consume/RangeReader.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"

@@ -1,8 +1,8 @@
 /** Reads and waits for a topic's records. */
 
+import { listTransactions } from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { listTransactions } from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import type { DecodedView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"

@@ -6,15 +6,15 @@
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
-import type { TopicPartition } from "../rules/Claims.ts"
 import { countWaiting } from "@chronik-effect/queue/topics/GroupTopics.ts"
 import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { Effect } from "effect"
 import type { InstalledFault } from "../harness/FaultTable.ts"
-import { type GroupView, type Position, totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "../harness/Harness.ts"
 import { type ClientCall, withClient } from "../harness/KitClient.ts"
 import type { LogEntry } from "../harness/RequestLog.ts"
+import type { TopicPartition } from "../rules/Claims.ts"
+import { type GroupView, type Position, totalLag, viewGroup } from "./Groups.ts"
 import { atMost, counted } from "./Text.ts"
 
 const GROUPS_MAX = 3

@@ -8,9 +8,9 @@ import { waitTopicOf } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { scan } from "@chronik-effect/queue/topics/Pages.ts"
 import { WaitTimes } from "@chronik-effect/queue/topics/WaitTimes.ts"
 import { Clock, Effect } from "effect"
+import type { Harness } from "../harness/Harness.ts"
 import { appendSkip, awaitsMover, workerGroups } from "./ClockJobs.ts"
 import { type GroupView, lagAt, retryTopicsOf, totalLag, viewGroup } from "./Groups.ts"
-import type { Harness } from "../harness/Harness.ts"
 import { lookUpTopic } from "./Topics.ts"
 
 /** Counts the retries that a view's lag lacks: those that wait, and those that were moved since the view was taken. */

@@ -1,11 +1,11 @@
 /** The loop behind every wait of the test kit. It checks a condition again only after a change. */
 
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { Deferred, Effect } from "effect"
-import { watchLogs } from "./Changes.ts"
 import type { Harness } from "../harness/Harness.ts"
+import { watchLogs } from "./Changes.ts"
 import { report } from "./Report.ts"
 
 /**

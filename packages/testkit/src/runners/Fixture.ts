@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync } from "node:fs"
 import { join } from "node:path"
 import { checkArgument, recordOf, text } from "@chronik-effect/core/base/Arguments.ts"
 import { localPathArgument } from "@chronik-effect/platform/input/LocalPath.ts"
+import { warn } from "../api/Warnings.ts"
 import {
   type Broker,
   type BrokerOptions,
@@ -13,7 +14,6 @@ import {
   startBroker,
   startCluster
 } from "../index.ts"
-import { warn } from "../api/Warnings.ts"
 
 interface FixtureOptions {
   /**

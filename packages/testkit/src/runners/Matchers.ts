@@ -10,9 +10,8 @@ import {
   satisfying,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
-import { duration } from "../rules/Duration.ts"
-import { fitsWhere, predicate } from "../rules/Where.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { warn } from "../api/Warnings.ts"
 import type {
   CaughtUpOptions,
   Fault,
@@ -22,7 +21,8 @@ import type {
   TopicRecord,
   WaitForRecordsOptions
 } from "../index.ts"
-import { warn } from "../api/Warnings.ts"
+import { duration } from "../rules/Duration.ts"
+import { fitsWhere, predicate } from "../rules/Where.ts"
 import { alignRecords, type Comparer, candidatesAmong, recordLike } from "./ExpectedRecords.ts"
 import { classOf, comparable, type ExpectedRecord, isMatcher } from "./ExpectedValues.ts"
 import { originalOf } from "./Original.ts"

@@ -12,13 +12,14 @@
  * The effects belong to the caller's copy of `effect`. The broker runs on its own copy and in real time, so a
  * `TestClock` neither stops nor advances it.
  */
+
+import type { AdminClient } from "@chronik-effect/admin/index.ts"
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
-import type { AdminClient } from "@chronik-effect/admin/index.ts"
 import type {
   ApiName,
   Broker,

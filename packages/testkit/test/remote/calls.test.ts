@@ -9,9 +9,9 @@ import { TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { UNREAD_MS_MAX } from "@chronik-effect/server/io/http/HttpResponse.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest"
-import { clientSettings, connectBroker, type RemoteBroker } from "../../src/index.ts"
-import { commandLine, rowsOf } from "../../../cli/test/commands/CommandLine.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { commandLine, rowsOf } from "../../../cli/test/commands/CommandLine.ts"
+import { clientSettings, connectBroker, type RemoteBroker } from "../../src/index.ts"
 import { type Served, serve } from "./TestingProcess.ts"
 
 /** Long enough for any wait on a busy host. */

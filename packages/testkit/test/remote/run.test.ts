@@ -7,11 +7,11 @@ import { networkInterfaces } from "node:os"
 import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import { afterAll, expect, it, onTestFinished } from "vitest"
-import { runCommand } from "../../../cli/src/commands/run/Run.ts"
-import { connectBroker } from "../../src/index.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 import { freePort, temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
+import { runCommand } from "../../../cli/src/commands/run/Run.ts"
+import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { connectBroker } from "../../src/index.ts"
 
 const folder = temporaryDirectory()
 afterAll(() => rmSync(folder, { recursive: true }))

@@ -1,15 +1,15 @@
 /** Reads and writes the single objects of an archive, and verifies their checksums. */
 
-import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { ARCHIVE_FORMAT, type Extent } from "@chronik-effect/core/archive/Format.ts"
 import { packKey } from "@chronik-effect/core/archive/Names.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
+import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Data, Effect } from "effect"
 import * as Schema from "effect/Schema"
-import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { type ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 
 export class ArchiveError extends Data.TaggedError("ArchiveError")<{

@@ -1,6 +1,5 @@
 /** Lists an archive's timelines and entries, and builds the catalog as of an entry. */
 
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Catalog, isContiguous, logKey, slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
 import { Entry, LogChange } from "@chronik-effect/core/archive/Format.ts"
 import {
@@ -16,6 +15,7 @@ import {
   spareOf,
   TIMELINES
 } from "@chronik-effect/core/archive/Names.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Array as Arrays, Effect } from "effect"
 import * as Schema from "effect/Schema"
 import type { ObjectStore, StoredObject, StoreError } from "../objects/ObjectStore.ts"

@@ -2,9 +2,9 @@
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { packKey } from "@chronik-effect/core/archive/Names.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
-import { Effect } from "effect"
 import { freeBuffer } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 
 const REQUEST_BYTES = 2 * 1024 * 1024

@@ -1,10 +1,11 @@
 /** Looks for missing and truncated packs in listings. Its work is bounded, so it sees only a part of a large tier. */
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { type DamagedRange, KnownDamage, rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { keyOf } from "@chronik-effect/core/archive/Names.ts"
 import { isLive } from "@chronik-effect/core/archive/Reach.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import type { ArchiveError } from "./Documents.ts"

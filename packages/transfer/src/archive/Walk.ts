@@ -1,9 +1,10 @@
 /** Visits the extents of a catalog, including those in its pages. It holds one page per level for each of a few logs. */
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import type { ObjectRange } from "@chronik-effect/core/archive/Pages.ts"
 import { isInRange, isLive, mustOpen } from "@chronik-effect/core/archive/Reach.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import type { ArchiveError } from "./Documents.ts"

@@ -1,13 +1,13 @@
 /** Chooses the point and the topics that `restore` takes from an archive. */
 import { isRestoreSource, mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
 import { choosePoint, type PointRequest } from "../archive/Points.ts"
-import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { findDeletedTopics } from "../import/DeletedTopics.ts"
 import { type Point, pointOfSource, type Target } from "../import/RestoreLogs.ts"
-import * as Effect from "effect/Effect"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import type { Progress } from "./Progress.ts"
 import type { RestoreOptions } from "./RestorePlan.ts"
 

@@ -3,9 +3,9 @@
  * `import.source` says how far a run got, so every step can be repeated.
  */
 
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
@@ -14,22 +14,15 @@ import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Effect from "effect/Effect"
 import type { ArchiveError } from "../archive/Documents.ts"
 import { readGroups } from "../import/ArchivedGroups.ts"
-import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { importedEnd, requestImport } from "../import/Importer.ts"
 import { importSources, setImportSources } from "../import/ImportState.ts"
 import { Losses, type LostOffsets } from "../import/Losses.ts"
-import {
-  logsOf,
-  type Point,
-  pointOfSource,
-  restoreLogs,
-  sourceOf,
-  type Target
-} from "../import/RestoreLogs.ts"
-import * as Effect from "effect/Effect"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { logsOf, type Point, pointOfSource, restoreLogs, sourceOf, type Target } from "../import/RestoreLogs.ts"
+import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { type ArchiveOptions, type Choice, chooseTopics, timeOf } from "./ArchiveChoice.ts"
 import { omittedJobTopics } from "./BackupPlan.ts"
 import { keepWaitingJobs } from "./KeptJobs.ts"

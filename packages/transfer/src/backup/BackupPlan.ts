@@ -1,15 +1,17 @@
 /** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
 
-import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { listGroups } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { resolveGroup, storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { BATCH_READ } from "@chronik-effect/client/consume/FetchBatches.ts"
 import { readNext } from "@chronik-effect/client/consume/RangeReader.ts"
 import { isRestoreSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { isUnsetDefault, LOCAL_RETENTION } from "@chronik-effect/core/config/RestoredTier.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { companionsOf } from "@chronik-effect/queue/topics/Companions.ts"
 import {
   DEAD_LETTER_PREFIX,
@@ -19,10 +21,8 @@ import {
   waitTopicOf
 } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { rangesOf } from "@chronik-effect/queue/topics/Pages.ts"
-import { importSources } from "../import/ImportState.ts"
 import * as Effect from "effect/Effect"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { BATCH_READ } from "@chronik-effect/client/consume/FetchBatches.ts"
+import { importSources } from "../import/ImportState.ts"
 import type { Manifest, SavedPartition, SavedTopic } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import { DEAD_LETTER_TOPIC, saveShareGroup } from "./ShareGroupConfigs.ts"

@@ -1,9 +1,10 @@
 /** Access to a backup in a bucket. */
-import type { ObjectStore, StoredObject, StoreError } from "../objects/ObjectStore.ts"
-import { openStore } from "../objects/Open.ts"
+
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import * as Scope from "effect/Scope"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { ObjectStore, StoredObject, StoreError } from "../objects/ObjectStore.ts"
+import { openStore } from "../objects/Open.ts"
 
 /** The phases of a command share their connections. Idle connections do not keep the process alive. */
 const stores = new Map<string, ObjectStore>()

@@ -1,8 +1,8 @@
 /** The bytes of a partition's file, and their implementation on a local disk. */
 import * as fs from "node:fs"
+import { type FileAction, fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { type FileAction, fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
 import { FILE_MODE } from "./Files.ts"
 
 /** Every call throws or dies with `CliFailure`, which ends the command. */

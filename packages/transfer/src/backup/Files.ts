@@ -1,10 +1,10 @@
 /** File access for backups. */
 import { dirname } from "node:path"
 import { renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
+import { fileFailure, orFileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { fileFailure, orFileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
 
 /** A backup holds every record of its topics, so only the owner may read it. */
 export const FILE_MODE = 0o600

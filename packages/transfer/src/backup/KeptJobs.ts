@@ -4,8 +4,8 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { keepTopicOf, mayHoldJobsOf } from "@chronik-effect/queue/topics/JobTopics.ts"
-import { importSources } from "../import/ImportState.ts"
 import * as Effect from "effect/Effect"
+import { importSources } from "../import/ImportState.ts"
 
 /** Call this before the topics are created. It does nothing unless the cluster has their wait or retry topics. */
 export const keepWaitingJobs = Effect.fnUntraced(function* (

@@ -9,11 +9,11 @@
 import { createHash } from "node:crypto"
 import { join } from "node:path"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
+import { orFileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import * as Schema from "effect/Schema"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { orFileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
 import { isBucket, objectPath, readObject, useStore } from "./Bucket.ts"
 import { damaged, replaceFile } from "./Files.ts"
 

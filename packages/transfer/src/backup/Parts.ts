@@ -5,9 +5,9 @@
  * backup therefore replaces nothing, and the checksum in the manifest identifies the last part.
  */
 import { hash } from "node:crypto"
-import type { StoredObject } from "../objects/ObjectStore.ts"
-import * as Effect from "effect/Effect"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Effect from "effect/Effect"
+import type { StoredObject } from "../objects/ObjectStore.ts"
 import { listObjects, objectPath, useStore } from "./Bucket.ts"
 import type { FileBytes } from "./FileBytes.ts"
 import { damaged } from "./Files.ts"

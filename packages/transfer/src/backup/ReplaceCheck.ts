@@ -4,8 +4,8 @@ import type { ClientError } from "@chronik-effect/client/connection/ClientError.
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { cliNameOf, Operation } from "@chronik-effect/core/security/Acl.ts"
-import * as Effect from "effect/Effect"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Effect from "effect/Effect"
 import { describeAt } from "../import/TopicRequests.ts"
 
 const NEEDED = [Operation.READ, Operation.WRITE, Operation.DELETE, Operation.DESCRIBE_CONFIGS, Operation.ALTER_CONFIGS]

@@ -4,18 +4,23 @@
  * restore.
  */
 
+import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import {
+  type GroupRef,
+  resolveGroup,
+  storedOffsets,
+  storeOffsets
+} from "@chronik-effect/client/admin/GroupPositions.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { describeGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { type GroupRef, resolveGroup, storedOffsets, storeOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { CONCURRENCY } from "@chronik-effect/client/consume/FetchBatches.ts"
 import { hasTier } from "@chronik-effect/core/config/RestoredTier.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
-import { makePace, UNPACED } from "../import/Pacing.ts"
-import * as Effect from "effect/Effect"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { CONCURRENCY } from "@chronik-effect/client/consume/FetchBatches.ts"
+import { isChronik } from "@chronik-effect/queue/topics/TopicSetup.ts"
+import * as Effect from "effect/Effect"
+import { makePace, UNPACED } from "../import/Pacing.ts"
 import { keepWaitingJobs } from "./KeptJobs.ts"
 import type { SavedOffset, SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"

@@ -6,13 +6,13 @@
  * atomic change replaces all temporary values.
  */
 
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import {
   alterConfigs,
   type ConfigChange,
   type DescribedConfig,
   RESOURCE_TYPES
 } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { fittedLocalRetention } from "@chronik-effect/core/config/RestoredTier.ts"
 import {

@@ -1,8 +1,8 @@
 /** The job queue marks redriven and discarded dead letters by topic id and offset, and a restore changes both. */
 
-import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
 import { Marks } from "@chronik-effect/queue/letters/Marks.ts"
 import { readRedriveLog } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"

@@ -1,10 +1,11 @@
 /** Saves and restores the configs of share groups, which decide when a record is retried and where it ends up. */
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { alterConfigs, describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import * as Effect from "effect/Effect"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Effect from "effect/Effect"
 import type { SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 

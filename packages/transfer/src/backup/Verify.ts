@@ -2,10 +2,11 @@
  * Reads a backup completely and checks it, before a restore writes anything. The same pass translates committed group
  * offsets into the offsets that the records will have after the restore.
  */
+
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Effect from "effect/Effect"
 import type { FileSystem } from "effect/FileSystem"
 import type * as Scope from "effect/Scope"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { openBatchFile, RECORDS_PER_TICK, RecordCursor } from "./BatchFile.ts"
 import { damaged } from "./Files.ts"
 import {

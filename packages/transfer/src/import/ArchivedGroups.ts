@@ -1,5 +1,5 @@
 /** Reads where the groups stood at a restore point, from its copy of `__consumer_offsets`. */
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
+
 import { type Catalog, endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
@@ -15,11 +15,12 @@ import {
   startOffsetOf,
   truncatedTo
 } from "@chronik-effect/core/share/DeliveryState.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Effect, Stream } from "effect"
+import { type ArchiveError, damaged } from "../archive/Documents.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
 import { committedBatches } from "./ArchivedBatches.ts"
 import type { Losses } from "./Losses.ts"
-import { type ArchiveError, damaged } from "../archive/Documents.ts"
 
 const OFFSETS_TOPIC = "__consumer_offsets"
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024

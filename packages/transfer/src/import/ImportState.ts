@@ -1,6 +1,7 @@
 /** Reads and changes the `import.source` of topics, which marks an unfinished import. */
-import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { RESOURCE_TYPES } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"

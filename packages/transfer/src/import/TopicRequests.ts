@@ -1,8 +1,10 @@
 /** Requests for many topics at once. An error of one topic does not affect the others. */
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { RESOURCE_TYPES } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
 import { NEW_PARTITIONS_MAX } from "@chronik-effect/core/metadata/Decide.ts"
@@ -14,7 +16,6 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import type { Configs } from "../backup/RestoreConfigs.ts"
-import { ifOffered, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 import type { ConfigChanges, TopicConfigs } from "../mirror/topics/TopicConfigs.ts"
 
 export type Failures = ReadonlyArray<readonly [topic: string, message: string]>

@@ -1,9 +1,9 @@
 /** Reads AWS's config files and the variables that override them, in the thread of `AwsThread.ts`. */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
+import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { externalDataInterceptor, getHomeDir, parseKnownFiles } from "@smithy/core/config"
 import type { AwsProfile } from "./AwsThread.ts"
-import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
 
 const FILES = { AWS_CONFIG_FILE: "~/.aws/config", AWS_SHARED_CREDENTIALS_FILE: "~/.aws/credentials" }
 

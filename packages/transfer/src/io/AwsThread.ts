@@ -5,9 +5,9 @@
 import { stat } from "node:fs/promises"
 import { homedir } from "node:os"
 import { Worker } from "node:worker_threads"
+import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Effect } from "effect"
-import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
 
 /** A profile's `credential_process` may wait for its user. The requests have shorter timeouts. */
 const ANSWER_MS_MAX = 60_000

@@ -6,10 +6,10 @@ import { stringify } from "node:querystring"
 import { parentPort, workerData } from "node:worker_threads"
 import { fromIni } from "@aws-sdk/credential-provider-ini"
 import { defaultProvider } from "@aws-sdk/credential-provider-node"
+import { makeConnections, proxyFor } from "@chronik-effect/platform/http/HttpProxy.ts"
 import type { HttpRequest } from "@smithy/core/protocols"
 import { profileOf, readSections } from "./AwsProfile.ts"
 import type { AwsAnswer, AwsQuestion } from "./AwsThread.ts"
-import { makeConnections, proxyFor } from "@chronik-effect/platform/http/HttpProxy.ts"
 
 const REQUEST_MS = 10_000
 /** A host outside EC2 waits twice this long to learn that it has no role. */

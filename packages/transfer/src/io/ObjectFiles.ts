@@ -4,10 +4,10 @@
  */
 import * as fs from "node:fs/promises"
 import { basename, dirname, join, resolve } from "node:path"
-import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { syncDirectoryLater } from "@chronik-effect/platform/files/DirectorySync.ts"
-import { FolderNames, ifPresent } from "./FolderNames.ts"
 import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
+import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+import { FolderNames, ifPresent } from "./FolderNames.ts"
 
 /** Files are written in this folder, and renamed when they are durable. */
 const INCOMPLETE = ".incomplete"

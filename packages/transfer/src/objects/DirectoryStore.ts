@@ -1,6 +1,7 @@
 /** An object store in a directory. Its files can be copied to a bucket and back with any tool. */
-import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
+
 import { rethrowAssertion } from "@chronik-effect/core/base/Assert.ts"
+import { codeOf, reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Array as Arrays, Effect } from "effect"
 import { inTurn, ObjectFiles } from "../io/ObjectFiles.ts"
 import { type ObjectStore, StoreError } from "./ObjectStore.ts"

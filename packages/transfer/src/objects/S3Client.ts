@@ -2,10 +2,11 @@
  * Signs, sends and retries the requests for one bucket. Every request is idempotent. The client
  * learns the bucket's region, its addressing style and the store's time from a rejection.
  */
+
+import type { Transferred } from "@chronik-effect/platform/http/HttpPool.ts"
 import aws4 from "aws4"
 import { Clock, DateTime, Effect, Random, Result } from "effect"
 import type { Credentials } from "../io/AwsThread.ts"
-import type { Transferred } from "@chronik-effect/platform/http/HttpPool.ts"
 import { regionProblem } from "./Location.ts"
 import type { CredentialSource } from "./S3Credentials.ts"
 import { NEEDS_VIRTUAL_HOST, responseFailure, type S3Failure } from "./S3Failure.ts"

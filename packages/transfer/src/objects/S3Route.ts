@@ -2,9 +2,10 @@
  * Chooses between the proxy and a direct connection. Many hosts have proxy variables for the internet, and a store that the proxy
  * cannot reach. So both routes are tried until the store has responded on one. That route then stays, even if it fails.
  */
-import { Effect, Logger, Result } from "effect"
+
 import type { HttpPool, Transfer, Transferred } from "@chronik-effect/platform/http/HttpPool.ts"
 import { type HttpProxy, proxyFor, type Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
+import { Effect, Logger, Result } from "effect"
 import { type S3Failure, transferFailure } from "./S3Failure.ts"
 
 export type Route = (transfer: Transfer) => Effect.Effect<Transferred, S3Failure>

@@ -1,7 +1,8 @@
 /** The address and the credentials of a bucket, from its URL, the AWS variables and the profile, in that order. */
+
+import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { Effect, Redacted, Result } from "effect"
 import { type AwsProfile, askAws, type Credentials, hasAwsSettings } from "../io/AwsThread.ts"
-import type { Variables } from "@chronik-effect/platform/http/HttpProxy.ts"
 import { type BucketLocation, endpointProblem, regionProblem } from "./Location.ts"
 import { StoreError } from "./ObjectStore.ts"
 import { credentialFailure } from "./S3Failure.ts"

@@ -3,9 +3,9 @@
  * counts as success, because its body can be an error or be cut off.
  */
 import { md5 } from "@chronik-effect/platform/crypto/Secret.ts"
+import { makeHttpPool } from "@chronik-effect/platform/http/HttpPool.ts"
 import { Array as Arrays, Effect, Redacted, Result, type Scope } from "effect"
 import { askAws } from "../io/AwsThread.ts"
-import { makeHttpPool } from "@chronik-effect/platform/http/HttpPool.ts"
 import { type ObjectStore, type StoredObject, StoreError } from "./ObjectStore.ts"
 import { type Decode, S3Client } from "./S3Client.ts"
 import { fixedCredentials, renewedCredentials } from "./S3Credentials.ts"

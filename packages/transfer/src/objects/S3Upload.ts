@@ -2,10 +2,11 @@
  * Uploads objects with a checksum that the store is known to check. CRC-32C costs almost nothing, but SeaweedFS ignores it, and
  * R2 and Google Cloud Storage may reject it. So a store other than Amazon S3 gets Content-MD5 until it has noticed a wrong CRC.
  */
-import { pacedMd5 } from "@chronik-effect/platform/crypto/Secret.ts"
+
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
-import { Effect, Result } from "effect"
+import { pacedMd5 } from "@chronik-effect/platform/crypto/Secret.ts"
 import type { Transferred } from "@chronik-effect/platform/http/HttpPool.ts"
+import { Effect, Result } from "effect"
 import type { Decode, S3Client } from "./S3Client.ts"
 import { invalidResponse, type S3Failure } from "./S3Failure.ts"
 import { warn } from "./S3Route.ts"

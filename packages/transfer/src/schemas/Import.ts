@@ -4,6 +4,8 @@
  *
  * Only the subjects that are being written are in import mode, so the target keeps serving the others.
  */
+
+import { type Call, ifMissing, type RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import type { Version } from "@chronik-effect/schemas/registry/Records.ts"
 import { contextOf } from "@chronik-effect/schemas/registry/Subject.ts"
 import * as Effect from "effect/Effect"
@@ -11,7 +13,6 @@ import * as Schedule from "effect/Schedule"
 import * as Schema from "effect/Schema"
 import { nameOf, planImport, type Step } from "./ImportPlan.ts"
 import { CONCURRENTLY, type Inventory, pathOf, readInventory, readSource, schemaBy, UNLISTED } from "./Inventory.ts"
-import { type Call, ifMissing, type RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
 
 export interface ImportReport {
   /** The numbers of subjects and versions in the source. */

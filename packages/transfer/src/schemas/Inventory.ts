@@ -3,6 +3,8 @@
  * know, and lack some routes.
  */
 
+import type { Call, RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
+import { absent, Body, Place } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { SCHEMA_TYPES } from "@chronik-effect/schemas/model/SchemaFormat.ts"
 import type { JsonObject, Scope, Version } from "@chronik-effect/schemas/registry/Records.ts"
 import {
@@ -14,8 +16,6 @@ import {
 } from "@chronik-effect/schemas/registry/Subject.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import type { Call, RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
-import { absent, Body, Place } from "@chronik-effect/client/registry/RegistryClient.ts"
 
 export interface Settings {
   readonly config: JsonObject

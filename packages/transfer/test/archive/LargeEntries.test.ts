@@ -1,11 +1,11 @@
 import { gunzipSync, gzipSync } from "node:zlib"
 import { ARCHIVE_FORMAT, type Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf, packName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { readRoot } from "@chronik-effect/server/archive/sweep/Marking.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { MemoryStore } from "../objects/MemoryStore.ts"
-import { readRoot } from "@chronik-effect/server/archive/sweep/Marking.ts"
 import { readEntry, scanEntry, writeEntry } from "../../src/archive/Journal.ts"
+import { MemoryStore } from "../objects/MemoryStore.ts"
 
 const run = Effect.runPromise
 const NAME = "000000000020-1-point-a-b-c"

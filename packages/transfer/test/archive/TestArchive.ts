@@ -16,8 +16,8 @@ import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
-import { MemoryStore } from "../objects/MemoryStore.ts"
 import { putDocument } from "../../src/archive/Documents.ts"
+import { MemoryStore } from "../objects/MemoryStore.ts"
 
 const FORMAT_WITHOUT_SPARES = 2
 

@@ -1,8 +1,8 @@
 import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
-import { storeFailure } from "../objects/MemoryStore.ts"
 import { verifyArchive } from "../../src/archive/Verify.ts"
+import { storeFailure } from "../objects/MemoryStore.ts"
 import { archiveOf, TestArchive } from "./TestArchive.ts"
 
 const verify = (store: TestArchive) => Effect.runPromise(verifyArchive(store, {}))

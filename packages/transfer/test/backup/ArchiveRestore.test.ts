@@ -1,11 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
@@ -16,13 +15,16 @@ import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { makeDirectoryStore } from "../../src/objects/DirectoryStore.ts"
-import { importBatches, importedEnd } from "../../src/import/Importer.ts"
-import { restoreLogs, sourceOf } from "../../src/import/RestoreLogs.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+import { startCluster } from "@chronik-effect/testkit/index.ts"
 import { Effect, type Scope } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, expect, it, vi } from "vitest"
 import { Writer } from "../../../../test/simulation/server/scenes/Writer.ts"
+import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { importBatches, importedEnd } from "../../src/import/Importer.ts"
+import { restoreLogs, sourceOf } from "../../src/import/RestoreLogs.ts"
+import { makeDirectoryStore } from "../../src/objects/DirectoryStore.ts"
 import {
   batchAt,
   HandMadeArchive,
@@ -32,8 +34,6 @@ import {
   TIMELINE,
   topicOf
 } from "../import/HandMadeArchive.ts"
-import { startCluster } from "@chronik-effect/testkit/index.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 
 vi.setConfig({ testTimeout: 60_000 })
 

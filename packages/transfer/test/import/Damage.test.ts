@@ -5,7 +5,6 @@ import { keyOf, packName, pageKeys } from "@chronik-effect/core/archive/Names.ts
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Stream } from "effect"
 import { expect, it } from "vitest"
-import { MemoryStore } from "../objects/MemoryStore.ts"
 import { readEntry, writeEntry } from "../../src/archive/Journal.ts"
 import { writePage } from "../../src/archive/PageStore.ts"
 import { choosePoint } from "../../src/archive/Points.ts"
@@ -15,6 +14,7 @@ import { Losses } from "../../src/import/Losses.ts"
 import type { Point } from "../../src/import/RestoreLogs.ts"
 import { stagesOf } from "../../src/import/Stages.ts"
 import { archiveOf } from "../archive/TestArchive.ts"
+import { MemoryStore } from "../objects/MemoryStore.ts"
 import {
   type Addition,
   batchAt,

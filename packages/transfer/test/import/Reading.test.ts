@@ -1,16 +1,16 @@
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { importProblem } from "@chronik-effect/core/record/Import.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Effect, Stream } from "effect"
 import { expect, it } from "vitest"
-import { MemoryStore } from "../objects/MemoryStore.ts"
 import { committedBatches } from "../../src/import/ArchivedBatches.ts"
 import { findDeletedTopics } from "../../src/import/DeletedTopics.ts"
 import { readExtents } from "../../src/import/ExtentReader.ts"
 import { withoutProducer } from "../../src/import/Importer.ts"
+import { MemoryStore } from "../objects/MemoryStore.ts"
 import { batchAt, HandMadeArchive, markerAt, TIMELINE, topicOf } from "./HandMadeArchive.ts"
 
 it("reads each pack of 1,000 partitions with one request, and each log in order", async () => {

@@ -1,9 +1,9 @@
 /** Two brokers in this process, and what a mirror between them needs. */
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type BrokerOptions, startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect, Exit, Scope } from "effect"
 import type { Mirror } from "../../src/mirror/state/Mirror.ts"
 import { openState } from "../../src/mirror/state/State.ts"
-import { type BrokerOptions, startBroker } from "@chronik-effect/testkit/index.ts"
 
 export const run = Effect.runPromise
 

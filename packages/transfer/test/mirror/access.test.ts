@@ -1,10 +1,10 @@
 /** ACLs, quotas and users. Each sync starts from the stored state, as it does after a kill. */
 import { createAcls, deleteAcls, listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
-import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { alterQuotas, listQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
 import { setPassword } from "@chronik-effect/client/admin/UserAdmin.ts"
+import { brokerError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   type Acl,
@@ -15,14 +15,14 @@ import {
   Permission,
   ResourceType
 } from "@chronik-effect/core/security/Acl.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest"
-import type { Mirror, MirroredTopic, Topics } from "../../src/mirror/state/Mirror.ts"
-import { openState, saveMoved } from "../../src/mirror/state/State.ts"
 import { aclFollower } from "../../src/mirror/settings/Acls.ts"
 import { quotaFollower } from "../../src/mirror/settings/Quotas.ts"
 import { userDifferences } from "../../src/mirror/settings/Users.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
+import type { Mirror, MirroredTopic, Topics } from "../../src/mirror/state/Mirror.ts"
+import { openState, saveMoved } from "../../src/mirror/state/State.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
 
 let pair: Pair

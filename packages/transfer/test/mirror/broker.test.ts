@@ -1,8 +1,8 @@
 /** What the broker and the other commands do with a mirrored topic. */
 import { readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
-import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
@@ -11,24 +11,27 @@ import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_Alter
 import { BatchBuilder, type BatchOptions } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import { makeDirectoryStore } from "../../src/objects/DirectoryStore.ts"
-import { importBatches, placeholderFor } from "../../src/import/Importer.ts"
-import { setImportSources, swapImportSources } from "../../src/import/ImportState.ts"
 import { LogCleaner } from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Context, Effect, Exit, Scope } from "effect"
 import { afterAll, expect, it, onTestFinished } from "vitest"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
-import {
-  batchAt,
-  HandMadeArchive,
-  START_MS,
-  topicOf
-} from "../import/HandMadeArchive.ts"
 import { openNode } from "../../../../test/badinput/OpenNode.ts"
 import { Peer } from "../../../../test/badinput/Peer.ts"
-import { batchesIn, createTopic, fetchOne, produce, sequenced, type Topic, utf8 } from "../../../../test/badinput/Requests.ts"
+import {
+  batchesIn,
+  createTopic,
+  fetchOne,
+  produce,
+  sequenced,
+  type Topic,
+  utf8
+} from "../../../../test/badinput/Requests.ts"
 import { temporaryDirectory } from "../../../../test/support/BrokerProcess.ts"
+import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { importBatches, placeholderFor } from "../../src/import/Importer.ts"
+import { setImportSources, swapImportSources } from "../../src/import/ImportState.ts"
+import { makeDirectoryStore } from "../../src/objects/DirectoryStore.ts"
+import { batchAt, HandMadeArchive, START_MS, topicOf } from "../import/HandMadeArchive.ts"
 
 const run = Effect.runPromise
 const [MIRROR, CUTOVER] = ["mirror:c:t", "cutover:c:t"]

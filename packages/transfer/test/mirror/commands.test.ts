@@ -4,11 +4,11 @@ import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { expect, it, onTestFinished } from "vitest"
 import { startBroker } from "@chronik-effect/testkit/index.ts"
-import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
+import { expect, it, onTestFinished } from "vitest"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { eventually } from "../../../../test/support/Until.ts"
+import { commandLine } from "../../../cli/test/commands/CommandLine.ts"
 
 function start(flags: ReadonlyArray<string>, env: NodeJS.ProcessEnv = {}) {
   const child = spawn(process.execPath, [LAUNCHER, "mirror", ...flags], { env: { ...process.env, ...env } })

@@ -1,11 +1,11 @@
 import { createTopic, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import { compare } from "../../src/mirror/records/Compare.ts"
 import { Throttle } from "../../src/mirror/records/LogReader.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { contents, cutOver, expectSame, mirrorOnce, startMirror, write } from "./Commands.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
 

@@ -1,16 +1,22 @@
-import { addPartitions, createTopic, deleteRecords, deleteTopic, topicConfigs } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
+import {
+  addPartitions,
+  createTopic,
+  deleteRecords,
+  deleteTopic,
+  topicConfigs
+} from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { Clock, Duration, Effect, Fiber, Latch } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest"
+import { alterCopies } from "../../src/import/TopicRequests.ts"
 import { cutover } from "../../src/mirror/cutover/Cutover.ts"
 import { follow } from "../../src/mirror/Follow.ts"
-import type { Follower } from "../../src/mirror/state/Mirror.ts"
 import { Copies, type OnFailure } from "../../src/mirror/records/Copies.ts"
-import { alterCopies } from "../../src/import/TopicRequests.ts"
+import type { Follower } from "../../src/mirror/state/Mirror.ts"
 import { syncTopics } from "../../src/mirror/topics/Topics.ts"
 import { cutOver, expectSame, mirrorOnce, startMirror, write } from "./Commands.ts"
 import { narrowed, type Pair, run, startPair } from "./Pair.ts"

@@ -1,5 +1,4 @@
 import { createAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import {
   deleteGroup,
@@ -8,18 +7,19 @@ import {
   lookUpGroup,
   setGroupOffsets
 } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { setShareOffsets, shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { GroupMember } from "@chronik-effect/client/consume/GroupMember.ts"
 import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { Operation, PatternType, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import { swapImportSources } from "../../src/import/ImportState.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { ownConfigs } from "../../src/backup/ShareGroupConfigs.ts"
+import { swapImportSources } from "../../src/import/ImportState.ts"
 import { groupChanges } from "../../src/mirror/cutover/Decision.ts"
 import { makeGroupSync, moveGroups, planGroups, readGroups } from "../../src/mirror/groups/Groups.ts"
 import type { MirroredTopic } from "../../src/mirror/state/Mirror.ts"

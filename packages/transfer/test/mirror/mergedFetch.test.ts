@@ -1,13 +1,13 @@
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { type FetchFrom, fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type FetchFrom, fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { fetchMerged } from "../../src/mirror/records/MergedFetch.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { until } from "../../../../test/support/Until.ts"
+import { fetchMerged } from "../../src/mirror/records/MergedFetch.ts"
 
 it.each([12, 13])("merged fetches of version %d return what single ones return", async (maxVersion) => {
   await using broker = await startBroker()

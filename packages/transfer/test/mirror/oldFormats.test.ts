@@ -1,17 +1,17 @@
 /** Converts the logs of Kafka 2.8 that `recordOldFormats.ts` has recorded. */
 import { crc32, gzipSync } from "node:zlib"
-import { decompress, decompressProduced } from "@chronik-effect/platform/compression/Compression.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { fetchBatches } from "@chronik-effect/client/consume/FetchBatches.ts"
+import { toRecordBatches } from "@chronik-effect/client/consume/OldFormats.ts"
 import { concatBytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { importProblem } from "@chronik-effect/core/record/Import.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress, decompressProduced } from "@chronik-effect/platform/compression/Compression.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
-import { fetchBatches } from "@chronik-effect/client/consume/FetchBatches.ts"
-import { toRecordBatches } from "@chronik-effect/client/consume/OldFormats.ts"
 import { startFakeBroker } from "../../../client/test/FakeBroker.ts"
 import logs from "./oldFormats.json" with { type: "json" }
 

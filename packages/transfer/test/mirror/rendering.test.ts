@@ -1,9 +1,9 @@
+import type { Text } from "@chronik-effect/platform/terminal/Output.ts"
+import { CLEAR_LINE } from "@chronik-effect/platform/terminal/Paint.ts"
 import { expect, it } from "vitest"
 import { renderPlan } from "../../../cli/src/commands/mirror/MirrorPlan.ts"
 import { MirrorProgress } from "../../../cli/src/commands/mirror/MirrorProgress.ts"
 import type { Progress } from "../../src/mirror/state/Mirror.ts"
-import type { Text } from "@chronik-effect/platform/terminal/Output.ts"
-import { CLEAR_LINE } from "@chronik-effect/platform/terminal/Paint.ts"
 
 const COPYING: Progress = {
   isCaughtUp: false,

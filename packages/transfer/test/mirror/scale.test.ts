@@ -6,9 +6,9 @@ import { type Acl, Operation, PatternType, Permission, ResourceType } from "@chr
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { readHistories } from "../../src/mirror/cutover/Tails.ts"
-import { boundsOf, readBounds } from "../../src/mirror/source/Bounds.ts"
 import { chooseFence } from "../../src/mirror/fence/FencePlan.ts"
 import { fatesOf } from "../../src/mirror/fence/Revocations.ts"
+import { boundsOf, readBounds } from "../../src/mirror/source/Bounds.ts"
 import { syncTopics } from "../../src/mirror/topics/Topics.ts"
 import { run, startPair } from "./Pair.ts"
 

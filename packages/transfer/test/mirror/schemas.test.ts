@@ -3,9 +3,9 @@ import { type Call, callsOver } from "@chronik-effect/client/registry/RegistryCa
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest"
-import type { Mirror } from "../../src/mirror/state/Mirror.ts"
-import { schemaFollower } from "../../src/mirror/settings/Schemas.ts"
 import { avro, MemoryRegistry } from "../../../schemas/test/registry/MemoryRegistry.ts"
+import { schemaFollower } from "../../src/mirror/settings/Schemas.ts"
+import type { Mirror } from "../../src/mirror/state/Mirror.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
 
 const TOPICS = { mirrored: [], moved: [], problems: [] }

@@ -1,8 +1,8 @@
 import { clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { Effect, Schema } from "effect"
 import { expect, it } from "vitest"
-import { openState } from "../../src/mirror/state/State.ts"
 import { changeEntries, isCopy } from "../../src/mirror/state/Entries.ts"
+import { openState } from "../../src/mirror/state/State.ts"
 import { run, startPair } from "./Pair.ts"
 
 it("shares values between commands, but not between sources", async () => {

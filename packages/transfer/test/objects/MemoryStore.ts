@@ -1,8 +1,8 @@
 /** An object store in memory, with a request log and a fault hook. It uses no clock and no randomness. */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
-import { type ObjectStore, StoreError } from "../../src/objects/ObjectStore.ts"
 import { Effect } from "effect"
+import { type ObjectStore, StoreError } from "../../src/objects/ObjectStore.ts"
 
 export interface StoreRequest {
   readonly operation: "put" | "get" | "list" | "remove"

@@ -1,10 +1,10 @@
 import * as fs from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { openStore } from "../../src/objects/Open.ts"
-import { inTurn, ObjectFiles } from "../../src/io/ObjectFiles.ts"
 import { Effect } from "effect"
 import { beforeEach, expect, it } from "vitest"
+import { inTurn, ObjectFiles } from "../../src/io/ObjectFiles.ts"
+import { openStore } from "../../src/objects/Open.ts"
 
 const run = Effect.runPromise
 const open = (path: string) => run(Effect.scoped(openStore(path, {})))

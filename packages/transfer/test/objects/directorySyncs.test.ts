@@ -9,9 +9,9 @@ import { syncBuiltinESMExports } from "node:module"
 import { tmpdir } from "node:os"
 import { join, relative } from "node:path"
 import { promisify } from "node:util"
-import { openStore } from "../../src/objects/Open.ts"
 import { Effect } from "effect"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
+import { openStore } from "../../src/objects/Open.ts"
 
 const run = Effect.runPromise
 const CHUNKS = [Uint8Array.of(1), Uint8Array.of(2)]

@@ -1,11 +1,11 @@
 /** The S3 store's settings, and its handling of responses that a healthy server does not send. */
 import type { ServerResponse } from "node:http"
+import { Effect, Result } from "effect"
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest"
 import { type BucketLocation, parseLocation } from "../../src/objects/Location.ts"
 import type { ObjectStore, StoreError } from "../../src/objects/ObjectStore.ts"
 import { bucketUrl, type S3Settings, s3Settings } from "../../src/objects/S3Settings.ts"
 import { makeS3Store } from "../../src/objects/S3Store.ts"
-import { Effect, Result } from "effect"
-import { beforeEach, describe, expect, it, onTestFinished } from "vitest"
 import { type Handler, KEYS, sendError } from "./Endpoint.ts"
 import { startFailingProxy, TRANSIENT_FAULTS } from "./FailingProxy.ts"
 import { type S3Server, startS3Server } from "./S3Server.ts"

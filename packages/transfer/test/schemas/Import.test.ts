@@ -1,9 +1,10 @@
 /** Imports between two registries in memory. */
+
+import { type Call, callsOver } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import * as Effect from "effect/Effect"
 import { beforeEach, expect, it } from "vitest"
 import { avro, MemoryRegistry } from "../../../schemas/test/registry/MemoryRegistry.ts"
 import { importRegistry } from "../../src/schemas/Import.ts"
-import { type Call, callsOver } from "@chronik-effect/client/registry/RegistryCalls.ts"
 
 /** `rewrite` sees each request first. */
 const callsTo = (registry: MemoryRegistry, rewrite = (request: string): string => request): Call =>

@@ -7,12 +7,12 @@
  */
 
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import { JoinGroupApi, type JoinGroupResponse } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { SyncGroupApi } from "@chronik-effect/core/protocol/messages/14_SyncGroup.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { ConsumerProtocolSubscription } from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
-import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import type { ClusterModel, Topic } from "../ClusterModel.ts"
 import type { Asked } from "../Run.ts"
 

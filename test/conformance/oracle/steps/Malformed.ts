@@ -2,8 +2,9 @@
  * Steps that send malformed requests: unknown APIs and versions, and bodies that cannot be parsed. Kafka closes the
  * connection.
  */
-import { makeApi } from "@chronik-effect/core/protocol/codec/Api.ts"
+
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { makeApi } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { message } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
 import { encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"

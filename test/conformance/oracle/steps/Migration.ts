@@ -7,6 +7,7 @@
  */
 import { uuidFromBytes } from "@chronik-effect/core/base/Uuid.ts"
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
@@ -22,7 +23,6 @@ import {
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription
 } from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
-import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
 import type { ClusterModel, Topic } from "../ClusterModel.ts"
 import { defineStep, type Step } from "../Step.ts"
 import { singleTopic } from "./ConsumerGroups.ts"

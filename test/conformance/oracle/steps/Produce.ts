@@ -3,12 +3,12 @@
  * producers.
  */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { type BatchOptions, buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { ClusterModel, Partition, Producer, Topic } from "../ClusterModel.ts"
 import { defineStep, type Step } from "../Step.ts"
 

@@ -27,7 +27,7 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
   ...TIMELINE_MUTATIONS,
   inStall(
     "a cut counts although its hold has expired",
-    server("Participant"),
+    server("upload/Participant"),
     "markers.passes === cut.passes",
     "markers !== undefined"
   ),
@@ -39,53 +39,63 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   inFailover(
     "a cut omits the transactions whose markers are being written",
-    server("Participant"),
+    server("upload/Participant"),
     "committing: markers.committing()",
     "committing: []"
   ),
   inScene("no group is ahead of its log although a node stalls inside the cut")(
     "a cut reads the group offsets after the records",
-    server("Participant"),
+    server("upload/Participant"),
     '[OFFSETS_TOPIC, "groups"]',
     '[OFFSETS_TOPIC, "release"]'
   ),
-  bySeeds("a cut includes uncommitted records", server("Participant"), "?? log.highWatermark", "?? log.logEndOffset"),
+  bySeeds(
+    "a cut includes uncommitted records",
+    server("upload/Participant"),
+    "?? log.highWatermark",
+    "?? log.logEndOffset"
+  ),
   whileOffline(
     "a point with part of a transaction is called consistent",
-    server("Rounds"),
+    server("rounds/Rounds"),
     'isConsistent ? "point" : "partial"',
     '"point"'
   ),
   whileOffline(
     "the lag ignores a log that is behind",
-    server("Participant"),
+    server("upload/Participant"),
     'if (outcome === "complete") this.completeMs',
     'if (outcome !== "failed") this.completeMs'
   ),
   bySeeds(
     "the lag counts from the end of a round",
-    server("Participant"),
+    server("upload/Participant"),
     "this.#poll.atMs - report.pollMs",
     "this.#parts.nowMs()"
   ),
-  bySeeds("an upload that failed counts as stored", server("Uploader"), "Fiber.join(put)", "Fiber.await(put)"),
-  bySeeds("a pack's buffer is reused during its upload", server("Uploader"), "count % MEMORY.archivePacks", "0"),
-  bySeeds("a retry reuses the name of a pack", server("Uploader"), "const id = randomId()", "const id = String(count)"),
+  bySeeds("an upload that failed counts as stored", server("upload/Uploader"), "Fiber.join(put)", "Fiber.await(put)"),
+  bySeeds("a pack's buffer is reused during its upload", server("upload/Uploader"), "count % MEMORY.archivePacks", "0"),
+  bySeeds(
+    "a retry reuses the name of a pack",
+    server("upload/Uploader"),
+    "const id = randomId()",
+    "const id = String(count)"
+  ),
   inRestore(
     "an extent forgets the transactions that began before it",
-    server("Pack"),
+    server("upload/Pack"),
     "new ExtentScan(range.previous?.open)",
     "new ExtentScan()"
   ),
   inOutage(
     "a copy continues although compaction has overtaken it",
-    server("LedLog"),
+    server("upload/LedLog"),
     "isUsable && read.bytes > 0",
     "read.bytes > 0"
   ),
   inScene("the archive follows a log that has grown again after an unclean election")(
     "an uploader continues a copy that has diverged",
-    server("LedLog"),
+    server("upload/LedLog"),
     '? "diverged" : undefined',
     "? undefined : undefined"
   ),
@@ -110,7 +120,7 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   inScene("a deposed archiver and its sweeper do no harm")(
     "a deposed sweeper reports losses",
-    server("Audit"),
+    server("proof/Audit"),
     "if (!(yield* journal.isCurrent)) return yield* new Unconfirmed()",
     "",
     [
@@ -120,19 +130,19 @@ export const ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   inScene("an archiver that is deposed at the first start adds no second timeline")(
     "a deposed archiver starts a timeline",
-    server("Ownership"),
+    server("journal/Ownership"),
     "Effect.flatMap(currentImage(metadata), (current)",
     "Effect.flatMap(Effect.succeed(image), (current)"
   ),
   inScene("the last entry of a deposed archiver with a fast clock hides no newer point")(
     "a point shares its number with an uncommitted entry",
-    server("JournalWriter"),
+    server("journal/JournalWriter"),
     "= ownership.writers.length > 1",
     "= false"
   ),
   inScene("an uncommitted entry hides no newer point after the clock is set back")(
     "a point shares its number with a failed write",
-    server("JournalWriter"),
+    server("journal/JournalWriter"),
     "this.#mayHaveRival = true",
     ""
   )

@@ -25,18 +25,8 @@ export const DAMAGED_ARCHIVE_MUTATIONS: ReadonlyArray<Mutation> = [
     "yield* listFolders(store)",
     "new Set()"
   ),
-  marker(
-    "a restore skips damage without its flag",
-    "transfer/src/import/Losses.ts",
-    "if (!this.skips)",
-    "if (false)"
-  ),
-  marker(
-    "a denied read counts as damage",
-    "transfer/src/archive/Documents.ts",
-    'error.reason === "missing"',
-    "true"
-  ),
+  marker("a restore skips damage without its flag", "transfer/src/import/Losses.ts", "if (!this.skips)", "if (false)"),
+  marker("a denied read counts as damage", "transfer/src/archive/Documents.ts", 'error.reason === "missing"', "true"),
   marker(
     "a tier skips damage without its config",
     "server/src/archive/tier/DamagedChunks.ts",

@@ -17,7 +17,7 @@ const inCrashes = inScene("a fork that crashes at each of its writes leaves one 
 export const FORK_MUTATIONS: ReadonlyArray<Mutation> = [
   bySeeds(
     "a fork looks for inherited packs in its own folder",
-    server("Inheritance"),
+    server("timeline/Inheritance"),
     "ownedBy(parent, log.extents)",
     "log.extents"
   ),
@@ -29,7 +29,7 @@ export const FORK_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   bySeeds(
     "a snapshot does not fork at foreign entries",
-    server("Ownership"),
+    server("journal/Ownership"),
     "hasForeign: hasForeignEntries(",
     "hasForeign: false && hasForeignEntries("
   ),
@@ -37,13 +37,13 @@ export const FORK_MUTATIONS: ReadonlyArray<Mutation> = [
   whenStopped("a restore prefers the fork of a copy", core("OpeningPlan"), 'origin === "copy" || ', ""),
   inScene("an idle original keeps its tier when a block-level snapshot takes its timeline")(
     "an idle original does not fork",
-    server("CopyWatch"),
+    server("rounds/CopyWatch"),
     "yield* inspectJournal(store, metadata, journal.ownership)",
     ""
   ),
   inScene("a snapshot that is one expired entry behind its original forks")(
     "a snapshot does not fork at a later checkpoint",
-    server("Opening"),
+    server("timeline/Opening"),
     "sequence + 1)).length > 0",
     "sequence + 1)).length < 0"
   ),
@@ -67,7 +67,7 @@ export const FORK_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   inScene("late copies split the extents that their original has merged")(
     "a fork inherits the records above its tier",
-    server("ForkBase"),
+    server("timeline/ForkBase"),
     "last.endOffset === endOffset",
     "true"
   ),
@@ -79,11 +79,11 @@ export const FORK_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   whenStale(
     "a fork keeps offsets that its parent has deleted",
-    server("Fork"),
+    server("timeline/Fork"),
     "yield* advance(parts, image, journal, advanced)",
     ""
   ),
-  inCrashes("each attempt to fork leaves a claim", server("Fork"), "isFree ? earlier : wanted", "wanted"),
+  inCrashes("each attempt to fork leaves a claim", server("timeline/Fork"), "isFree ? earlier : wanted", "wanted"),
   inCrashes(
     "tiers move to a fork that has no entry",
     OWNERSHIPS,

@@ -27,7 +27,7 @@ export const PAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   whenSparse(
     "an idle node opens no page for a sparse pack",
-    archive("Pager"),
+    archive("rounds/Pager"),
     " || this.#journal.draft.relocations.size > 0",
     ""
   )

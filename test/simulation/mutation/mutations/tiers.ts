@@ -24,7 +24,7 @@ const atNewLeader = inScene("a new leader keeps the log's start, and counts no b
 export const TIER_MUTATIONS: ReadonlyArray<Mutation> = [
   bySeeds(
     "a leader deletes local records beyond its tier",
-    archive("Participant"),
+    archive("upload/Participant"),
     "Math.min(due, tier.endOffset)",
     "(this.#offloadOffsets.get(log) ?? 0)"
   ),
@@ -36,32 +36,32 @@ export const TIER_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   bySeeds(
     "a merge of stored extents forgets their aborted transactions",
-    archive("Pack"),
+    archive("upload/Pack"),
     "taken.flatMap((one) => one.aborted ?? [])",
     "[]"
   ),
   bySeeds(
     "a read of a tier ignores the markers in later extents",
-    archive("tier/Aborted"),
+    "core/src/archive/Aborted.ts",
     " && undecided.length === 0",
     ""
   ),
   bySeeds(
     "a merged extent has the time of its first part",
-    archive("Pack"),
+    archive("upload/Pack"),
     "scan.result.maxTimestamp",
     "taken[0]!.maxTimestamp"
   ),
-  inMerge("a merge continues in the same pack", archive("Pack"), " || this.#hasRest", ""),
+  inMerge("a merge continues in the same pack", archive("upload/Pack"), " || this.#hasRest", ""),
   inMerge(
     "a merged extent begins with deleted batches",
-    archive("Pack"),
+    archive("upload/Pack"),
     "RecordBatch.endOffset(slices[0]!, 0) <= range.baseOffset",
     "false"
   ),
   atNewLeader(
     "retention counts the bytes that are in both parts twice",
-    archive("TierRetention"),
+    archive("tier/TierRetention"),
     "extent.endOffset > end ? UNKNOWN_BYTES : extent.bytes",
     "extent.bytes"
   ),
@@ -86,7 +86,7 @@ export const TIER_MUTATIONS: ReadonlyArray<Mutation> = [
   whenOff("a topic gets a tier although tiered storage is off", TIERS, " || !isTiered(topic)) continue", ") continue"),
   whenOff(
     "an offload ignores that tiered storage was off since its cut",
-    archive("Offload"),
+    archive("rounds/Offload"),
     "=== image.topicById(topicId)!.configs",
     "!== undefined"
   ),

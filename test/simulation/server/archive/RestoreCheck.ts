@@ -1,10 +1,10 @@
 /** Restores a new cluster while its nodes crash and the store fails, and compares what clients read with the point. */
 import { isDeepStrictEqual } from "node:util"
+import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import { EARLIEST, lastStableOffset, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
-import { storedOffsets } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { planOf } from "@chronik-effect/server/restore/Plan.ts"
 import { Context, Effect } from "effect"

@@ -5,8 +5,8 @@
 
 import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"

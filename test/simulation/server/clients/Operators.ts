@@ -3,11 +3,11 @@
  * delete topics.
  */
 
+import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { createTopic, deleteTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

@@ -7,9 +7,9 @@
  * real time.
  */
 
+import { setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { Context, Effect } from "effect"

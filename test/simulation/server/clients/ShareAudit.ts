@@ -1,7 +1,7 @@
 /** Accepts the records that a share group has left, and checks that every record is then accepted or a dead letter. */
 import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
 import { Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"

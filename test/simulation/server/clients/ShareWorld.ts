@@ -1,6 +1,7 @@
 /** The one share group of a run or a scenario: its configs, its history, and the requests to its coordinator. */
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {

@@ -3,8 +3,8 @@
  * They are checked after every change, so the periodic recheck of all partitions cannot hide a lost notification.
  */
 import { isDeepStrictEqual } from "node:util"
-import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

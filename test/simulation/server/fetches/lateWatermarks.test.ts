@@ -1,6 +1,7 @@
 /** Followers learn the high watermark late. Clients must not suffer from that after a leader change. */
-import { createTopic, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { createTopic, deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { Effect, Exit } from "effect"

@@ -2,15 +2,16 @@
  * A run in which node 3 catches up through a thin link (rules 43 to 45). No other fault occurs, so the run can limit the
  * bytes and the time. The seed chooses the link, the backlog, why the node is behind, and what clients do meanwhile.
  */
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { WINDOW_BYTES_MIN } from "@chronik-effect/core/node/SendWindow.ts"
-import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
+import { importBatches } from "@chronik-effect/transfer/import/Importer.ts"
 import { Cause, Context, Effect, Exit } from "effect"
 import { Violation } from "../../check/Checker.ts"
 import type { Bottleneck } from "../../kernel/Bottleneck.ts"

@@ -4,8 +4,8 @@
  */
 import { createTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { produceLane } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"

@@ -1,7 +1,8 @@
 /** The setting of the share group scenarios: one partition with a few records, and workers that are driven step by step. */
+
+import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { Cause, Effect, Exit, Scope } from "effect"

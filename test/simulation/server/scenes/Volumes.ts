@@ -1,7 +1,7 @@
 /** The steps of an operator who swaps the volumes of nodes. A node that exits stays down, and its reason is kept. */
 
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { LEADER_THROTTLED_RATE } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"

@@ -1,8 +1,9 @@
 /** Replicas whose files are damaged or whose code throws: who leads afterwards, what readers get, and what stays on disk. */
+
+import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
-import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Scrub } from "@chronik-effect/server/storage/cleaning/Scrub.ts"

@@ -2,11 +2,12 @@
  * Scenarios in which a node's write-ahead log, checkpoint or metadata snapshot is damaged: when it discards its files,
  * and when it must not.
  */
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+
 import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
+import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { DiskError, type OpenMode, readWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Events } from "@chronik-effect/server/observe/EventLog.ts"

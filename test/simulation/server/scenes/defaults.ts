@@ -1,9 +1,9 @@
 /** Scenarios for the number of replicas that topics get by default, and for raising it in an existing cluster. */
 
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { clusterStatus, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { defaultFactorOf, growCluster } from "@chronik-effect/client/admin/ClusterGrowth.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { REPLICAS_CONFIG } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"

@@ -3,8 +3,8 @@
  */
 
 import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { diskProblemOf, isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"

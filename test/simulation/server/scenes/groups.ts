@@ -1,9 +1,9 @@
 /** Scenarios for groups and their committed offsets while coordinators change. */
 
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

@@ -2,8 +2,9 @@
  * Scenarios in which a compacted partition is moved off a node that is down, drops a tombstone, and is moved back to
  * that node, which still has the key.
  */
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"

@@ -1,8 +1,8 @@
 /** Scenarios for reassignments: replicas that are added under a throttle, and replicas that are removed. */
 
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"

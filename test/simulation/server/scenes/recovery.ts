@@ -1,8 +1,8 @@
 /** Two of three nodes are lost for good, and `cluster recover` turns the third into a cluster of one. */
 
+import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { createTopic, lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
-import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { readClusterFile } from "@chronik-effect/server/cluster/ClusterFile.ts"
 import { recover } from "@chronik-effect/server/cluster/Recovery.ts"

@@ -1,7 +1,7 @@
 /** Scenarios for replica logs and their consumers while leaders change. */
 
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { fetchOnce } from "@chronik-effect/client/consume/Fetch.ts"
 import { type Acks, makeProducer, produceLane } from "@chronik-effect/client/produce/Produce.ts"

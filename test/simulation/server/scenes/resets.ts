@@ -1,10 +1,10 @@
 /** An operator resets a partition whose only replica is lost. */
 
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { setDesiredMembership } from "@chronik-effect/client/admin/MemberAdmin.ts"
-import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { Effect } from "effect"
 import { imageAt } from "../ServerWiping.ts"

@@ -1,6 +1,7 @@
 /** Scenarios in which a coordinator's state changes between the slices of its work on all groups. */
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { Context, Effect } from "effect"
 import { commit, consumerBeat } from "../../../../packages/server/test/coordinator/GroupCommands.ts"

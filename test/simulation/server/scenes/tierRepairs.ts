@@ -1,8 +1,9 @@
 /** Replicas of a tiered partition are added, lost and repaired. Offsets 0 to 2 are only in the archive. */
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { resetPartition } from "@chronik-effect/client/admin/ResetAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"

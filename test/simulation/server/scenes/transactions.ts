@@ -1,8 +1,8 @@
 /** Scenarios for transactions, with coordinator failures, late markers and producers that share a transactional id. */
 
+import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

@@ -2,10 +2,11 @@
  * The clients that the option `tiers` adds. The usual topics are tiered too, but only `TIERED` has timestamps, a
  * retention, unclean elections, and an operator who turns tiered storage on and off.
  */
-import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { deleteRecords } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"

@@ -1,7 +1,8 @@
 /** Clients whose requests arrive between the slices of a group coordinator's sweeps and scans. */
+
+import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { createTopic, deleteTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { connect } from "@chronik-effect/client/connection/Connection.ts"
-import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"

@@ -2,8 +2,9 @@
  * A run for the rules about time. Its faults come one at a time, in random order, and the cluster converges after each.
  * Among overlapping faults, a checker could not tell whether a failover was needless or late.
  */
-import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+
 import { electPreferred, reassign } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { createTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Cause, Effect, Exit } from "effect"
 import { Violation } from "../../check/Checker.ts"

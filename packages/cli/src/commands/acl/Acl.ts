@@ -7,7 +7,6 @@
 import * as AclAdmin from "@chronik-effect/client/admin/AclAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { createAcls, deleteAcls } from "@chronik-effect/plans/kinds/Acls.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   type Acl,
@@ -27,15 +26,16 @@ import {
 import type { Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText, USER } from "@chronik-effect/core/security/Principal.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
+import { createAcls, deleteAcls } from "@chronik-effect/plans/kinds/Acls.ts"
+import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Parsed } from "../../args/Command.ts"
-import { type CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { renderTable } from "../../render/table.ts"
-import { confirm, runChange } from "../../connect/Confirm.ts"
 import { isSet } from "../../args/Flags.ts"
+import { confirm, runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { renderTable } from "../../render/table.ts"
 
 interface Resource {
   readonly resourceType: ResourceType

@@ -6,15 +6,6 @@ import {
   makeKafkaClient,
   RetryMsMax
 } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { isLockout } from "@chronik-effect/plans/kinds/AclEffects.ts"
-import * as Effect from "effect/Effect"
-import type { Scope } from "effect/Scope"
-import type { Parsed } from "../../args/Command.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { confirm, warnAbout } from "../../connect/Confirm.ts"
-import { isSet } from "../../args/Flags.ts"
-import { bootstrapOf, clientOptionsOf, withClient } from "../../connect/WithClient.ts"
-import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { exportLines } from "@chronik-effect/plans/apply/Export.ts"
 import { AT_ONCE, lacksAuthorizer, observe, type Target } from "@chronik-effect/plans/apply/Observe.ts"
@@ -25,6 +16,15 @@ import { mistakesFailure, remarkLines, stepText } from "@chronik-effect/plans/ap
 import { configMistakes, review } from "@chronik-effect/plans/apply/Review.ts"
 import { type Caller, ofKind } from "@chronik-effect/plans/apply/State.ts"
 import { EXPORT_END, readStateFile, type StateFile } from "@chronik-effect/plans/apply/StateFile.ts"
+import { isLockout } from "@chronik-effect/plans/kinds/AclEffects.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import * as Effect from "effect/Effect"
+import type { Scope } from "effect/Scope"
+import type { Parsed } from "../../args/Command.ts"
+import { isSet } from "../../args/Flags.ts"
+import { confirm, warnAbout } from "../../connect/Confirm.ts"
+import { bootstrapOf, clientOptionsOf, withClient } from "../../connect/WithClient.ts"
 
 type Run = Effect.fn.Return<void, ClientError | CliFailure>
 

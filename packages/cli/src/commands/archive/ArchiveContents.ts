@@ -3,6 +3,10 @@
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { stateOf } from "@chronik-effect/core/archive/Expiry.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { SKIP_FLAG } from "@chronik-effect/transfer/archive/LostEntries.ts"
 import {
   type ChosenPoint,
@@ -14,20 +18,16 @@ import {
 import { quickCheck } from "@chronik-effect/transfer/archive/QuickCheck.ts"
 import { cancelRetirement, retireTimeline } from "@chronik-effect/transfer/archive/Retire.ts"
 import { reportDamage, type Verification, verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
+import { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Parsed } from "../../args/Command.ts"
-import { Progress } from "@chronik-effect/transfer/backup/Progress.ts"
-import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { renderTable } from "../../render/table.ts"
-import { sizeText } from "@chronik-effect/core/text/Units.ts"
-import { readLocation, readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
-import { confirm } from "../../connect/Confirm.ts"
 import { isSet } from "../../args/Flags.ts"
+import { confirm } from "../../connect/Confirm.ts"
+import { renderTable } from "../../render/table.ts"
+import { readLocation, readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
 
 const OLD_TIMELINES =
   'A replaced timeline expires after archive.retention.ms. A kept one stays until a restored cluster replaces it, or you run "archive retire". ' +

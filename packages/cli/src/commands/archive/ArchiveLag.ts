@@ -1,14 +1,14 @@
 /** The `archive` commands that ask a running node. */
 
-import { warningsOf } from "@chronik-effect/client/health/ArchiveHealth.ts"
 import { isAdminError } from "@chronik-effect/admin/NodeClient.ts"
-import type { Parsed } from "../../args/Command.ts"
+import { warningsOf } from "@chronik-effect/client/health/ArchiveHealth.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { lagText, pointText } from "../../render/archive.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { readInt } from "../../settings/Setting.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withAdmin } from "../../connect/WithAdmin.ts"
+import { lagText, pointText } from "../../render/archive.ts"
+import { readInt } from "../../settings/Setting.ts"
 
 export async function status(parsed: Parsed): Promise<number> {
   const misplaced = ["at", "timeline"].find((name) => parsed.flags.has(name))

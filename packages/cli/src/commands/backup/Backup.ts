@@ -1,7 +1,10 @@
 /** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `../backup`. */
 
-import type { Parsed } from "../../args/Command.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
 import { backupPath } from "@chronik-effect/platform/input/LocalPath.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { backUp } from "@chronik-effect/transfer/backup/Backup.ts"
 import { readManifest } from "@chronik-effect/transfer/backup/Manifest.ts"
 import { Progress, type Summary } from "@chronik-effect/transfer/backup/Progress.ts"
@@ -9,14 +12,11 @@ import { checkReplace } from "@chronik-effect/transfer/backup/ReplaceCheck.ts"
 import { countRecords, restoreTopics } from "@chronik-effect/transfer/backup/Restore.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "@chronik-effect/transfer/backup/Verify.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
-import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
-import { plural } from "@chronik-effect/core/text/Plural.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { isArchive, restoreArchive } from "./RestoreArchive.ts"
-import { optionalInt, pairs } from "../topic/Topic.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { optionalInt, pairs } from "../topic/Topic.ts"
+import { isArchive, restoreArchive } from "./RestoreArchive.ts"
 
 /** Runs a command with a progress line, and prints its summary. */
 async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {

@@ -1,23 +1,28 @@
 /** `restore` from an archive: its flags and its summary. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
-import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
-import { lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
-import { type ArchiveOptions, type Choice, chooseTopics, timeOf } from "@chronik-effect/transfer/backup/ArchiveChoice.ts"
+import {
+  type ArchiveOptions,
+  type Choice,
+  chooseTopics,
+  timeOf
+} from "@chronik-effect/transfer/backup/ArchiveChoice.ts"
 import { archivedBytes, restoreFromArchive } from "@chronik-effect/transfer/backup/ArchiveRestore.ts"
 import type { Progress, Summary } from "@chronik-effect/transfer/backup/Progress.ts"
 import type { RestoreOptions } from "@chronik-effect/transfer/backup/RestorePlan.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
+import { lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
+import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { openStore } from "@chronik-effect/transfer/objects/Open.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { readPointTime, readTimeline } from "../../settings/ArchiveSettings.ts"
 
 const withStore = <A>(
   location: string,

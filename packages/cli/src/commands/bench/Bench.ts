@@ -8,30 +8,22 @@ import { writeFileSync } from "node:fs"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../../args/Command.ts"
+import { warnIfOverridden } from "../../args/Flags.ts"
+import { bootstrapOf, withClient } from "../../connect/WithClient.ts"
+import { VERSION } from "../../process/Version.ts"
 import { readBack } from "./Check.ts"
 import { Ledger } from "./Ledger.ts"
 import { Meter } from "./Meter.ts"
 import * as Modes from "./Modes.ts"
 import { type Mode, type Plan, readPlan } from "./Plan.ts"
-import {
-  hasPassed,
-  type ModeResult,
-  problemLines,
-  renderProgress,
-  renderResults,
-  toCsv,
-  toJson
-} from "./Report.ts"
+import { hasPassed, type ModeResult, problemLines, renderProgress, renderResults, toCsv, toJson } from "./Report.ts"
 import { prepareSetup } from "./Setup.ts"
-import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
-import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { VERSION } from "../../process/Version.ts"
-import { warnIfOverridden } from "../../args/Flags.ts"
-import { bootstrapOf, withClient } from "../../connect/WithClient.ts"
 
 const PROGRESS_MS = 2_000
 

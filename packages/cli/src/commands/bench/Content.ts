@@ -10,12 +10,12 @@
  * therefore sees the same bodies repeatedly, but no broker exploits that. Within a batch, the bodies differ.
  */
 import { crc32 } from "node:zlib"
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { readInt64, readUint32, utf8Bytes, writeInt32, writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { RecordReader } from "@chronik-effect/core/record/Records.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { KeyPattern, Payload, Plan } from "./Plan.ts"
 
 export const VALUE_BYTES_MIN = 20

@@ -2,8 +2,8 @@
  * The plan of a benchmark run. It is read from the command line and validated before connecting.
  */
 import type { Acks } from "@chronik-effect/client/produce/Produce.ts"
-import type { Parsed } from "../../args/Command.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { readChoice, readInt } from "../../settings/Setting.ts"
 import { VALUE_BYTES_MIN } from "./Content.ts"
 

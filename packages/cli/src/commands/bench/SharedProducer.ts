@@ -7,7 +7,6 @@
  */
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { appendedOf, decodeProduced, type ProducerIdentity } from "@chronik-effect/client/produce/Produce.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -15,6 +14,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { incrementSequence, RECORDS_AT, recordsCount } from "@chronik-effect/core/record/RecordBatch.ts"
 import { RecordReader } from "@chronik-effect/core/record/Records.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Plan } from "./Plan.ts"
 
 export interface Receipt {

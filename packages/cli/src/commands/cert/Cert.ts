@@ -5,14 +5,14 @@
 
 import { isIP } from "node:net"
 import { join } from "node:path"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { orFileFailure, runWithFiles } from "@chronik-effect/platform/input/FileAccess.ts"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import type { Parsed } from "../../args/Command.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { orFileFailure, runWithFiles } from "@chronik-effect/platform/input/FileAccess.ts"
-import { print } from "@chronik-effect/platform/terminal/Output.ts"
-import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { readInt } from "../../settings/Setting.ts"
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const

@@ -5,28 +5,28 @@
  * exits early.
  */
 
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { clusterStatus } from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import {
   describeQuorum,
   leavingProblem,
   setDesiredMembership,
   transferController
 } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { nodeRemoval } from "@chronik-effect/plans/kinds/Nodes.ts"
 import { spreadReplicas } from "@chronik-effect/plans/kinds/Replicas.ts"
-import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
+import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type { Parsed } from "../../args/Command.ts"
-import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { isSet } from "../../args/Flags.ts"
+import { runChange } from "../../connect/Confirm.ts"
+import { withClient } from "../../connect/WithClient.ts"
 import { readInt } from "../../settings/Setting.ts"
 import { describeSpread } from "./ClusterMoves.ts"
-import { runChange } from "../../connect/Confirm.ts"
-import { isSet } from "../../args/Flags.ts"
-import { withClient } from "../../connect/WithClient.ts"
 
 const NODE_MAX = 2_147_483_647
 const POLL_MS = 200

@@ -2,24 +2,24 @@
  * `cluster rebalance | reassign`: partition leadership and replica placement, for any Kafka-compatible cluster.
  */
 
-import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import * as ClusterAdmin from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { defaultFactors, growCluster } from "@chronik-effect/client/admin/ClusterGrowth.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { factorProblem } from "@chronik-effect/client/admin/MemberAdmin.ts"
+import { findTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { nodeList, plural } from "@chronik-effect/core/text/Plural.ts"
 import type { ChangeOf, Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import * as Replicas from "@chronik-effect/plans/kinds/Replicas.ts"
 import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "@chronik-effect/plans/kinds/Versions.ts"
-import { assert } from "@chronik-effect/core/base/Assert.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { nodeList, plural } from "@chronik-effect/core/text/Plural.ts"
-import { readInt } from "../../settings/Setting.ts"
-import { runChange } from "../../connect/Confirm.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { readInt } from "../../settings/Setting.ts"
 
 const NODE_MAX = 2_147_483_647
 const PARTITION_MAX = 1_000_000

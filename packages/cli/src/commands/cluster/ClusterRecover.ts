@@ -4,13 +4,13 @@
  */
 
 import type { RecoveryReport, ReplicaState } from "@chronik-effect/core/metadata/SoleSurvivor.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
-import { renderTable } from "../../render/table.ts"
-import { confirm, warnAbout } from "../../connect/Confirm.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { confirm, warnAbout } from "../../connect/Confirm.ts"
+import { renderTable } from "../../render/table.ts"
 import { runningWarnings } from "./RunningMembers.ts"
 
 /** The data that may be lost for each state of the surviving replica, worst case first. */

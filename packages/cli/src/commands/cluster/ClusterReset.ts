@@ -2,17 +2,17 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { REPAIR_PREFIX } from "@chronik-effect/core/protocol/ResetElection.ts"
 import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
 import { LOSS, ResetRejected, resetPartition } from "@chronik-effect/plans/kinds/ResetPartition.ts"
-import { REPAIR_PREFIX } from "@chronik-effect/core/protocol/ResetElection.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
 import { type CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { readInt } from "../../settings/Setting.ts"
-import { confirm, planOf, warnAbout } from "../../connect/Confirm.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { confirm, planOf, warnAbout } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { readInt } from "../../settings/Setting.ts"
 
 const PARTITION_MAX = 1_000_000
 

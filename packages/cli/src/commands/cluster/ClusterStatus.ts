@@ -9,18 +9,18 @@ import {
   type NodeProblem,
   type PartitionTrouble
 } from "@chronik-effect/client/health/ClusterHealth.ts"
+import { fewReplicasRemedy, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
+import { nodeList } from "@chronik-effect/core/text/Plural.ts"
+import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import { EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
-import { EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { fewReplicasRemedy, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
-import { print } from "@chronik-effect/platform/terminal/Output.ts"
-import { nodeList } from "@chronik-effect/core/text/Plural.ts"
-import { renderTable } from "../../render/table.ts"
-import { sizeText } from "@chronik-effect/core/text/Units.ts"
-import { releaseText, renderUpgrade } from "../../render/upgrade.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { renderTable } from "../../render/table.ts"
+import { releaseText, renderUpgrade } from "../../render/upgrade.ts"
 
 export const NO_CONTROLLER =
   "There is no controller: a majority of the voting nodes cannot reach each other. This status is the last " +

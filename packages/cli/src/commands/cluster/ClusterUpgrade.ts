@@ -1,13 +1,13 @@
 /** `cluster finish-upgrade`: ends an upgrade that a node holds. */
 
+import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import type { ChangeOf, Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import * as Versions from "@chronik-effect/plans/kinds/Versions.ts"
-import * as Effect from "effect/Effect"
-import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
-import type { Parsed } from "../../args/Command.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
-import { runChange } from "../../connect/Confirm.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { runChange } from "../../connect/Confirm.ts"
 import { withAdmin } from "../../connect/WithAdmin.ts"
 
 type Finished = Awaited<ReturnType<AdminApi["finishUpgrade"]>>

@@ -1,10 +1,10 @@
 /** Warns if `cluster recover` is used on a member of a cluster whose other nodes are not lost. */
 
-import { connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import type { BrokerImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"
-import * as Effect from "effect/Effect"
 import { nodeList } from "@chronik-effect/core/text/Plural.ts"
+import { connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
+import * as Effect from "effect/Effect"
 
 const CONNECT_TIMEOUT_MS = 1_000
 

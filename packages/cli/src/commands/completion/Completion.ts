@@ -3,8 +3,8 @@
  */
 
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
-import { type Command, commandsOf, type Flag, HELP, type Parsed } from "../../args/Command.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import { type Command, commandsOf, type Flag, HELP, type Parsed } from "../../args/Command.ts"
 import { readChoice } from "../../settings/Setting.ts"
 
 const flagsOf = (command: Command): ReadonlyArray<Flag> => [...command.flags, HELP]

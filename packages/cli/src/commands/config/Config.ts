@@ -2,20 +2,20 @@
  * `config describe | alter` for topics, brokers and groups of any Kafka-compatible cluster.
  */
 
-import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
-import { renderTable } from "../../render/table.ts"
 import { isSecret } from "@chronik-effect/server/config/BrokerSettings.ts"
-import { runChange } from "../../connect/Confirm.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { renderTable } from "../../render/table.ts"
 
 /** Kafka's `ConfigSource` values. */
 const SOURCES: ReadonlyMap<number, string> = new Map([

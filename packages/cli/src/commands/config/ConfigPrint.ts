@@ -5,13 +5,13 @@
 
 import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
-import type { Parsed } from "../../args/Command.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { renderTable } from "../../render/table.ts"
 import { isSecret } from "@chronik-effect/server/config/BrokerSettings.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { isSet } from "../../args/Flags.ts"
+import { renderTable } from "../../render/table.ts"
 import { SETTINGS } from "../../settings/Setting.ts"
 import { resolveSettings } from "../../settings/Sources.ts"
-import { isSet } from "../../args/Flags.ts"
 
 interface Line {
   readonly name: string

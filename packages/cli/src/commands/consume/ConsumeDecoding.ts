@@ -4,12 +4,12 @@
  */
 
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { type DecodedParts, RecordDecoder } from "@chronik-effect/client/registry/RecordDecoder.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { type RegistrySettings, registrySettingsOf } from "../../connect/RegistrySettings.ts"
 import { timeoutOf } from "../../connect/WithClient.ts"
 import { discoverRegistry, givenRegistry, type Registry } from "../../connect/WithRegistry.ts"

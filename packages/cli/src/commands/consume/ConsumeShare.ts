@@ -1,17 +1,17 @@
 /** `consume --share`: reads as a member of a share group, and accepts each record once it is printed. */
 
 import { fstatSync } from "node:fs"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { resolveGroup } from "@chronik-effect/client/admin/GroupPositions.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type Delivery, makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 
 /** The most records that the command holds at a time. */
 const RECORDS_MAX = 500

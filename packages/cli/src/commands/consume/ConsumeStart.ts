@@ -3,8 +3,8 @@
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { StartAt } from "@chronik-effect/client/consume/TopicReader.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import { readTime } from "../../args/Time.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { readTime } from "../../args/Time.ts"
 
 /** The smallest number with 13 digits, which is September 2001 in epoch milliseconds. */
 const EPOCH_MS_MIN = 10 ** 12

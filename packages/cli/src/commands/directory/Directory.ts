@@ -1,11 +1,12 @@
 /** The `directory` commands. They need only the data directory. */
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
+
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { renderTable } from "../../render/table.ts"
-import { confirm } from "../../connect/Confirm.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
+import { confirm } from "../../connect/Confirm.ts"
+import { renderTable } from "../../render/table.ts"
 
 const UNCONFIRMED = "Nothing was deleted, because there is no terminal to confirm it. To delete these files, add --yes."
 

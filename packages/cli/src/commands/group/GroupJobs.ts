@@ -1,17 +1,17 @@
 /** `group jobs | redrive | discard`, for share groups of any Kafka-compatible cluster. */
 
-import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
-import { redrive as redriveJobs, selectsOneOrAll } from "@chronik-effect/queue/letters/Redrive.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { discard as discardJobs } from "@chronik-effect/plans/kinds/GroupKinds.ts"
-import type { Parsed } from "../../args/Command.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
-import { plural } from "@chronik-effect/core/text/Plural.ts"
+import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
+import { redrive as redriveJobs, selectsOneOrAll } from "@chronik-effect/queue/letters/Redrive.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { isSet } from "../../args/Flags.ts"
+import { runChange } from "../../connect/Confirm.ts"
+import { withClient } from "../../connect/WithClient.ts"
 import { renderTable } from "../../render/table.ts"
 import { readInt } from "../../settings/Setting.ts"
-import { runChange } from "../../connect/Confirm.ts"
-import { isSet } from "../../args/Flags.ts"
-import { withClient } from "../../connect/WithClient.ts"
 
 const VALUE_WIDTH = 40
 const ERROR_WIDTH = 100

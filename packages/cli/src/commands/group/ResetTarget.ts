@@ -3,10 +3,10 @@
  */
 
 import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
-import type { Parsed } from "../../args/Command.ts"
-import { readTime } from "../../args/Time.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { isGiven } from "../../args/Flags.ts"
+import { readTime } from "../../args/Time.ts"
 
 const FLAGS = ["to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime"] as const
 

@@ -1,12 +1,12 @@
 /** The `fibers`, `metrics` and `events` commands. */
 
-import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { ClusterEvent, Metric } from "@chronik-effect/admin/api/AdminApi.ts"
-import type { Parsed } from "../../args/Command.ts"
-import { renderFibers } from "../../render/fibers.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { countOf, withAdmin } from "../../connect/WithAdmin.ts"
+import { renderFibers } from "../../render/fibers.ts"
 
 export const fibers = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin }) => {

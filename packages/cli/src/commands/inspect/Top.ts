@@ -2,13 +2,13 @@
 
 import { setTimeout as pause } from "node:timers/promises"
 import { type ApiLoad, type Load, loadBetween } from "@chronik-effect/core/admin/Load.ts"
-import type { Parsed } from "../../args/Command.ts"
 import { print, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 import { CLEAR_SCREEN } from "@chronik-effect/platform/terminal/Paint.ts"
-import { renderTable } from "../../render/table.ts"
-import { milliseconds } from "../../render/waterfall.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { countOf, timeOf, withAdmin } from "../../connect/WithAdmin.ts"
+import { renderTable } from "../../render/table.ts"
+import { milliseconds } from "../../render/waterfall.ts"
 
 const INTERVAL_MS = 1_000
 const TIMER_MS_MAX = 2 ** 31 - 1

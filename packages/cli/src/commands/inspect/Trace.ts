@@ -1,16 +1,16 @@
 /** `trace`: prints request traces as waterfalls, or the requests in flight, from all nodes of the cluster. */
 
-import { cannotFilter, IN_FLIGHT_MAX, isClient, ofClient, TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
-import { foldSameWaits, latencyMs, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
 import type { AdminApi, AdminResults, Trace, TracesAsked } from "@chronik-effect/admin/api/AdminApi.ts"
 import { isAdminError } from "@chronik-effect/admin/NodeClient.ts"
-import type { Parsed } from "../../args/Command.ts"
+import { cannotFilter, IN_FLIGHT_MAX, isClient, ofClient, TRACES_MAX } from "@chronik-effect/core/admin/ClientFilter.ts"
+import { foldSameWaits, latencyMs, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { renderInFlight } from "../../render/inFlight.ts"
 import { print, stdout, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { renderTrace } from "../../render/waterfall.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { countOf, timeOf, withAdmin } from "../../connect/WithAdmin.ts"
+import { renderInFlight } from "../../render/inFlight.ts"
+import { renderTrace } from "../../render/waterfall.ts"
 
 const ORDERS = ["slowest", "last", "failed"] as const
 const MODES = [...ORDERS, "follow", "in-flight"]

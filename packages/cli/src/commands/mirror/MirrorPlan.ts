@@ -1,15 +1,15 @@
 /** Collects the plan of `mirror` from its parts, and renders it. */
 
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
-import * as Effect from "effect/Effect"
-import { planGroups } from "@chronik-effect/transfer/mirror/groups/Groups.ts"
-import type { Follower, Mirror, PlanPart } from "@chronik-effect/transfer/mirror/state/Mirror.ts"
-import { planClients } from "@chronik-effect/transfer/mirror/settings/Clients.ts"
-import { type FencePlan, planFence, type SourceAccess } from "@chronik-effect/transfer/mirror/fence/FencePlan.ts"
-import { planTopics, type TopicRow } from "@chronik-effect/transfer/mirror/topics/Topics.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
-import { renderTable } from "../../render/table.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import { type FencePlan, planFence, type SourceAccess } from "@chronik-effect/transfer/mirror/fence/FencePlan.ts"
+import { planGroups } from "@chronik-effect/transfer/mirror/groups/Groups.ts"
+import { planClients } from "@chronik-effect/transfer/mirror/settings/Clients.ts"
+import type { Follower, Mirror, PlanPart } from "@chronik-effect/transfer/mirror/state/Mirror.ts"
+import { planTopics, type TopicRow } from "@chronik-effect/transfer/mirror/topics/Topics.ts"
+import * as Effect from "effect/Effect"
+import { renderTable } from "../../render/table.ts"
 
 export interface Plan extends PlanPart {
   readonly topics: ReadonlyArray<TopicRow>

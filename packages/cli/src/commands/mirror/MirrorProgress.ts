@@ -1,9 +1,10 @@
 /** What `mirror` prints while it runs: one updating line on a terminal, and a few lines elsewhere. */
-import type { Progress } from "@chronik-effect/transfer/mirror/state/Mirror.ts"
-import type { Output, Text } from "@chronik-effect/platform/terminal/Output.ts"
-import { CLEAR_LINE } from "@chronik-effect/platform/terminal/Paint.ts"
+
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import type { Output, Text } from "@chronik-effect/platform/terminal/Output.ts"
+import { CLEAR_LINE } from "@chronik-effect/platform/terminal/Paint.ts"
+import type { Progress } from "@chronik-effect/transfer/mirror/state/Mirror.ts"
 
 const LOG_INTERVAL_MS = 30_000
 const WARNING_INTERVAL_MS = 3_600_000

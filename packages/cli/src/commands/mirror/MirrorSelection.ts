@@ -1,9 +1,9 @@
 /** The topics and groups that the flags of `mirror` and `mirror cutover` select. */
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import * as Schema from "effect/Schema"
-import type { Parsed } from "../../args/Command.ts"
 import type { Mirror } from "@chronik-effect/transfer/mirror/state/Mirror.ts"
 import type { TopicFlags } from "@chronik-effect/transfer/mirror/topics/QueueChoice.ts"
+import * as Schema from "effect/Schema"
+import type { Parsed } from "../../args/Command.ts"
 
 export const SELECTION_KEY = "selection"
 

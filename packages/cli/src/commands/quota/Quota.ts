@@ -1,7 +1,5 @@
 /** `quota list | set | delete`, for any Kafka-compatible cluster. */
 
-import { alterQuotas } from "@chronik-effect/plans/kinds/Quotas.ts"
-import { entityText, loginsOf, quotaWarnings } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
 import { clientQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
 import {
   type ClientQuota,
@@ -9,15 +7,17 @@ import {
   type QuotaEntity,
   type QuotaKey
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
+import { alterQuotas } from "@chronik-effect/plans/kinds/Quotas.ts"
+import { entityText, loginsOf, quotaWarnings } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
-import { renderTable } from "../../render/table.ts"
-import { runChange } from "../../connect/Confirm.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { canonical, keyOf, limitsOf, limitText, requiredEntity, typedEntity } from "./QuotaText.ts"
+import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { renderTable } from "../../render/table.ts"
+import { canonical, keyOf, limitsOf, limitText, requiredEntity, typedEntity } from "./QuotaText.ts"
 
 const COLUMNS = ["USER", "CLIENT-ID", "IP", "LIMIT", "VALUE"].map((title) => ({ title }))
 

@@ -1,13 +1,13 @@
 /** Reads and words the entities and limits of the `quota` commands. */
 
 import { isIP } from "node:net"
-import { entityText } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { QUOTA_KEYS, type QuotaEntity, type QuotaEntityType } from "@chronik-effect/core/metadata/ClientQuotas.ts"
-import type { Parsed } from "../../args/Command.ts"
-import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
+import { entityText } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
+import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 
 /** Returns the entity as it was typed, which may be empty. */

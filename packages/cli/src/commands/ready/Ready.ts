@@ -5,9 +5,9 @@
 
 import { brokerError } from "@chronik-effect/client/connection/ClientError.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
-import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import { bootstrapOf, withClient } from "../../connect/WithClient.ts"
 
 export async function ready(parsed: Parsed): Promise<number> {

@@ -2,8 +2,9 @@
  * Moves a container's listeners to the host. Each listens on its published port on loopback, or on a free port if it
  * has none.
  */
-import type { ListenerSetting } from "@chronik-effect/server/config/Listeners.ts"
+
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import type { ListenerSetting } from "@chronik-effect/server/config/Listeners.ts"
 import { propertyOf } from "../../settings/ImageVariables.ts"
 import { type KafkaListener, listenersIn, listOf, type Properties } from "../../settings/KafkaListeners.ts"
 import { LOOPBACK } from "../../settings/PeerChecks.ts"

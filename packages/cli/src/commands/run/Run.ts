@@ -1,12 +1,13 @@
 /** `run`: runs a command with a test broker. The broker lives in this process, so it cannot be left behind. */
-import type { Parsed } from "../../args/Command.ts"
+
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
+import type { Parsed } from "../../args/Command.ts"
 import { startChild } from "./Child.ts"
 import { planOf } from "./Plan.ts"
 import { Relays } from "./Relays.ts"
-import { commandEnv, readEnvFiles } from "./Variables.ts"
 import { type RunBroker, startRunBroker } from "./RunBroker.ts"
+import { commandEnv, readEnvFiles } from "./Variables.ts"
 
 export async function run(parsed: Parsed): Promise<number> {
   // A closed stderr must not take the broker away from the command.

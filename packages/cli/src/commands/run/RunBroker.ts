@@ -1,13 +1,13 @@
 /** Starts the test broker of `run`, or a test cluster if a Compose file has several brokers. */
 import { randomBytes } from "node:crypto"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { Harness } from "@chronik-effect/testkit/harness/Harness.ts"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import type { Plan } from "./Plan.ts"
-import type { Addresses } from "./Variables.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { startNode } from "@chronik-effect/testkit/api/Broker.ts"
+import type { Harness } from "@chronik-effect/testkit/harness/Harness.ts"
 import { LOOPBACK } from "../../settings/PeerChecks.ts"
 import { restrictsClients } from "../../settings/Protection.ts"
-import { startNode } from "@chronik-effect/testkit/api/Broker.ts"
+import type { Plan } from "./Plan.ts"
+import type { Addresses } from "./Variables.ts"
 
 export interface RunBroker extends Addresses {
   /** Resolves with the reason if a node cannot continue. */

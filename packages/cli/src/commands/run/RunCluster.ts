@@ -1,10 +1,11 @@
 /** Starts a test cluster in which each node has the listeners and configs of one Compose service. */
+
+import { explained } from "@chronik-effect/embedded/broker/Started.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { applyKitOptions } from "@chronik-effect/testkit/api/KitOptions.ts"
 import { TestCluster } from "@chronik-effect/testkit/cluster/TestCluster.ts"
 import { Harness } from "@chronik-effect/testkit/harness/Harness.ts"
-import { explained } from "@chronik-effect/embedded/broker/Started.ts"
 import type { Plan } from "./Plan.ts"
-import { applyKitOptions } from "@chronik-effect/testkit/api/KitOptions.ts"
 
 /** A test cluster has higher defaults than Kafka. */
 const KAFKA_DEFAULTS = Object.entries({ "default.replication.factor": "1", "min.insync.replicas": "1" })

@@ -1,14 +1,14 @@
 /** `salvage`: copies whatever is intact in a damaged data directory to a new one. It needs no running node. */
 
 import { resolve } from "node:path"
+import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import type { SalvageReport } from "@chronik-effect/server/salvage/Report.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
-import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { print } from "@chronik-effect/platform/terminal/Output.ts"
-import { renderTable } from "../../render/table.ts"
 import { isSet } from "../../args/Flags.ts"
+import { renderTable } from "../../render/table.ts"
 
 /** The new directory is complete and starts, but something is or may be lost. */
 const EXIT_LOSSES = 3

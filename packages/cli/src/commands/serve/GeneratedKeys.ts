@@ -1,10 +1,16 @@
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
+import {
+  CHALLENGE_HEADER,
+  isPrivateFolder,
+  keyFileIn,
+  keyFolders,
+  proofOf
+} from "@chronik-effect/admin/transport/LocalKey.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
-import type { GeneratedKeys } from "@chronik-effect/server/config/NodeConfig.ts"
 import { removeFile, renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
-import { CHALLENGE_HEADER, isPrivateFolder, keyFileIn, keyFolders, proofOf } from "@chronik-effect/admin/transport/LocalKey.ts"
+import type { GeneratedKeys } from "@chronik-effect/server/config/NodeConfig.ts"
 
 const KEY_FILE = "admin.key"
 

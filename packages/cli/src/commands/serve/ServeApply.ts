@@ -1,11 +1,11 @@
 /** `serve --apply`: the node admits clients and is ready only after it has applied the file. */
 import { setTimeout as pause } from "node:timers/promises"
+import { loadForStart } from "@chronik-effect/plans/apply/Startup.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { StartGate } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import * as Effect from "effect/Effect"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Mode } from "./Serve.ts"
-import { loadForStart } from "@chronik-effect/plans/apply/Startup.ts"
 
 /** After this time, a cluster node serves the partitions that it has, although it is not ready. */
 const CLOSED_MS_MAX = 10_000

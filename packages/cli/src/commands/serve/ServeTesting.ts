@@ -1,14 +1,15 @@
 /** `serve --testing`: runs the node under the test kit, in memory, with the testing calls on its admin port. */
+
+import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
-import type { Parsed } from "../../args/Command.ts"
-import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { isSet } from "../../args/Flags.ts"
-import type { Mode } from "./Serve.ts"
-import { readInt } from "../../settings/Setting.ts"
-import type { ResolvedSettings } from "../../settings/Sources.ts"
 import { startNode } from "@chronik-effect/testkit/api/Broker.ts"
 import type { BrokerOptions, TopicOptions } from "@chronik-effect/testkit/api/Options.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { isSet } from "../../args/Flags.ts"
+import { readInt } from "../../settings/Setting.ts"
+import type { ResolvedSettings } from "../../settings/Sources.ts"
+import type { Mode } from "./Serve.ts"
 
 /** Rejects the settings of a broker whose data matters. A test broker must never be mistaken for one. */
 export function checkSettings({ values, origins }: ResolvedSettings, mode: string): void {

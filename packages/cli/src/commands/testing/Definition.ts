@@ -1,7 +1,7 @@
 /** Definitions of the flags of a test broker, and of the commands that control one. */
 import type { Argument, Command, Example, Flag, Parsed } from "../../args/Command.ts"
-import type * as Testing from "./Testing.ts"
 import { ADMIN } from "../inspect/Definition.ts"
+import type * as Testing from "./Testing.ts"
 
 /** The flags of `serve`. They have no variables and no keys in a file, so that no broker becomes a test broker by accident. */
 export const TESTING_FLAGS: ReadonlyArray<Flag> = [

@@ -3,15 +3,15 @@ import { findTopic, LATEST, listOffset } from "@chronik-effect/client/admin/Topi
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { deleteRecords } from "@chronik-effect/plans/kinds/TopicKinds.ts"
-import * as Effect from "effect/Effect"
-import type { Parsed } from "../../args/Command.ts"
-import { readTime } from "../../args/Time.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
-import { readInt } from "../../settings/Setting.ts"
-import { runChange } from "../../connect/Confirm.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../../args/Command.ts"
 import { isGiven, isSet } from "../../args/Flags.ts"
+import { readTime } from "../../args/Time.ts"
+import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { readInt } from "../../settings/Setting.ts"
 
 /** Returns the first offset to keep. */
 type Bound = (client: KafkaClient, topic: string, partition: number) => Effect.Effect<number, ClientError>

@@ -4,12 +4,12 @@
  */
 import { existsSync, mkdirSync, statSync, watch, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { encodePendingUser, pendingUserFile } from "@chronik-effect/core/security/PendingUser.ts"
+import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
-import * as Effect from "effect/Effect"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
+import * as Effect from "effect/Effect"
 
 /** How long to wait for the broker to pick up the file. A running broker does so immediately. */
 const PICKUP_MS = 1_000

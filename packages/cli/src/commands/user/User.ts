@@ -3,20 +3,20 @@
  * chronik-effect broker.
  */
 
-import { deleteUser, setPassword } from "@chronik-effect/plans/kinds/Logins.ts"
 import * as UserAdmin from "@chronik-effect/client/admin/UserAdmin.ts"
 import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
-import type { Parsed } from "../../args/Command.ts"
-import { promptPassword } from "../../args/Prompt.ts"
+import { deleteUser, setPassword } from "@chronik-effect/plans/kinds/Logins.ts"
+import { readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
+import type { Parsed } from "../../args/Command.ts"
+import { isSet } from "../../args/Flags.ts"
+import { promptPassword } from "../../args/Prompt.ts"
+import { runChange } from "../../connect/Confirm.ts"
+import { withClient } from "../../connect/WithClient.ts"
 import { renderTable } from "../../render/table.ts"
 import { readInt } from "../../settings/Setting.ts"
-import { runChange } from "../../connect/Confirm.ts"
-import { isSet } from "../../args/Flags.ts"
-import { readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
 import { writePendingUser } from "./PendingUser.ts"
-import { withClient } from "../../connect/WithClient.ts"
 
 const nameOf = (parsed: Parsed): string => {
   const name = parsed.arguments[0]!

@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest"
 import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
 import { openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest"
 import { commandLine, type Printed } from "../CommandLine.ts"
 
 const READ = { principal: "User:bob", operation: "read", resourceType: "topic", resourceName: "orders" } as const

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { startCluster } from "@chronik-effect/server/Cluster.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest"
 import { freePort } from "../../../../../test/support/Ports.ts"
 import { Meter } from "../../../src/commands/bench/Meter.ts"
-import { startBroker } from "@chronik-effect/testkit/index.ts"
 import { commandLine } from "../CommandLine.ts"
 
 const broker = await startBroker({ port: await freePort() })

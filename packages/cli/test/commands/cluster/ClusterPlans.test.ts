@@ -2,14 +2,14 @@
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
+import { openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { startCluster } from "@chronik-effect/server/Cluster.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest"
 import { freePort } from "../../../../../test/support/Ports.ts"
-import type { AdminApi } from "@chronik-effect/admin/api/AdminApi.ts"
-import { openClients } from "@chronik-effect/admin/NodeClient.ts"
 import { commandLine } from "../CommandLine.ts"
 
 const root = mkdtempSync(join(tmpdir(), "cluster-plans-"))

@@ -1,5 +1,5 @@
-import { expect, it } from "vitest"
 import { startBroker, startCluster } from "@chronik-effect/testkit/index.ts"
+import { expect, it } from "vitest"
 import { commandLine } from "../CommandLine.ts"
 
 const THROTTLE = "leader.replication.throttled.rate"

@@ -4,9 +4,9 @@ import { join } from "node:path"
 import { concatBytes, utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { afterAll, expect, it } from "vitest"
 import { recoveryText } from "../../../src/commands/cluster/ClusterRecover.ts"
-import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { commandLine, rowsOf } from "../CommandLine.ts"
 
 const root = mkdtempSync(join(tmpdir(), "recover-"))

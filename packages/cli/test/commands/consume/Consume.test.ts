@@ -1,7 +1,7 @@
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { resolveEpochMs, startOf } from "../../../src/commands/consume/ConsumeStart.ts"
-import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { commandLine, type Printed } from "../CommandLine.ts"
 
 const HOUR_MS = 3_600_000

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { commandLine } from "../CommandLine.ts"
 
 const dataDir = mkdtempSync(join(tmpdir(), "chronik-doctor-"))

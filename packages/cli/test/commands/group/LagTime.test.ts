@@ -1,14 +1,15 @@
 /** Lag as time, which `group describe`, the admin API and the metric must agree on. */
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { afterAll, afterEach, expect, test } from "vitest"
 import { Peer } from "../../../../../test/badinput/Peer.ts"
 import { createTopic, produce, type Topic, utf8 } from "../../../../../test/badinput/Requests.ts"
 import { TransactionClient } from "../../../../../test/badinput/TransactionClient.ts"
 import { holdSleeps } from "../../../../../test/support/HeldSleeps.ts"
-import { connectAdmin } from "@chronik-effect/admin/promises.ts"
-import { startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { commandLine } from "../CommandLine.ts"
 
 const DAY_MS = 86_400_000

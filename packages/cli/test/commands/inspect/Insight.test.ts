@@ -1,6 +1,9 @@
 /** The commands that inspect a node, run as a user types them. */
+
+import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import type { CallNode } from "@chronik-effect/server/admin/traces/OtherNodes.ts"
 import { tracesOfNode } from "@chronik-effect/server/admin/traces/RemoteTraces.ts"
 import { FetchContext } from "@chronik-effect/server/handlers/fetch/FetchContext.ts"
@@ -8,9 +11,7 @@ import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { Peer } from "../../../../../test/badinput/Peer.ts"
 import { batchOf, fetchRequest, produce } from "../../../../../test/badinput/Requests.ts"
-import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { supportedFilter } from "../../../src/commands/inspect/Trace.ts"
-import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { commandLine } from "../CommandLine.ts"
 
 let broker: EmbeddedBroker

@@ -1,7 +1,7 @@
-import { quotaWarnings } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
-import { afterAll, expect, onTestFinished, test } from "vitest"
 import { connectAdmin } from "@chronik-effect/admin/promises.ts"
 import { startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { quotaWarnings } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
+import { afterAll, expect, onTestFinished, test } from "vitest"
 import { commandLine, rowsOf } from "../CommandLine.ts"
 
 const broker = await startEmbedded({ adminPort: 0 })

@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { rejectionOf } from "../../../../../test/support/Reasons.ts"
 import { discoveredAuthorization } from "../../../src/connect/RegistrySettings.ts"
-import { type Broker, startBroker } from "@chronik-effect/testkit/index.ts"
 import { commandLine } from "../CommandLine.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "chronik-schema-"))

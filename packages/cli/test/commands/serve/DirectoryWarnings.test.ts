@@ -1,6 +1,10 @@
 import { join } from "node:path"
 import { expect, it } from "vitest"
-import { archiveWarnings, type DirectoryFacts, directoryWarnings } from "../../../src/commands/serve/DirectoryWarnings.ts"
+import {
+  archiveWarnings,
+  type DirectoryFacts,
+  directoryWarnings
+} from "../../../src/commands/serve/DirectoryWarnings.ts"
 
 const EXT4 = 0xef53
 const SOUND: DirectoryFacts = { path: "/var/lib/chronik", fileSystem: EXT4, owner: 999, user: 999 }

@@ -1,5 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
+import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { commandLine, type Printed, rowsOf } from "../CommandLine.ts"
 
 let broker: EmbeddedBroker

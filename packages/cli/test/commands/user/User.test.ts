@@ -1,11 +1,11 @@
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { closeReasons } from "../../../../../test/support/CloseReasons.ts"
 import { rejectionOf } from "../../../../../test/support/Reasons.ts"
-import { type EmbeddedBroker, startEmbedded } from "@chronik-effect/embedded/index.ts"
 import { commandLine, rowsOf } from "../CommandLine.ts"
 
 let directory: string

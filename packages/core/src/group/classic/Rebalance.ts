@@ -10,7 +10,14 @@
 import type { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import { type DecisionBuilder, NO_TICKET } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { type GroupResult, type JoinResult, joinError, NO_BYTES, type SyncResult, syncError } from "../model/Commands.ts"
+import {
+  type GroupResult,
+  type JoinResult,
+  joinError,
+  NO_BYTES,
+  type SyncResult,
+  syncError
+} from "../model/Commands.ts"
 import type { GroupConfig } from "../model/GroupConfig.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
 import type { ClassicGroup, GroupTimerEvent } from "./ClassicGroup.ts"

@@ -8,6 +8,11 @@
  */
 import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
+import type { ClassicGroup } from "../classic/ClassicGroup.ts"
+import { CONSUMER_PROTOCOL_TYPE } from "../classic/ConsumerSubscription.ts"
+import { join as joinClassicGroup } from "../classic/Join.ts"
+import { copyProtocols } from "../classic/Member.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import {
   type HeartbeatCommand,
   type JoinCommand,
@@ -21,22 +26,17 @@ import {
   type SyncResult,
   syncError
 } from "../model/Commands.ts"
-import { CONSUMER_PROTOCOL_TYPE } from "../classic/ConsumerSubscription.ts"
-import type { ClassicGroup } from "../classic/ClassicGroup.ts"
-import { join as joinClassicGroup } from "../classic/Join.ts"
-import { copyProtocols } from "../classic/Member.ts"
-import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
+import { type MemberMetadata, MemberState } from "../model/ConsumerRecord.ts"
 import { MEMBERS_MAX } from "../model/GroupConfig.ts"
-import { assignmentFor, ownedOf, readSubscription } from "./ClassicProtocol.ts"
-import { type ConsumerContext, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
+import { partitionsOf } from "../model/PartitionSets.ts"
 import { mayDowngrade, SUBSCRIBED_TOPICS_MAX } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
-import { type MemberMetadata, MemberState } from "../model/ConsumerRecord.ts"
+import { assignmentFor, ownedOf, readSubscription } from "./ClassicProtocol.ts"
+import { type ConsumerContext, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
 import { remove } from "./Departure.ts"
 import { reconcileMember } from "./MemberStep.ts"
 import { rejectNonMember, sameMember, sameSubscription, sortedNames, takeOverInstance } from "./Membership.ts"
 import { becomeEmptyClassicGroup, downgrade, shouldDowngrade } from "./Migration.ts"
-import { partitionsOf } from "../model/PartitionSets.ts"
 import { refreshSubscriptions } from "./Subscriptions.ts"
 import { refreshTarget } from "./TargetAssignment.ts"
 

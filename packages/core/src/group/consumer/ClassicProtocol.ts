@@ -6,9 +6,9 @@
 import { ProtocolError } from "../../protocol/codec/ProtocolError.ts"
 import { ConsumerProtocolAssignment, ConsumerProtocolSubscription } from "../../protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient, encodeVersioned } from "../../protocol/records/CoordinatorRecord.ts"
-import type { TopicsView } from "../state/ConsumerEnvironment.ts"
 import type { Partitions } from "../model/ConsumerRecord.ts"
 import type { TopicPartitions } from "../model/PartitionSets.ts"
+import type { TopicsView } from "../state/ConsumerEnvironment.ts"
 
 /** Parses a subscription. Returns undefined if the bytes are not a consumer subscription. */
 export const readSubscription = (metadata: Uint8Array): ConsumerProtocolSubscription | undefined => {

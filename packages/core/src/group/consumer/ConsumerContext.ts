@@ -3,10 +3,6 @@
  */
 import { assert } from "../../base/Assert.ts"
 import type { ClassicContext, GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import type { GroupMetadataRecord } from "../model/GroupRecord.ts"
-import type { GroupTable } from "../state/GroupTable.ts"
-import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import {
   type ConsumerRecord,
   type CurrentAssignment,
@@ -14,6 +10,10 @@ import {
   MemberState,
   NO_EPOCH_PARTITIONS
 } from "../model/ConsumerRecord.ts"
+import type { GroupMetadataRecord } from "../model/GroupRecord.ts"
+import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import type { GroupTable } from "../state/GroupTable.ts"
 import type { Journal } from "../state/Journal.ts"
 import type { MemberTimers } from "../state/MemberTimers.ts"
 

@@ -16,6 +16,12 @@ import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import type { Ticket } from "../../coordinator/Decision.ts"
 import type { ErrorCode } from "../../model/ErrorCode.ts"
 import {
+  type ClassicContext,
+  type GroupDecisionBuilder,
+  prepareRebalance,
+  renewSession as renewClassicSession
+} from "../classic/Rebalance.ts"
+import {
   type ConsumerHeartbeatCommand,
   type HeartbeatCommand,
   type JoinCommand,
@@ -24,17 +30,16 @@ import {
   type SyncCommand,
   syncError
 } from "../model/Commands.ts"
-import {
-  type ClassicContext,
-  type GroupDecisionBuilder,
-  prepareRebalance,
-  renewSession as renewClassicSession
-} from "../classic/Rebalance.ts"
+import { isConsumerRecord, MemberState } from "../model/ConsumerRecord.ts"
 import type { GroupConfig } from "../model/GroupConfig.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
-import { GroupTable } from "../state/GroupTable.ts"
-import type { OffsetTable } from "../state/OffsetTable.ts"
 import { isShareRecord } from "../model/ShareRecord.ts"
+import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { GroupTable } from "../state/GroupTable.ts"
+import { Journal } from "../state/Journal.ts"
+import { type MemberTimerEvent, MemberTimers } from "../state/MemberTimers.ts"
+import type { OffsetTable } from "../state/OffsetTable.ts"
 import {
   heartbeatInConsumerGroup,
   joinConsumerGroup,
@@ -42,14 +47,9 @@ import {
   syncWithConsumerGroup
 } from "./ClassicMembers.ts"
 import { type ConsumerContext, currentAssignmentOf, renewSession } from "./ConsumerContext.ts"
-import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { planConsumerExpiry } from "./ConsumerOffsets.ts"
-import { isConsumerRecord, MemberState } from "../model/ConsumerRecord.ts"
 import { remove } from "./Departure.ts"
 import { consumerHeartbeat } from "./Heartbeat.ts"
-import { Journal } from "../state/Journal.ts"
-import { type MemberTimerEvent, MemberTimers } from "../state/MemberTimers.ts"
 import { deleteGroupRecords } from "./Migration.ts"
 
 export class ConsumerGroups {

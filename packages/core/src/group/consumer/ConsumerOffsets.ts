@@ -9,10 +9,10 @@ import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { CommitCommand, OffsetToCommit } from "../model/Commands.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
 import { isExpired } from "../offsets/Expiry.ts"
-import type { OffsetTable } from "../state/OffsetTable.ts"
-import { currentAssignmentOf } from "./ConsumerContext.ts"
 import type { TopicsView } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import type { OffsetTable } from "../state/OffsetTable.ts"
+import { currentAssignmentOf } from "./ConsumerContext.ts"
 
 const ALLOW_ALL = (): ErrorCode => ErrorCode.NONE
 

@@ -2,10 +2,10 @@
  * The read-only view of a consumer group that ConsumerGroupDescribe returns.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { currentAssignmentOf } from "./ConsumerContext.ts"
+import { listOwned, listPartitions, type TopicPartitions } from "../model/PartitionSets.ts"
 import type { TopicsView } from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
-import { listOwned, listPartitions, type TopicPartitions } from "../model/PartitionSets.ts"
+import { currentAssignmentOf } from "./ConsumerContext.ts"
 
 export interface DescribedPartitions {
   readonly topicId: string

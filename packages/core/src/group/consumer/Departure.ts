@@ -7,15 +7,19 @@
  */
 
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../model/Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
-import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import {
+  type ConsumerHeartbeatCommand,
+  type ConsumerHeartbeatResult,
+  consumerHeartbeatError
+} from "../model/Commands.ts"
 import { NO_EPOCH_PARTITIONS } from "../model/ConsumerRecord.ts"
+import { partitionsOf, withAssignmentEpoch } from "../model/PartitionSets.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
 import { STATIC_LEAVE_EPOCH } from "./HeartbeatValidation.ts"
 import { rejectNonMember, removeMember } from "./Membership.ts"
 import { downgrade, shouldDowngrade } from "./Migration.ts"
-import { partitionsOf, withAssignmentEpoch } from "../model/PartitionSets.ts"
 import { bumpForDeparture } from "./Subscriptions.ts"
 
 export const leave = (

@@ -9,12 +9,17 @@
  */
 import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../model/Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { GROUPS_ADVICE, GROUPS_MAX, MEMBERS_MAX } from "../model/GroupConfig.ts"
-import { type ConsumerContext, consumerGroup, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
-import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import {
+  type ConsumerHeartbeatCommand,
+  type ConsumerHeartbeatResult,
+  consumerHeartbeatError
+} from "../model/Commands.ts"
 import { type MemberMetadata, MemberState } from "../model/ConsumerRecord.ts"
+import { GROUPS_ADVICE, GROUPS_MAX, MEMBERS_MAX } from "../model/GroupConfig.ts"
+import { isSubset, listOwned, sameOwned } from "../model/PartitionSets.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { type ConsumerContext, consumerGroup, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
 import { leave } from "./Departure.ts"
 import { JOIN_EPOCH, LEAVE_EPOCH, rejectRegex, STATIC_LEAVE_EPOCH, validateHeartbeat } from "./HeartbeatValidation.ts"
 import { reconcileMember } from "./MemberStep.ts"
@@ -27,7 +32,6 @@ import {
   takeOverInstance
 } from "./Membership.ts"
 import { becomeConsumerGroup, upgradeProblem } from "./Migration.ts"
-import { isSubset, listOwned, sameOwned } from "../model/PartitionSets.ts"
 import { refreshSubscriptions } from "./Subscriptions.ts"
 import { refreshTarget } from "./TargetAssignment.ts"
 

@@ -5,7 +5,11 @@
  * at the end are specific to chronik-effect.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../model/Commands.ts"
+import {
+  type ConsumerHeartbeatCommand,
+  type ConsumerHeartbeatResult,
+  consumerHeartbeatError
+} from "../model/Commands.ts"
 import {
   type ConsumerEnvironment,
   IDENTITY_LENGTH_MAX,

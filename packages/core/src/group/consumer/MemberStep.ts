@@ -3,10 +3,10 @@
  */
 import { assert } from "../../base/Assert.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
-import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { type CurrentAssignment, MemberState } from "../model/ConsumerRecord.ts"
 import { sameEpochs, type TopicPartitions } from "../model/PartitionSets.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
 import { reconcile } from "./Reconcile.ts"
 
 /** Moves the member one step toward its target assignment. */

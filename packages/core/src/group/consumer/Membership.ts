@@ -3,12 +3,12 @@
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { compare } from "../assignor/Assignor.ts"
-import { type ConsumerHeartbeatResult, consumerHeartbeatError } from "../model/Commands.ts"
 import { sameBytes } from "../classic/Member.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
-import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { type ConsumerHeartbeatResult, consumerHeartbeatError } from "../model/Commands.ts"
 import type { ClassicMemberMetadata, MemberMetadata } from "../model/ConsumerRecord.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
 
 /** Returns an error if the sender is not a member or no longer holds its instance id. */
 export const rejectNonMember = (

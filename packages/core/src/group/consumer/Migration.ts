@@ -18,9 +18,8 @@ import {
   type ConsumerProtocolSubscription
 } from "../../protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient } from "../../protocol/records/CoordinatorRecord.ts"
-import { joinError } from "../model/Commands.ts"
-import { CONSUMER_PROTOCOL_TYPE } from "../classic/ConsumerSubscription.ts"
 import { ClassicGroup } from "../classic/ClassicGroup.ts"
+import { CONSUMER_PROTOCOL_TYPE } from "../classic/ConsumerSubscription.ts"
 import { type Member, makeMember, metadataFor } from "../classic/Member.ts"
 import {
   dropAssignments,
@@ -29,14 +28,15 @@ import {
   renewSession as renewClassicSession,
   respondToJoin
 } from "../classic/Rebalance.ts"
+import { joinError } from "../model/Commands.ts"
+import { MemberState, NO_EPOCH_PARTITIONS, type Partitions } from "../model/ConsumerRecord.ts"
 import { MEMBERS_MAX } from "../model/GroupConfig.ts"
-import { assignmentFor, readSubscription } from "./ClassicProtocol.ts"
-import { type ConsumerContext, consumerGroup, renewSession, write } from "./ConsumerContext.ts"
+import { withAssignmentEpoch } from "../model/PartitionSets.ts"
 import { type ConsumerEnvironment, mayDowngrade, mayUpgrade, type TopicsView } from "../state/ConsumerEnvironment.ts"
 import { ConsumerGroup } from "../state/ConsumerGroup.ts"
-import { MemberState, NO_EPOCH_PARTITIONS, type Partitions } from "../model/ConsumerRecord.ts"
+import { assignmentFor, readSubscription } from "./ClassicProtocol.ts"
+import { type ConsumerContext, consumerGroup, renewSession, write } from "./ConsumerContext.ts"
 import { removeMember, sortedNames } from "./Membership.ts"
-import { withAssignmentEpoch } from "../model/PartitionSets.ts"
 
 /** Returns why a non-empty classic group cannot be upgraded, or undefined if it can. */
 export const upgradeProblem = (environment: ConsumerEnvironment, group: ClassicGroup): string | undefined => {

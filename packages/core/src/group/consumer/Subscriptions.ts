@@ -13,9 +13,13 @@
 import type { Requester } from "../../security/Authorizer.ts"
 import { compare } from "../assignor/Assignor.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { type ConsumerContext, write } from "./ConsumerContext.ts"
-import { REGEX_PERMISSIONS_INTERVAL_MS, REGEX_REFRESH_INTERVAL_MS, type TopicsView } from "../state/ConsumerEnvironment.ts"
+import {
+  REGEX_PERMISSIONS_INTERVAL_MS,
+  REGEX_REFRESH_INTERVAL_MS,
+  type TopicsView
+} from "../state/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { type ConsumerContext, write } from "./ConsumerContext.ts"
 
 /** The first group epoch. It is not 0, because member epoch 0 means "join". */
 const FIRST_EPOCH = 1

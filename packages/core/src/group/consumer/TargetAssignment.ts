@@ -4,10 +4,15 @@
  */
 import type { AssignorMember, AssignorTopic } from "../assignor/Assignor.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { type ConsumerContext, write } from "./ConsumerContext.ts"
-import { ASSIGNORS, type AssignorName, type ConsumerEnvironment, type TopicsView } from "../state/ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
 import { samePartitions } from "../model/PartitionSets.ts"
+import {
+  ASSIGNORS,
+  type AssignorName,
+  type ConsumerEnvironment,
+  type TopicsView
+} from "../state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../state/ConsumerGroup.ts"
+import { type ConsumerContext, write } from "./ConsumerContext.ts"
 
 /** Recomputes the target if it is older than the group epoch and the assignment interval has passed. */
 export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): void => {

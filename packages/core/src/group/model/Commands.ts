@@ -8,8 +8,8 @@
 
 import type { ErrorCode } from "../../model/ErrorCode.ts"
 import type { Requester } from "../../security/Authorizer.ts"
-import type { TopicPartitions } from "./PartitionSets.ts"
 import type { ProducerIdentity } from "./GroupRecord.ts"
+import type { TopicPartitions } from "./PartitionSets.ts"
 import { type ShareCommand, type ShareResult, shareRejection } from "./ShareCommands.ts"
 
 export interface JoinProtocol {

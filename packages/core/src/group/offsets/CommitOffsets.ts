@@ -9,9 +9,9 @@
  * one, and between join and sync. In these cases, only the outcome of the transaction matters.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { CommitCommand, OffsetToCommit } from "../model/Commands.ts"
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { validateMember } from "../classic/Membership.ts"
+import type { CommitCommand, OffsetToCommit } from "../model/Commands.ts"
 import type { GroupConfig } from "../model/GroupConfig.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
 

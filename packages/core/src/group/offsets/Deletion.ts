@@ -8,8 +8,8 @@
  * that was never committed is not an error.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { DeleteOffsetsCommand, DeleteOffsetsResult } from "../model/Commands.ts"
 import { CONSUMER_PROTOCOL_TYPE, subscribedTopics } from "../classic/ConsumerSubscription.ts"
+import type { DeleteOffsetsCommand, DeleteOffsetsResult } from "../model/Commands.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
 import type { Group } from "../state/GroupTable.ts"
 import type { OffsetTable } from "../state/OffsetTable.ts"

@@ -5,7 +5,6 @@ import { ZERO_UUID } from "../../base/Uuid.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { NO_OFFSET } from "../../share/DeliveryState.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import type { TopicView } from "../state/ConsumerEnvironment.ts"
 import {
   type AlterShareOffsets,
   type DeleteShareOffsets,
@@ -13,6 +12,7 @@ import {
   type ShareResult,
   shareRejection
 } from "../model/ShareCommands.ts"
+import type { TopicView } from "../state/ConsumerEnvironment.ts"
 import { FIRST_EPOCH, type ShareGroup } from "./ShareGroup.ts"
 import { removeMember } from "./ShareMembership.ts"
 import type { ShareTable } from "./ShareTable.ts"

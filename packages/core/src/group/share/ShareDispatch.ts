@@ -1,9 +1,9 @@
 /** Routes the commands that concern a share group. */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { consumerHeartbeatError, type GroupCommand, type GroupResult, joinError, rejection } from "../model/Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { alterOffsets, deleteOffsets } from "./Administration.ts"
+import { consumerHeartbeatError, type GroupCommand, type GroupResult, joinError, rejection } from "../model/Commands.ts"
 import type { ShareCommand, ShareResult } from "../model/ShareCommands.ts"
+import { alterOffsets, deleteOffsets } from "./Administration.ts"
 import { shareHeartbeat } from "./ShareHeartbeat.ts"
 import type { ShareTable } from "./ShareTable.ts"
 import { claimState, readState, writeState } from "./StoredState.ts"

@@ -4,16 +4,16 @@
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
+import { isBlank, JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/HeartbeatValidation.ts"
+import { sameNames, sortedNames } from "../consumer/Membership.ts"
+import { SHARE_SUBSCRIPTIONS_MAX } from "../model/GroupConfig.ts"
+import { type Problem, type ShareHeartbeat, type ShareResult, shareRejection } from "../model/ShareCommands.ts"
 import {
   IDENTITY_LENGTH_MAX,
   SUBSCRIBED_CHARACTERS_MAX,
   SUBSCRIBED_TOPICS_MAX,
   TOPIC_NAME_LENGTH_MAX
 } from "../state/ConsumerEnvironment.ts"
-import { isBlank, JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/HeartbeatValidation.ts"
-import { sameNames, sortedNames } from "../consumer/Membership.ts"
-import { SHARE_SUBSCRIPTIONS_MAX } from "../model/GroupConfig.ts"
-import { type Problem, type ShareHeartbeat, type ShareResult, shareRejection } from "../model/ShareCommands.ts"
 import {
   reconcile,
   refreshEpoch,

@@ -7,10 +7,10 @@
 
 import { simpleAssignor } from "../assignor/SimpleAssignor.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import type { TopicView } from "../state/ConsumerEnvironment.ts"
+import { hashOfTexts } from "../consumer/Subscriptions.ts"
 import { MemberState, type Partitions } from "../model/ConsumerRecord.ts"
 import { listPartitions, samePartitions, type TopicPartitions } from "../model/PartitionSets.ts"
-import { hashOfTexts } from "../consumer/Subscriptions.ts"
+import type { TopicView } from "../state/ConsumerEnvironment.ts"
 import type { ShareGroup } from "./ShareGroup.ts"
 import type { ShareTable } from "./ShareTable.ts"
 

@@ -9,13 +9,13 @@ import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
+import { GROUPS_ADVICE, GROUPS_MAX, SHARE_GROUP_ID_LENGTH_MAX, SHARE_PARTITIONS_MAX } from "../model/GroupConfig.ts"
+import type { Problem } from "../model/ShareCommands.ts"
+import type { ShareRecord } from "../model/ShareRecord.ts"
 import type { ConsumerEnvironment } from "../state/ConsumerEnvironment.ts"
 import type { Journal } from "../state/Journal.ts"
 import { type MemberTimerEvent, MemberTimers } from "../state/MemberTimers.ts"
-import { GROUPS_ADVICE, GROUPS_MAX, SHARE_GROUP_ID_LENGTH_MAX, SHARE_PARTITIONS_MAX } from "../model/GroupConfig.ts"
-import type { Problem } from "../model/ShareCommands.ts"
 import { ShareGroup } from "./ShareGroup.ts"
-import type { ShareRecord } from "../model/ShareRecord.ts"
 
 export class ShareTable {
   /** A group exists for as long as it has a record. */

@@ -11,10 +11,10 @@ import type {
   StoredShareState,
   WriteShareState
 } from "../../share/StateCommands.ts"
-import { NO_BYTES } from "../model/Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import type { TopicView } from "../state/ConsumerEnvironment.ts"
+import { NO_BYTES } from "../model/Commands.ts"
 import { type ShareResult, shareRejection } from "../model/ShareCommands.ts"
+import type { TopicView } from "../state/ConsumerEnvironment.ts"
 import type { ShareGroup } from "./ShareGroup.ts"
 import type { ShareTable } from "./ShareTable.ts"
 

@@ -10,10 +10,10 @@ import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { makeMember } from "../classic/Member.ts"
 import { type ClassicContext, cancelSyncPhase, endSession } from "../classic/Rebalance.ts"
-import { ConsumerGroup } from "./ConsumerGroup.ts"
 import type { ConsumerRecord } from "../model/ConsumerRecord.ts"
-import type { MemberTimers } from "./MemberTimers.ts"
 import type { GroupMetadata, GroupMetadataRecord } from "../model/GroupRecord.ts"
+import { ConsumerGroup } from "./ConsumerGroup.ts"
+import type { MemberTimers } from "./MemberTimers.ts"
 import { type OffsetMemory, OffsetTable } from "./OffsetTable.ts"
 
 export type Group = ClassicGroup | ConsumerGroup

@@ -6,7 +6,19 @@
  * It shares its session epoch with ShareFetch.
  */
 import { makeApi } from "../codec/Api.ts"
-import { array, bool, int8, int16, int32, int64, message, string, struct, type TypeOf, uuid } from "../codec/Descriptor.ts"
+import {
+  array,
+  bool,
+  int8,
+  int16,
+  int32,
+  int64,
+  message,
+  string,
+  struct,
+  type TypeOf,
+  uuid
+} from "../codec/Descriptor.ts"
 
 export const ShareAcknowledgeRequest = message(
   "ShareAcknowledgeRequest",

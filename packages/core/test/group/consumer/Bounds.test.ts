@@ -1,7 +1,9 @@
 /** Limits on the state that a client can make a consumer group hold, and the errors beyond those limits. */
 import { expect, test } from "vitest"
 import { ZERO_UUID } from "../../../src/base/Uuid.ts"
+import { GroupMachine } from "../../../src/group/GroupMachine.ts"
 import type { ConsumerHeartbeatCommand, GroupResult } from "../../../src/group/model/Commands.ts"
+import { defaultGroupConfig, GROUPS_MAX } from "../../../src/group/model/GroupConfig.ts"
 import {
   defaultConsumerEnvironment,
   IDENTITY_LENGTH_MAX,
@@ -9,8 +11,6 @@ import {
   SUBSCRIBED_TOPICS_MAX,
   TOPIC_NAME_LENGTH_MAX
 } from "../../../src/group/state/ConsumerEnvironment.ts"
-import { defaultGroupConfig, GROUPS_MAX } from "../../../src/group/model/GroupConfig.ts"
-import { GroupMachine } from "../../../src/group/GroupMachine.ts"
 import { ErrorCode } from "../../../src/model/ErrorCode.ts"
 import { anonymous } from "../../../src/security/Principal.ts"
 

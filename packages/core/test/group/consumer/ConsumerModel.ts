@@ -10,17 +10,14 @@
  */
 import { expect } from "vitest"
 import type { Decision, TicketResponse } from "../../../src/coordinator/Decision.ts"
+import { GroupMachine } from "../../../src/group/GroupMachine.ts"
 import type { GroupCommand, GroupResult } from "../../../src/group/model/Commands.ts"
-import {
-  type ConsumerEnvironment,
-  defaultConsumerEnvironment
-} from "../../../src/group/state/ConsumerEnvironment.ts"
-import type { ConsumerGroup } from "../../../src/group/state/ConsumerGroup.ts"
 import { MemberState } from "../../../src/group/model/ConsumerRecord.ts"
 import { defaultGroupConfig } from "../../../src/group/model/GroupConfig.ts"
-import { GroupMachine } from "../../../src/group/GroupMachine.ts"
 import type { GroupRecord } from "../../../src/group/model/GroupRecord.ts"
 import { decodeGroupRecord, encodeGroupRecord } from "../../../src/group/RecordCodec.ts"
+import { type ConsumerEnvironment, defaultConsumerEnvironment } from "../../../src/group/state/ConsumerEnvironment.ts"
+import type { ConsumerGroup } from "../../../src/group/state/ConsumerGroup.ts"
 import { ErrorCode } from "../../../src/model/ErrorCode.ts"
 import { showEpochs, showPartitions } from "../Show.ts"
 import { FakeTopics } from "./FakeTopics.ts"

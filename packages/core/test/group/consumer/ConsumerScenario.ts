@@ -7,15 +7,6 @@
  */
 
 import { atOnce } from "../../../src/base/Work.ts"
-import type { ConsumerHeartbeatCommand, GroupResult, JoinCommand } from "../../../src/group/model/Commands.ts"
-import {
-  type AssignorName,
-  type ConsumerEnvironment,
-  defaultConsumerEnvironment,
-  type MigrationPolicy
-} from "../../../src/group/state/ConsumerEnvironment.ts"
-import type { TopicPartitions } from "../../../src/group/model/PartitionSets.ts"
-import { defaultGroupConfig, type GroupConfig } from "../../../src/group/model/GroupConfig.ts"
 import { GroupMachine } from "../../../src/group/GroupMachine.ts"
 import {
   describeConsumerGroup,
@@ -24,6 +15,15 @@ import {
   notClassicGroupMessage,
   validateOffsetFetch
 } from "../../../src/group/GroupViews.ts"
+import type { ConsumerHeartbeatCommand, GroupResult, JoinCommand } from "../../../src/group/model/Commands.ts"
+import { defaultGroupConfig, type GroupConfig } from "../../../src/group/model/GroupConfig.ts"
+import type { TopicPartitions } from "../../../src/group/model/PartitionSets.ts"
+import {
+  type AssignorName,
+  type ConsumerEnvironment,
+  defaultConsumerEnvironment,
+  type MigrationPolicy
+} from "../../../src/group/state/ConsumerEnvironment.ts"
 import { ErrorCode, errorName } from "../../../src/model/ErrorCode.ts"
 import {
   ConsumerProtocolAssignment,

@@ -1,3 +1,4 @@
+import { describe, expect, test } from "vitest"
 import { AssertionError } from "../../../src/base/Assert.ts"
 import { compiledCodec } from "../../../src/protocol/codec/Compiler.ts"
 import {
@@ -15,14 +16,13 @@ import {
 } from "../../../src/protocol/codec/Descriptor.ts"
 import { interpretedCodec } from "../../../src/protocol/codec/Interpreter.ts"
 import { codecOf } from "../../../src/protocol/codec/Message.ts"
-import { FetchRequest, FetchResponse } from "../../../src/protocol/messages/01_Fetch.ts"
-import { MetadataRequest } from "../../../src/protocol/messages/03_Metadata.ts"
 import { planOf } from "../../../src/protocol/codec/Plan.ts"
 import { ProtocolError } from "../../../src/protocol/codec/ProtocolError.ts"
 import { Reader } from "../../../src/protocol/codec/Reader.ts"
 import { RecordSlices } from "../../../src/protocol/codec/RecordSlices.ts"
 import { Writer } from "../../../src/protocol/codec/Writer.ts"
-import { describe, expect, test } from "vitest"
+import { FetchRequest, FetchResponse } from "../../../src/protocol/messages/01_Fetch.ts"
+import { MetadataRequest } from "../../../src/protocol/messages/03_Metadata.ts"
 
 const Sample = message(
   "Sample",

@@ -1,8 +1,8 @@
+import fc from "fast-check"
+import { describe, expect, test } from "vitest"
 import { ProtocolError } from "../../../src/protocol/codec/ProtocolError.ts"
 import { MAX_ELEMENTS, Reader } from "../../../src/protocol/codec/Reader.ts"
 import { Writer } from "../../../src/protocol/codec/Writer.ts"
-import fc from "fast-check"
-import { describe, expect, test } from "vitest"
 
 const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "hex"))
 const protocolError = (reason: string) =>

@@ -1,8 +1,8 @@
+import fc from "fast-check"
+import { describe, expect, test } from "vitest"
 import { AssertionError } from "../../../src/base/Assert.ts"
 import { Reader } from "../../../src/protocol/codec/Reader.ts"
 import { Writer } from "../../../src/protocol/codec/Writer.ts"
-import fc from "fast-check"
-import { describe, expect, test } from "vitest"
 
 const join = (parts: ReadonlyArray<Uint8Array>): string => Buffer.concat(parts).toString("hex")
 

@@ -1,4 +1,3 @@
-import { ProtocolError } from "../../../src/protocol/codec/ProtocolError.ts"
 import {
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription
@@ -13,6 +12,7 @@ import {
 } from "@chronik-effect/core/protocol/records/CoordinatorRecord.ts"
 import { OffsetCommitKey, OffsetCommitValue } from "@chronik-effect/core/protocol/records/OffsetCommit.ts"
 import { expect, test } from "vitest"
+import { ProtocolError } from "../../../src/protocol/codec/ProtocolError.ts"
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex")
 

@@ -5,7 +5,6 @@
 
 import { readFileSync } from "node:fs"
 import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
-import type { Message } from "../../../src/protocol/codec/Descriptor.ts"
 import * as ConsumerGroup from "@chronik-effect/core/protocol/records/ConsumerGroupRecords.ts"
 import {
   ConsumerProtocolAssignment,
@@ -22,6 +21,7 @@ import { GroupMetadataKey, GroupMetadataValue } from "@chronik-effect/core/proto
 import { OffsetCommitKey, OffsetCommitValue } from "@chronik-effect/core/protocol/records/OffsetCommit.ts"
 import { TransactionLogKey, TransactionLogValue } from "@chronik-effect/core/protocol/records/TransactionLog.ts"
 import { expect, test } from "vitest"
+import type { Message } from "../../../src/protocol/codec/Descriptor.ts"
 
 type Schema = readonly [key: Message<unknown>, value: Message<unknown>]
 

@@ -5,12 +5,12 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { filtering, sorting } from "@chronik-effect/core/base/Work.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, type Scope } from "effect"
 import { inProcessClients } from "../../security/InProcessClient.ts"
 

@@ -1,6 +1,7 @@
 /** Reads a share group's progress. Kafka's protocol has only the start offsets and the lag, so this asks the node. */
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { byTopicPartition } from "@chronik-effect/client/admin/GroupPositions.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { ShareGroups } from "../../share/ShareGroups.ts"

@@ -8,11 +8,11 @@
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Context, Effect, type Layer, Option, Queue, type Scope } from "effect"
 import { type Rpc, type RpcGroup, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
-import { nodeRegistry } from "../handlers/NodeRegistry.ts"
 import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
-import { rejectionOf, withEffectiveInput } from "./InvalidCalls.ts"
+import { nodeRegistry } from "../handlers/NodeRegistry.ts"
 import { WarnCaller } from "../handlers/PlanHandlers.ts"
 import type { OpenStreams } from "../handlers/RecordHandlers.ts"
+import { rejectionOf, withEffectiveInput } from "./InvalidCalls.ts"
 import type { Fault } from "./Responses.ts"
 
 export interface Caller {

@@ -4,21 +4,22 @@
  * Each call gets new handlers and a new Kafka client with the user's principal and host, so nothing is shared between
  * users or outlives the call. A change that has started completes, but a stream ends as soon as its user loses access.
  */
+
+import { BuiltInRegistry, type RegistryTransport } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { type AdminError, Forbidden, Unauthorized, withDenials } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Clock, Context, Effect, Queue, type Scope, Stream } from "effect"
 import { RpcGroup, RpcSchema } from "effect/rpc"
 import { AccessControl } from "../../access/AccessControl.ts"
-import { nodeRegistry } from "../handlers/NodeRegistry.ts"
-import { BuiltInRegistry, type RegistryTransport } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { type AdminCalls, serveCalls } from "./AdminCalls.ts"
-import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
 import { isDenial } from "../caller/InternalClient.ts"
-import type { OpenStreams } from "../handlers/RecordHandlers.ts"
-import type { AdminUser } from "./Login.ts"
 import { allowsOf, CONTROL, denialMessage, furtherNeedsOf, INSPECT, type Need, needsOf } from "../caller/Permissions.ts"
+import { type HandlerServices, handlersFor } from "../handlers/AdminHandlers.ts"
+import { nodeRegistry } from "../handlers/NodeRegistry.ts"
+import type { OpenStreams } from "../handlers/RecordHandlers.ts"
+import { type AdminCalls, serveCalls } from "./AdminCalls.ts"
+import type { AdminUser } from "./Login.ts"
 
 class CurrentUser extends Context.Service<CurrentUser, AdminUser>()("chronik/admin/CurrentUser") {}
 

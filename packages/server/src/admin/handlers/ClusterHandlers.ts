@@ -1,13 +1,13 @@
 /** Admin handlers for cluster health, replica placement, disk usage and feature flags. */
 
 import * as ClusterAdmin from "@chronik-effect/client/admin/ClusterAdmin.ts"
-import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { listFeatures, updateFeature } from "@chronik-effect/client/admin/FeatureAdmin.ts"
-import { prepare } from "@chronik-effect/plans/engine/Engine.ts"
-import { LOSS } from "@chronik-effect/plans/kinds/ResetPartition.ts"
+import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Effect } from "effect"
+import { prepare } from "@chronik-effect/plans/engine/Engine.ts"
 import { KINDS } from "@chronik-effect/plans/kinds/Kinds.ts"
+import { LOSS } from "@chronik-effect/plans/kinds/ResetPartition.ts"
+import { Effect } from "effect"
 import { type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
 
 /** The maximum number of problems, and of unhealthy partitions, in a response. The admin API documents this limit. */

@@ -4,8 +4,8 @@ import * as ConfigAdmin from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { CONFIG_TYPES, type ConfigsAsked, type ConfigValue } from "@chronik-effect/core/admin/ConfigRpcs.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
-import { Effect } from "effect"
 import { alterConfigs } from "@chronik-effect/plans/kinds/ConfigKind.ts"
+import { Effect } from "effect"
 import type { InternalClient } from "../caller/InternalClient.ts"
 
 type Source = (typeof ConfigValue.Type)["source"]

@@ -1,23 +1,23 @@
 /** Admin handlers for consumer groups and share groups. */
 
 import * as GroupAdmin from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { withLagTimes } from "@chronik-effect/client/consume/GroupLagTimes.ts"
 import { positionsOf } from "@chronik-effect/client/admin/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { withLagTimes } from "@chronik-effect/client/consume/GroupLagTimes.ts"
 import { LagTimes } from "@chronik-effect/client/consume/LagTimes.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { deleteGroupAndRetries } from "@chronik-effect/queue/letters/GroupDeletion.ts"
-import { Effect } from "effect"
 import { deleteOffsets } from "@chronik-effect/plans/kinds/GroupKinds.ts"
 import { movesOf, resetGroup } from "@chronik-effect/plans/kinds/ResetKind.ts"
+import { deleteGroupAndRetries } from "@chronik-effect/queue/letters/GroupDeletion.ts"
+import { Effect } from "effect"
 import type { ShareGroups } from "../../share/ShareGroups.ts"
-import { groupLags } from "./GroupLags.ts"
 import { type InternalClient, pageOf } from "../caller/InternalClient.ts"
-import { knownLag, shareProgress } from "../caller/ShareProgress.ts"
-import { consumersOf } from "./TopicUsage.ts"
 import { type Allows, onGroup } from "../caller/Permissions.ts"
+import { knownLag, shareProgress } from "../caller/ShareProgress.ts"
+import { groupLags } from "./GroupLags.ts"
+import { consumersOf } from "./TopicUsage.ts"
 
 /** The number of share groups whose lag is computed concurrently. */
 const CONCURRENCY = 4

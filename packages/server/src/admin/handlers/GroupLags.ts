@@ -1,10 +1,11 @@
 /** Computes the total lag of many consumer groups. One request reads the ends of many partitions. */
+
+import { groupOffsets, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { groupOffsets, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { offsetsAt } from "@chronik-effect/plans/engine/Logs.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Array as Arrays, Effect } from "effect"
 
 /** Bounds the offsets in memory, and the time between reading an offset and its partition's end. */

@@ -1,8 +1,13 @@
 /** The registry that a node's admin API and test kit use: the built-in one, or else the one at `schema.registry.url`. */
+
+import { basicAuthorization, httpTransport, parseRegistryUrls } from "@chronik-effect/client/registry/HttpTransport.ts"
+import {
+  BuiltInRegistry,
+  type RegistryTransport,
+  RegistryUnreachable
+} from "@chronik-effect/client/registry/RegistryTransport.ts"
 import * as Effect from "effect/Effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
-import { basicAuthorization, httpTransport, parseRegistryUrls } from "@chronik-effect/client/registry/HttpTransport.ts"
-import { BuiltInRegistry, type RegistryTransport, RegistryUnreachable } from "@chronik-effect/client/registry/RegistryTransport.ts"
 
 export interface NodeRegistry {
   readonly kind: "built-in" | "external"

@@ -1,18 +1,18 @@
 /** Admin handlers that write records, as they are or encoded with a schema. */
 
 import { LATEST, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
+import { encodeRecords } from "@chronik-effect/client/registry/RecordEncoder.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { headersOf, type RecordToProduce } from "@chronik-effect/core/admin/ProduceRpcs.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
+import { decodeBase64 } from "@chronik-effect/platform/input/Base64.ts"
 import { Clock, Effect } from "effect"
-import type { NodeRegistry } from "./NodeRegistry.ts"
-import { encodeRecords } from "@chronik-effect/client/registry/RecordEncoder.ts"
 import { type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
+import type { NodeRegistry } from "./NodeRegistry.ts"
 import { withRegistry } from "./SchemaHandlers.ts"
 
 interface Outgoing extends RecordInput {

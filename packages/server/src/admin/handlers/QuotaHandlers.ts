@@ -1,11 +1,11 @@
 /** Admin handlers for client quotas. */
 
-import { alterQuotas } from "@chronik-effect/plans/kinds/Quotas.ts"
 import * as QuotaAdmin from "@chronik-effect/client/admin/QuotaAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { keysOf } from "@chronik-effect/core/admin/Literals.ts"
 import type { QuotaEntity } from "@chronik-effect/core/admin/QuotaRpcs.ts"
 import type { QuotaEntityType } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import { alterQuotas } from "@chronik-effect/plans/kinds/Quotas.ts"
 import { Effect } from "effect"
 import type { InternalClient } from "../caller/InternalClient.ts"
 

@@ -1,9 +1,16 @@
 /** Admin handlers that search, tail and delete the records of a topic. */
 
+import { everyBound, restoredBoundsAt } from "@chronik-effect/client/admin/LogBounds.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { everyBound, restoredBoundsAt } from "@chronik-effect/client/admin/LogBounds.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "@chronik-effect/client/consume/TopicReader.ts"
+import {
+  type Decoded,
+  type DecodedParts,
+  decodedViewOf,
+  RecordDecoder
+} from "@chronik-effect/client/registry/RecordDecoder.ts"
+import { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import {
@@ -13,13 +20,11 @@ import {
   VALUE_BYTES_MAX
 } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Effect, Option, Stream } from "effect"
-import type { NodeRegistry } from "./NodeRegistry.ts"
-import { type Decoded, type DecodedParts, decodedViewOf, RecordDecoder } from "@chronik-effect/client/registry/RecordDecoder.ts"
-import { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { adminErrorOf, type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
+import type { NodeRegistry } from "./NodeRegistry.ts"
 import { RecordSearch } from "./RecordSearch.ts"
 
 /** The number of partitions whose start offsets are looked up concurrently. */

@@ -1,11 +1,11 @@
 /** Searches records for a text, ignoring case. A test of a batch's raw bytes spares most records from being parsed. */
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
+import type { DecodedParts } from "@chronik-effect/client/registry/RecordDecoder.ts"
 import type { Work } from "@chronik-effect/core/base/Work.ts"
 import type { ReadRecord, RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { schemaAt } from "@chronik-effect/schemas/records/Framing.ts"
-import type { DecodedParts } from "@chronik-effect/client/registry/RecordDecoder.ts"
 
 const RECORDS_PER_STEP = 128
 const BYTES_PER_STEP = 64 * 1024

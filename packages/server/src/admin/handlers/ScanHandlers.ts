@@ -2,21 +2,22 @@
  * The admin handlers behind the console's record browser. Each call is short and keeps no state, so a tab holds no
  * connection, and continues at the same offsets after a restart.
  */
+
+import { boundsAt, restoredBoundsAt } from "@chronik-effect/client/admin/LogBounds.ts"
 import { EARLIEST, LATEST, timestampOf } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { ConnectionPurpose, type KafkaClient, RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { boundsAt, restoredBoundsAt } from "@chronik-effect/client/admin/LogBounds.ts"
 import type { Range } from "@chronik-effect/client/consume/RangeReader.ts"
 import { RangeWalk } from "@chronik-effect/client/consume/RangeWalk.ts"
+import type { RecordDecoder } from "@chronik-effect/client/registry/RecordDecoder.ts"
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { RecordView, ScannedRange } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect } from "effect"
-import type { NodeRegistry } from "./NodeRegistry.ts"
-import type { RecordDecoder } from "@chronik-effect/client/registry/RecordDecoder.ts"
 import { type InternalClient, partitionsOf } from "../caller/InternalClient.ts"
+import type { NodeRegistry } from "./NodeRegistry.ts"
 import { decodedViewsOf, decoderOf, readErrorOf, type streamLimit, viewOf } from "./RecordHandlers.ts"
 import { RecordSearch } from "./RecordSearch.ts"
 

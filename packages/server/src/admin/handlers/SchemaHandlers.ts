@@ -1,13 +1,14 @@
 /** Admin handlers for schemas. They call the node's registry through its REST API, with the caller's permissions. */
+
+import { ifMissing, type RegistryError, rejected } from "@chronik-effect/client/registry/RegistryCalls.ts"
+import { RegistryClient, type SchemaBody } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import { Effect } from "effect"
-import type { NodeRegistry } from "./NodeRegistry.ts"
-import { ifMissing, type RegistryError, rejected } from "@chronik-effect/client/registry/RegistryCalls.ts"
-import { RegistryClient, type SchemaBody } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { pageOf } from "../caller/InternalClient.ts"
+import type { NodeRegistry } from "./NodeRegistry.ts"
 
 const LATEST_MAX = 1_000
 const CONCURRENCY = 8

@@ -7,8 +7,8 @@ import * as TokenAdmin from "@chronik-effect/client/admin/TokenAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { DelegationToken } from "@chronik-effect/core/admin/TokenRpcs.ts"
 import { Effect } from "effect"
-import { principalOf } from "./AccessHandlers.ts"
 import type { InternalClient } from "../caller/InternalClient.ts"
+import { principalOf } from "./AccessHandlers.ts"
 
 type Described = Effect.Success<ReturnType<typeof TokenAdmin.listTokens>>[number]
 

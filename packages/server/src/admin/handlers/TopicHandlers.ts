@@ -13,10 +13,10 @@ import { isTiered } from "@chronik-effect/core/metadata/Tiers.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { Partitions } from "../../replication/Partitions.ts"
-import { textsOf } from "./ConfigHandlers.ts"
 import { type InternalClient, pageOf } from "../caller/InternalClient.ts"
-import { diskSizes, recordCounts } from "./TopicUsage.ts"
 import { type Allows, onCluster, onTopic } from "../caller/Permissions.ts"
+import { textsOf } from "./ConfigHandlers.ts"
+import { diskSizes, recordCounts } from "./TopicUsage.ts"
 
 const CONCURRENCY = 16
 

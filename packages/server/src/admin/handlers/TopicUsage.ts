@@ -3,12 +3,11 @@
  * covers many partitions or groups.
  */
 
+import { describeLogDir } from "@chronik-effect/client/admin/ClusterAdmin.ts"
+import { assignmentOf, type GroupListing, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { EARLIEST, LATEST } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { describeLogDir } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { assignmentOf, type GroupListing, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { filtering, grouping } from "@chronik-effect/core/base/Work.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -19,6 +18,7 @@ import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_Des
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Array as Arrays, Effect } from "effect"
 import type { InternalClient } from "../caller/InternalClient.ts"
 

@@ -1,8 +1,8 @@
 /** Admin handlers that list transactions and producers, and abort hanging transactions. */
 
-import { abortIfHanging } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
 import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { abortIfHanging } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
 import { Effect } from "effect"
 import { type InternalClient, pageOf, partitionsOf } from "../caller/InternalClient.ts"
 import { type Allows, onTopic } from "../caller/Permissions.ts"

@@ -14,8 +14,8 @@ import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type Rpc, type RpcMessage, RpcSchema } from "effect/rpc"
 import type { AdminCalls, Caller, CallGroup } from "../calls/AdminCalls.ts"
-import { payloadOf } from "./JsonPayload.ts"
 import { type Fault, fault, json, lines, reply } from "../calls/Responses.ts"
+import { payloadOf } from "./JsonPayload.ts"
 
 /** A stream's headers are sent after this much idle time, so that the client knows that its request was accepted. */
 const SEND_HEADERS_AFTER_MS = 200

@@ -6,8 +6,8 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { type RegistryHealth, RegistryPort } from "../../network/RegistryPort.ts"
 import { CONTENT_TYPE } from "../../observe/MetricPage.ts"
 import { NodeHealth } from "../../observe/NodeHealth.ts"
-import { type MetricServices, metricsText } from "../metrics/Metrics.ts"
 import { type Fault, fault, HEADERS, reply } from "../calls/Responses.ts"
+import { type MetricServices, metricsText } from "../metrics/Metrics.ts"
 
 type Response = HttpServerResponse.HttpServerResponse
 

@@ -7,8 +7,8 @@ import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSchema, RpcSerialization } from "effect/rpc"
 import type { RequestsInProgress } from "../../io/http/HttpServer.ts"
 import type { AdminCalls, Caller, CallGroup } from "../calls/AdminCalls.ts"
-import { OVERLOADED, type RequestPlaces, USER_OVERLOADED } from "./RequestPlaces.ts"
 import { bodyOf, type Fault, fault, jsonOf, lines, wrongMethod } from "../calls/Responses.ts"
+import { OVERLOADED, type RequestPlaces, USER_OVERLOADED } from "./RequestPlaces.ts"
 
 /** A blank line is sent at this interval, because `fetch` and proxies close a response that stays silent. */
 const KEEP_ALIVE_MS = 15_000

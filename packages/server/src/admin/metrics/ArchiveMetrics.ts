@@ -1,7 +1,7 @@
 /** The metrics of the archive. A node without one exports no series, unless its cluster has had one. */
 import type { HealthItem, TierHealth } from "@chronik-effect/core/node/HealthReport.ts"
-import type { ArchiveService } from "../../archive/service/Archive.ts"
 import { uptimeMs } from "@chronik-effect/platform/runtime/Host.ts"
+import type { ArchiveService } from "../../archive/service/Archive.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 
 const series = (value: number | undefined): ReadonlyArray<readonly [Record<string, string>, number]> =>

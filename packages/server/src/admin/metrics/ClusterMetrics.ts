@@ -1,6 +1,7 @@
 /** Metrics for the metadata log, the other nodes, this node's health, and follower lag. */
-import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
+
 import { PROBLEM_KINDS } from "@chronik-effect/core/model/Problem.ts"
+import type { HealthItem } from "@chronik-effect/core/node/HealthReport.ts"
 import type { QuorumState } from "../../metadata/MetadataLog.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"

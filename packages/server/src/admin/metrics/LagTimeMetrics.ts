@@ -6,12 +6,12 @@
  * scrapes share one measurement.
  */
 
-import { forEachInSlices, inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { type LagPlace, LagTimes } from "@chronik-effect/client/consume/LagTimes.ts"
 import { grouping } from "@chronik-effect/core/base/Work.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
+import { forEachInSlices, inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Effect, type Scope, Semaphore } from "effect"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { forEachGroup } from "../../handlers/groups/ForEachGroup.ts"

@@ -6,10 +6,10 @@
  * the alerts see them. The counts come from the partitions' leaders, and a scrape waits for them only briefly.
  */
 
-import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { GroupSummary } from "@chronik-effect/core/group/GroupViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { ShareGroups } from "../../share/ShareGroups.ts"

@@ -7,8 +7,8 @@
  * `chronik_topics_unnamed` counts the omitted topics.
  */
 
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"

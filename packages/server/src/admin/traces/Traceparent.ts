@@ -3,9 +3,9 @@
  * they cost nothing until a trace is requested.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { parseTraceparent, type TraceContext } from "@chronik-effect/core/base/Traceparent.ts"
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { Partition } from "../../replication/Partition.ts"
 
 /** The maximum number of record bytes, after decompression, that are searched per request. */

@@ -3,8 +3,8 @@ import type { LogName } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { type DamagedRange, KnownDamage } from "@chronik-effect/core/archive/KnownDamage.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
-import { Effect, Semaphore } from "effect"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect, Semaphore } from "effect"
 
 type Reader = "audit" | "scrub" | "proof"
 

@@ -23,13 +23,15 @@ import {
 import { formatInUse } from "@chronik-effect/core/metadata/Formats.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { tierOf, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Effect, Equal } from "effect"
 import { type ArchiveError, damaged } from "@chronik-effect/transfer/archive/Documents.ts"
 import { type LoadedCatalog, listEntryCopies, readEntry, writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
 import { hasTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect, Equal } from "effect"
 import { Release } from "../../config/Release.ts"
 import type { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { randomId } from "../service/RandomId.ts"
+import { Findings } from "./Findings.ts"
 import {
   commitOwnership,
   currentImage,
@@ -38,8 +40,6 @@ import {
   ownershipsOf,
   type Unconfirmed
 } from "./Ownership.ts"
-import { Findings } from "./Findings.ts"
-import { randomId } from "../service/RandomId.ts"
 import { keepShardGuard } from "./ShardGuard.ts"
 import { Warnings } from "./Warnings.ts"
 

@@ -1,10 +1,10 @@
 /** Keeps older releases from restoring an outdated point of a sharded timeline (docs/internals/archive.md, "Shards"). */
 import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf, SHARD_GUARD } from "@chronik-effect/core/archive/Names.ts"
-import { Effect } from "effect"
-import { Unknown } from "effect/Schema"
 import { type ArchiveError, getDocument, ifIntact, putDocument } from "@chronik-effect/transfer/archive/Documents.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
+import { Unknown } from "effect/Schema"
 
 /** Writes the guard if it is missing or damaged. */
 export const keepShardGuard = Effect.fnUntraced(function* (

@@ -1,23 +1,23 @@
 /** Finds what others have done to the cluster's archive, mostly from listings. The next round repairs what it can. */
 
-import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { type ArchivedLog, extentsEndingIn } from "@chronik-effect/core/archive/Catalog.ts"
 import { rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { type EntryName, sequenceOfPack } from "@chronik-effect/core/archive/Names.ts"
 import { tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Clock, Effect } from "effect"
+import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { listReports, readKnownDamage } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { listEntryCopies } from "@chronik-effect/transfer/archive/Journal.ts"
 import { findDamaged, REQUEST_COST_BYTES } from "@chronik-effect/transfer/archive/ReadBack.ts"
 import { survey } from "@chronik-effect/transfer/archive/Survey.ts"
 import { writeTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Clock, Effect } from "effect"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
-import { reviewTimelines } from "../timeline/OtherTimelines.ts"
 import { Unconfirmed } from "../journal/Ownership.ts"
+import { keepShardGuard } from "../journal/ShardGuard.ts"
+import { reviewTimelines } from "../timeline/OtherTimelines.ts"
 import { proveChain } from "./Chain.ts"
 import { adoptReports, settle } from "./Suspects.ts"
-import { keepShardGuard } from "../journal/ShardGuard.ts"
 
 const NEW_BYTES_MAX = 32 * 1024 * 1024
 

@@ -1,9 +1,9 @@
 /** Reads back the documents of the newest point: its checkpoint, and the entries after it. */
 import { type EntryName, formatEntryName, keyOf, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
-import { Effect } from "effect"
 import { healCopies } from "@chronik-effect/transfer/archive/Copies.ts"
 import { listEntries } from "@chronik-effect/transfer/archive/Journal.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 
 const CONCURRENT_ENTRIES = 8

@@ -2,17 +2,17 @@
 
 import { LAST_SEQUENCE } from "@chronik-effect/core/archive/Garbage.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
-import { Deferred, Effect, Latch } from "effect"
-import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { listReports } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { checkReadable, oldestPack } from "@chronik-effect/transfer/archive/Survey.ts"
 import { timelineKeys } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { isRetained } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Deferred, Effect, Latch } from "effect"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
-import { pendingAdoption } from "../timeline/AdoptedTimeline.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import type { ArchiverParts } from "../rounds/Rounds.ts"
+import { pendingAdoption } from "../timeline/AdoptedTimeline.ts"
 import { adoptReports, settle } from "./Suspects.ts"
 
 /** Without a request, a probe runs after this many times `archive.lag.max.ms`. */

@@ -8,15 +8,15 @@ import { resetEpochs } from "@chronik-effect/core/archive/InheritedExtents.ts"
 import { packKey, packName } from "@chronik-effect/core/archive/Names.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { tierOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Effect } from "effect"
 import { checkExtent, readExtent } from "@chronik-effect/transfer/archive/Documents.ts"
 import { overlapping } from "@chronik-effect/transfer/archive/Examine.ts"
 import { readPage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import { makeRescue } from "@chronik-effect/transfer/archive/Rescue.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
+import type { Rescued } from "../journal/Findings.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { randomId } from "../service/RandomId.ts"
-import type { Rescued } from "../journal/Findings.ts"
 
 /** Each pack's search loads an older catalog. */
 const PACKS_PER_SEARCH = 4

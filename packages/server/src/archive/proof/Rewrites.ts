@@ -2,9 +2,9 @@
 import type { UploadedRange } from "@chronik-effect/core/archive/Calls.ts"
 import type { UploadTask } from "@chronik-effect/core/archive/Draft.ts"
 import { rangeOf } from "@chronik-effect/core/archive/KnownDamage.ts"
-import { Effect } from "effect"
 import { findDamaged } from "@chronik-effect/transfer/archive/ReadBack.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 import type { JournalWriter } from "../journal/JournalWriter.ts"
 
 const REPEATED: UploadedRange = { extents: [] }

@@ -9,12 +9,12 @@ import {
   type ScrubPosition,
   slowLinkMs
 } from "@chronik-effect/core/archive/ScrubPlan.ts"
-import { Effect, type Semaphore } from "effect"
-import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { checkCopies, healCopies } from "@chronik-effect/transfer/archive/Copies.ts"
 import { findDamaged, REQUEST_COST_BYTES } from "@chronik-effect/transfer/archive/ReadBack.ts"
 import { ownersOf, readWindow } from "@chronik-effect/transfer/archive/Windows.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect, type Semaphore } from "effect"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { METADATA_TIMEOUT_MS, Unconfirmed } from "../journal/Ownership.ts"

@@ -1,10 +1,10 @@
 /** What `archive sync` does on the controller. The audit runs beside the archiver, because it can take long. */
 import { isFailure } from "@chronik-effect/client/health/ArchiveHealth.ts"
 import { Effect, Equal, type Semaphore } from "effect"
-import { audit } from "./Audit.ts"
 import type { JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import type { ArchiveCall } from "../journal/Nodes.ts"
 import { Unconfirmed } from "../journal/Ownership.ts"
+import { audit } from "./Audit.ts"
 import { settle } from "./Suspects.ts"
 
 /** The rounds in a row that may repair nothing. */

@@ -2,8 +2,8 @@
 import { endOffsetOf } from "@chronik-effect/core/archive/Catalog.ts"
 import { type DamagedRange, KnownDamage } from "@chronik-effect/core/archive/KnownDamage.ts"
 import { SKIP_DAMAGED } from "@chronik-effect/core/config/TopicConfig.ts"
-import { Effect } from "effect"
 import { describeRanges, listText, skipsDamage } from "@chronik-effect/transfer/archive/DamageText.ts"
+import { Effect } from "effect"
 import type { JournalWriter } from "../journal/JournalWriter.ts"
 
 /** Also ends the damage of deleted records. */

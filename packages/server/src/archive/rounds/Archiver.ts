@@ -4,21 +4,21 @@
  */
 
 import { bytesOf } from "@chronik-effect/core/archive/Catalog.ts"
+import { oldestPack } from "@chronik-effect/transfer/archive/Survey.ts"
 import { Deferred, Effect, Exit } from "effect"
 import type { Behavior } from "../../actor/Actor.ts"
 import type { Alarm } from "../../actor/Alarm.ts"
 import { withBackoff } from "../../actor/Supervisor.ts"
-import { oldestPack } from "@chronik-effect/transfer/archive/Survey.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
-import { hasNothingToClaim, openAdopted } from "../timeline/AdoptedTimeline.ts"
-import { CopyWatch, markReadOnly } from "./CopyWatch.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { type ArchiveCall, Nodes } from "../journal/Nodes.ts"
-import type { OffloadParts } from "./Offload.ts"
-import { openJournal } from "../timeline/Opening.ts"
 import { ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
 import { randomId } from "../service/RandomId.ts"
 import { READ_ONLY } from "../service/ReadOnly.ts"
+import { hasNothingToClaim, openAdopted } from "../timeline/AdoptedTimeline.ts"
+import { openJournal } from "../timeline/Opening.ts"
+import { CopyWatch, markReadOnly } from "./CopyWatch.ts"
+import type { OffloadParts } from "./Offload.ts"
 import { type Round, type RoundResult, Rounds } from "./Rounds.ts"
 
 /** Every message starts a round. `reply` gets null once the archive is complete, or else the reason why it is not. */

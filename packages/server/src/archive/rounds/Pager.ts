@@ -1,12 +1,13 @@
 /** Carries out `core/archive/PagePlan` in the archiver's rounds. Its work per round is bounded, and never fails a round. */
-import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { extentAt, type LogName, logKey } from "@chronik-effect/core/archive/Catalog.ts"
 import type { DraftCut } from "@chronik-effect/core/archive/Draft.ts"
 import { type Extent, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { packName } from "@chronik-effect/core/archive/Names.ts"
 import { opening, type PageStep, planPages, STEPS_MAX } from "@chronik-effect/core/archive/PagePlan.ts"
-import { Effect, Semaphore } from "effect"
+import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { readPage, writePage } from "@chronik-effect/transfer/archive/PageStore.ts"
+import { Effect, Semaphore } from "effect"
 import type { JournalWriter } from "../journal/JournalWriter.ts"
 import { randomId } from "../service/RandomId.ts"
 import type { ArchiverParts } from "./Rounds.ts"

@@ -1,6 +1,5 @@
 /** The rounds of one archiver, from the moment that it has opened the journal (docs/internals/archive.md, "A round"). */
 
-import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { withdrawnLogs } from "@chronik-effect/core/archive/Adoption.ts"
 import type { Obstacle, RoundReport } from "@chronik-effect/core/archive/Calls.ts"
 import { type LogName, logKey, slimExtents } from "@chronik-effect/core/archive/Catalog.ts"
@@ -9,19 +8,20 @@ import type { UploadTask } from "@chronik-effect/core/archive/Draft.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Effect } from "effect"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
-import { isAdopting } from "../timeline/AdoptedTimeline.ts"
+import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { Effect } from "effect"
 import type { JournalError, JournalParts, JournalWriter, NewEntry } from "../journal/JournalWriter.ts"
 import type { Cut, Nodes } from "../journal/Nodes.ts"
-import { Offload, type OffloadParts } from "./Offload.ts"
 import { currentImage, isInImage, Unconfirmed } from "../journal/Ownership.ts"
-import { Pager } from "./Pager.ts"
+import { coversTier, forgottenByTiers } from "../journal/TierCoverage.ts"
 import { Repairs } from "../proof/Repairs.ts"
 import { verifyRewrites } from "../proof/Rewrites.ts"
 import { publishDamage } from "../proof/Verdicts.ts"
-import { coversTier, forgottenByTiers } from "../journal/TierCoverage.ts"
 import type { Tuning } from "../service/Tuning.ts"
+import { isAdopting } from "../timeline/AdoptedTimeline.ts"
+import { Offload, type OffloadParts } from "./Offload.ts"
+import { Pager } from "./Pager.ts"
 
 /** A restore reads at most about this many entries. */
 export const CHECKPOINT_INTERVAL = 256

@@ -1,7 +1,7 @@
 /** With `archive.read.only`, a node serves its tiers, and never changes the store. */
 import type { ArchiveStatus } from "@chronik-effect/core/archive/Status.ts"
-import { Effect } from "effect"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 import type { ArchiveService } from "./Archive.ts"
 
 export const READ_ONLY: string =

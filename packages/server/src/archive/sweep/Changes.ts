@@ -1,17 +1,17 @@
 /** Finds where objects have fallen out of use between two checkpoints. It reads only the pages that differ. */
 
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
 import { CatalogDifference } from "@chronik-effect/core/archive/CatalogDifference.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
 import { levelOf, type ObjectRange, rangesUsedBy } from "@chronik-effect/core/archive/Pages.ts"
 import { compareLogs, joinRanges } from "@chronik-effect/core/archive/SweepPlan.ts"
-import { Effect } from "effect"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { type ArchiveError, ifIntact } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readPage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import { scanLogs } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 
 const CONCURRENT_LOGS = 4
 /** If more pages of a log differ, all that they use counts as changed. */

@@ -4,11 +4,11 @@ import { isGivenUp, lastSequence, type TimelineFacts } from "@chronik-effect/cor
 import { PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf, parseEntryName, spareOf } from "@chronik-effect/core/archive/Names.ts"
 import { fenceAfter, isFence } from "@chronik-effect/core/archive/Notices.ts"
-import { Effect } from "effect"
 import { listReports } from "@chronik-effect/transfer/archive/DamageReports.ts"
 import { writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
 import { readEnds, readNotices } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 
 const removeBelow = Effect.fnUntraced(function* (store: ObjectStore, prefix: string, end: number) {
   for (let after: string | undefined; ; ) {

@@ -7,12 +7,12 @@ import type { Candidate, PackUse, Window } from "@chronik-effect/core/archive/Ga
 import { keyOf, sequenceOfPack, spareOf } from "@chronik-effect/core/archive/Names.ts"
 import { mayUse, type ObjectRange } from "@chronik-effect/core/archive/Pages.ts"
 import { isLive } from "@chronik-effect/core/archive/Reach.ts"
-import { Effect } from "effect"
 import type { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { forEachObject } from "@chronik-effect/transfer/archive/Journal.ts"
 import { scanLogs } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { walk } from "@chronik-effect/transfer/archive/Walk.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 
 /** Returns the start of `wanted`, with about `objectsMax` per folder. Names that the archive never writes are left out. */
 export const listWindow = Effect.fnUntraced(function* (

@@ -34,12 +34,12 @@ import {
   withChanges,
   within
 } from "@chronik-effect/core/archive/SweepPlan.ts"
-import { Effect } from "effect"
 import { type ArchiveError, ifIntact } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { withUnlisted } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { readFacts, retireAdvice, writeNotice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 import { changesBetween } from "./Changes.ts"
 import { fenceOff, removeEntries, removeJournal } from "./Entries.ts"
 import { freePacks, listWindow, markLogs, readRoot } from "./Marking.ts"

@@ -5,14 +5,14 @@ import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { type EntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { hasRecords, tierOf, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Effect } from "effect"
 import { type ArchiveError, damaged } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listEntries, loadCatalog, readEntry } from "@chronik-effect/transfer/archive/Journal.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { loadAdopted, pendingAdoption } from "../timeline/AdoptedTimeline.ts"
-import { loadIfExpired } from "../timeline/ForkBase.ts"
+import { Effect } from "effect"
 import type { JournalWriter } from "../journal/JournalWriter.ts"
 import { ownershipsOf } from "../journal/Ownership.ts"
+import { loadAdopted, pendingAdoption } from "../timeline/AdoptedTimeline.ts"
+import { loadIfExpired } from "../timeline/ForkBase.ts"
 
 /** A copy that is further behind starts again from a checkpoint. */
 const FOLLOWED_ENTRIES_MAX = 64

@@ -5,10 +5,10 @@
 import { extentAt, indexAfter } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { withOpened } from "@chronik-effect/core/archive/Pages.ts"
-import { Array as Arrays, Effect } from "effect"
 import type { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readPage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Array as Arrays, Effect } from "effect"
 
 /** Enough for all levels of all concurrent downloads. A page takes about 40 kB of heap, and a span 3 kB. */
 const PAGES_MAX = 64

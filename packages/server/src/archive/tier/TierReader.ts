@@ -1,14 +1,15 @@
 /** Serves the records of tiers from downloaded chunks (docs/internals/tiered-storage.md). */
+
+import { abortedBetween, inResponseOrder } from "@chronik-effect/core/archive/Aborted.ts"
 import { extentAt, indexAfter } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { hasRecords } from "@chronik-effect/core/metadata/Tiers.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { Deferred, Effect, FiberSet, type Scope } from "effect"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Deferred, Effect, FiberSet, type Scope } from "effect"
 import type { Partition } from "../../replication/Partition.ts"
 import { type CachedRead, type TieredLogs, TierUnavailable } from "../../replication/TieredLogs.ts"
 import type { TierReads } from "../service/Archive.ts"
-import { abortedBetween, inResponseOrder } from "@chronik-effect/core/archive/Aborted.ts"
 import { CatalogFollower, type FollowerParts } from "./CatalogFollower.ts"
 import { bytesFrom, type Chunk } from "./Chunk.ts"
 import { ChunkCache } from "./ChunkCache.ts"

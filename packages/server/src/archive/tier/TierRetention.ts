@@ -1,9 +1,10 @@
 /** Applies `retention.ms` and `retention.bytes` to the tiered logs that this node leads, over both of their parts. */
-import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { extentAt } from "@chronik-effect/core/archive/Catalog.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { hasUntimed } from "@chronik-effect/core/archive/Pages.ts"
 import type { RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
+import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Array as Arrays, Duration, Effect } from "effect"
 import type { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Partition } from "../../replication/Partition.ts"

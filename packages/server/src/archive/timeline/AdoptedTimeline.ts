@@ -7,15 +7,15 @@ import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { type Adoption, adoptionOf, isRestoring } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Effect } from "effect"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { ifIntact, loadCatalog } from "@chronik-effect/transfer/archive/Journal.ts"
 import { isRetained } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { claimTimeline, inherit } from "./Inheritance.ts"
+import { Effect } from "effect"
 import type { JournalError, JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import { confirmSince, currentImage, listJournalEnd, ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
 import { GIVE_UP } from "../journal/TierCoverage.ts"
+import { claimTimeline, inherit } from "./Inheritance.ts"
 
 /** Returns whether a restore is running that will inherit packs. Its logs are still shorter than those in the catalog. */
 export const isAdopting = (image: MetadataImage): boolean => isRestoring(image) && adoptionOf(image) !== undefined

@@ -8,15 +8,11 @@ import type { ForkOrigin } from "@chronik-effect/core/archive/OpeningPlan.ts"
 import type { TierChange } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { hasRecords, isTiered, type PartitionTier, tierOf, tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Array as Arrays, Effect } from "effect"
 import { readNotices } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
+import { Array as Arrays, Effect } from "effect"
 import type { Partitions } from "../../replication/Partitions.ts"
 import { TIER_CHANGES_MAX } from "../../replication/TierStart.ts"
-import { findBase, readParent, type StaleTier } from "./ForkBase.ts"
-import { deletedRanges, forkNote, leftBehind } from "./ForkNote.ts"
-import { claimTimeline, inherit } from "./Inheritance.ts"
 import type { JournalError, JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
-import { expiredTimeline } from "./OtherTimelines.ts"
 import {
   commitOwnership,
   confirmSince,
@@ -28,8 +24,12 @@ import {
   Unconfirmed,
   variableOf
 } from "../journal/Ownership.ts"
-import { randomId } from "../service/RandomId.ts"
 import { lacksTiers } from "../journal/TierCoverage.ts"
+import { randomId } from "../service/RandomId.ts"
+import { findBase, readParent, type StaleTier } from "./ForkBase.ts"
+import { deletedRanges, forkNote, leftBehind } from "./ForkNote.ts"
+import { claimTimeline, inherit } from "./Inheritance.ts"
+import { expiredTimeline } from "./OtherTimelines.ts"
 
 const tiersOnDisk = (
   image: MetadataImage,

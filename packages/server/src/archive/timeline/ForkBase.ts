@@ -1,6 +1,6 @@
 /** Finds what a fork inherits: the catalog of the cluster's own last entry, and tiers from later entries if it needs them. */
 
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+import { abortedBetween } from "@chronik-effect/core/archive/Aborted.ts"
 import { type ArchivedLog, Catalog, extentAt, indexAfter, logKey } from "@chronik-effect/core/archive/Catalog.ts"
 import { withOutcomes } from "@chronik-effect/core/archive/InheritedExtents.ts"
 import type { EntryName } from "@chronik-effect/core/archive/Names.ts"
@@ -9,15 +9,15 @@ import { extentBelow, tierSource } from "@chronik-effect/core/archive/TierSource
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { TIERED } from "@chronik-effect/core/config/TierConfigs.ts"
 import { hasRecords, type PartitionTier } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Effect } from "effect"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { type ArchiveError, readExtent } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readHistory } from "@chronik-effect/transfer/archive/History.ts"
 import { ifIntact, loadCatalog, loadIntactPart } from "@chronik-effect/transfer/archive/Journal.ts"
 import { readPage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import { isRetained, readEnds } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 import { coversTier } from "../journal/TierCoverage.ts"
-import { abortedBetween } from "@chronik-effect/core/archive/Aborted.ts"
 
 type Reading<A> = Effect.fn.Return<A, ArchiveError | StoreError>
 

@@ -12,22 +12,29 @@ import {
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { sourceTimeline } from "@chronik-effect/core/metadata/RestoreVariables.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Effect } from "effect"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { listEntries, readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { mayHavePoint, readHistories } from "@chronik-effect/transfer/archive/Points.ts"
 import { type FoundTimeline, withUnlisted } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
+import { Effect } from "effect"
 import type { Partitions } from "../../replication/Partitions.ts"
+import { formatToWrite, type JournalError, type JournalParts, type JournalWriter } from "../journal/JournalWriter.ts"
+import {
+  confirmSince,
+  currentImage,
+  listJournalEnd,
+  type Ownership,
+  ownershipsOf,
+  Unconfirmed
+} from "../journal/Ownership.ts"
+import { lacksTiers } from "../journal/TierCoverage.ts"
+import { randomId } from "../service/RandomId.ts"
 import { forkJournal } from "./Fork.ts"
 import { CAUSES } from "./ForkNote.ts"
 import { claimTimeline } from "./Inheritance.ts"
-import { formatToWrite, type JournalError, type JournalParts, type JournalWriter } from "../journal/JournalWriter.ts"
-import { confirmSince, currentImage, listJournalEnd, type Ownership, ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
-import { randomId } from "../service/RandomId.ts"
 import { type OwnTimeline, resume, resumeTiers } from "./Resuming.ts"
-import { lacksTiers } from "../journal/TierCoverage.ts"
 
 type Timelines = ReadonlyArray<Timeline>
 

@@ -11,10 +11,10 @@ import {
   type TimelineFacts
 } from "@chronik-effect/core/archive/Expiry.ts"
 import { isFork } from "@chronik-effect/core/archive/OpeningPlan.ts"
-import { Duration, Effect } from "effect"
 import { ArchiveError } from "@chronik-effect/transfer/archive/Documents.ts"
 import { readFacts, retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Duration, Effect } from "effect"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { GIVE_UP } from "../journal/TierCoverage.ts"
 

@@ -4,9 +4,15 @@ import type { Timeline } from "@chronik-effect/core/archive/Format.ts"
 import { parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
-import { Effect } from "effect"
-import { ifIntact, type LoadedCatalog, loadCatalog, loadIntactPart, readEntry } from "@chronik-effect/transfer/archive/Journal.ts"
+import {
+  ifIntact,
+  type LoadedCatalog,
+  loadCatalog,
+  loadIntactPart,
+  readEntry
+} from "@chronik-effect/transfer/archive/Journal.ts"
 import { writeTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
+import { Effect } from "effect"
 import { type JournalError, type JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import { confirmSince, type JournalEnd, type Ownership, register, Unconfirmed } from "../journal/Ownership.ts"
 import { coversTier, lacksTiers } from "../journal/TierCoverage.ts"

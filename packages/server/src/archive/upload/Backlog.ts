@@ -3,8 +3,8 @@ import { Effect, type Scope } from "effect"
 import { Partitions } from "../../replication/Partitions.ts"
 import { backlogBytesOf } from "../../storage/cleaning/Retention.ts"
 import type { ArchiveService } from "../service/Archive.ts"
-import { isServing } from "./LedLog.ts"
 import { Tuning } from "../service/Tuning.ts"
+import { isServing } from "./LedLog.ts"
 
 /** A round starts at half of this backlog, so that it overlaps with the restore. */
 const BACKLOG_PACKS_MAX = 8

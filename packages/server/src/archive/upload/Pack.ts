@@ -1,6 +1,5 @@
 /** Collects the batches of many logs in one buffer. They are copied, so that a slow store pins no memory of the log. */
 
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { Obstacle, UploadRange } from "@chronik-effect/core/archive/Calls.ts"
 import { ExtentScan } from "@chronik-effect/core/archive/ExtentScan.ts"
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
@@ -8,8 +7,9 @@ import { resetEpochs } from "@chronik-effect/core/archive/InheritedExtents.ts"
 import type { Piece } from "@chronik-effect/core/archive/PackPlan.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { Effect } from "effect"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import type { StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
+import { Effect } from "effect"
 import type { Partition } from "../../replication/Partition.ts"
 import { readRange } from "./LedLog.ts"
 

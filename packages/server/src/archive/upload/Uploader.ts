@@ -7,18 +7,18 @@ import type { Obstacle, Upload, Uploaded, UploadRange } from "@chronik-effect/co
 import type { Extent } from "@chronik-effect/core/archive/Format.ts"
 import { keyOf, mixedPackId, packName } from "@chronik-effect/core/archive/Names.ts"
 import { PackPlan } from "@chronik-effect/core/archive/PackPlan.ts"
-import { Deferred, Effect, Exit, Fiber } from "effect"
-import type { Behavior } from "../../actor/Actor.ts"
-import { withBackoff } from "../../actor/Supervisor.ts"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { readExtent } from "@chronik-effect/transfer/archive/Documents.ts"
 import { hasTimeline } from "@chronik-effect/transfer/archive/TimelineDocuments.ts"
 import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
 import { type ObjectStore, StoreError } from "@chronik-effect/transfer/objects/ObjectStore.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { Deferred, Effect, Exit, Fiber } from "effect"
+import type { Behavior } from "../../actor/Actor.ts"
+import { withBackoff } from "../../actor/Supervisor.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
-import { Pack } from "./Pack.ts"
 import { randomId } from "../service/RandomId.ts"
 import { Tuning } from "../service/Tuning.ts"
+import { Pack } from "./Pack.ts"
 
 export interface UploadMessage {
   readonly upload: Upload

@@ -3,11 +3,12 @@
  *
  * Every API must either have a guard or be listed as deliberately unguarded. Otherwise the node does not start.
  */
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
 import type { Audit } from "../../access/Audit.ts"

@@ -8,13 +8,14 @@
  * Versions: v2 flexible.
  * @see KIP-113
  */
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   AlterReplicaLogDirsApi,
   type AlterReplicaLogDirsRequest,
   type AlterReplicaLogDirsResponse
 } from "@chronik-effect/core/protocol/messages/34_AlterReplicaLogDirs.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import { Partitions } from "../../replication/Partitions.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"

@@ -11,13 +11,14 @@
  * indexes.
  * @see KIP-113, KIP-784, KIP-827
  */
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DescribeLogDirsApi,
   type DescribeLogDirsRequest,
   type DescribeLogDirsResponse
 } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { Partition } from "../../replication/Partition.ts"
 import { Partitions } from "../../replication/Partitions.ts"

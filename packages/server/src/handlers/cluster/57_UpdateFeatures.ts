@@ -19,8 +19,8 @@ import {
 } from "@chronik-effect/core/protocol/messages/57_UpdateFeatures.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { FEATURES, type Feature, levelOf } from "./18_ApiVersions.ts"
 import type { Handler } from "../request/Handler.ts"
+import { FEATURES, type Feature, levelOf } from "./18_ApiVersions.ts"
 
 type Update = UpdateFeaturesRequest["featureUpdates"][number]
 

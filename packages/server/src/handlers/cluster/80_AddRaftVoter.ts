@@ -16,7 +16,12 @@ import {
 import { Effect } from "effect"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { changeDesiredMembership, checkClusterId, formatVoterAndSet, voterResponse } from "../../metadata/VoterRequests.ts"
+import {
+  changeDesiredMembership,
+  checkClusterId,
+  formatVoterAndSet,
+  voterResponse
+} from "../../metadata/VoterRequests.ts"
 import type { Handler } from "../request/Handler.ts"
 
 export const make = Effect.gen(function* () {

@@ -14,7 +14,12 @@ import {
 import { Effect } from "effect"
 import { MetadataLog } from "../../metadata/MetadataLog.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { changeDesiredMembership, checkClusterId, formatVoterAndSet, voterResponse } from "../../metadata/VoterRequests.ts"
+import {
+  changeDesiredMembership,
+  checkClusterId,
+  formatVoterAndSet,
+  voterResponse
+} from "../../metadata/VoterRequests.ts"
 import type { Handler } from "../request/Handler.ts"
 
 /** How long to wait for the change. It is fixed, because the request has no timeout field. */

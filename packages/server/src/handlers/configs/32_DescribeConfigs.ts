@@ -42,8 +42,8 @@ import {
 } from "../../metadata/ConfigEntries.ts"
 import { loggerEntries } from "../../metadata/LoggerConfigs.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { makeArchiveReport } from "./ArchiveReport.ts"
 import type { Handler } from "../request/Handler.ts"
+import { makeArchiveReport } from "./ArchiveReport.ts"
 
 type Resource = DescribeConfigsRequest["resources"][number]
 type ResourceResponse = DescribeConfigsResponse["results"][number]

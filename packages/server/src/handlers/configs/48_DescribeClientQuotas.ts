@@ -20,8 +20,8 @@ import {
 } from "@chronik-effect/core/protocol/messages/48_DescribeClientQuotas.ts"
 import { Effect, HashMap } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { isEntityType } from "./ClientQuotaEntities.ts"
 import type { Handler } from "../request/Handler.ts"
+import { isEntityType } from "./ClientQuotaEntities.ts"
 
 type Component = DescribeClientQuotasRequest["components"][number]
 

@@ -21,8 +21,8 @@ import {
 import { Effect } from "effect"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { rejectionOf } from "../../metadata/TopicCreation.ts"
-import { changesOf, entityOf, type RequestedEntity } from "./ClientQuotaEntities.ts"
 import type { Handler } from "../request/Handler.ts"
+import { changesOf, entityOf, type RequestedEntity } from "./ClientQuotaEntities.ts"
 
 type Entry = AlterClientQuotasRequest["entries"][number]
 type EntryResponse = AlterClientQuotasResponse["entries"][number]

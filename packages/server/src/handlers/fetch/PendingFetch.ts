@@ -18,8 +18,9 @@ import type { Partition } from "../../replication/Partition.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
 import type { TieredLogs } from "../../replication/TieredLogs.ts"
 import { type RecordAccess, readAccessCheck } from "../access/RecordAccess.ts"
-import type { closestReplicas } from "./ClosestReplica.ts"
 import { CurrentLeaders } from "../request/CurrentLeaders.ts"
+import { type CatchUp, isUnknownTopic } from "../request/MetadataCatchUp.ts"
+import type { closestReplicas } from "./ClosestReplica.ts"
 import type { FetchContext } from "./FetchContext.ts"
 import {
   type PartitionRead,
@@ -35,7 +36,6 @@ import { buildFetchResult, isLedElsewhere, makeIdle, withoutFalseGap } from "./F
 import type { FetchSessions } from "./FetchSessions.ts"
 import type { FetchTarget } from "./FetchTargets.ts"
 import { finishReads, isLate } from "./LateReads.ts"
-import { type CatchUp, isUnknownTopic } from "../request/MetadataCatchUp.ts"
 import type { ResponseBudget } from "./ResponseBudget.ts"
 
 export const READ_COMMITTED = 1

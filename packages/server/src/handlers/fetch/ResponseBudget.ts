@@ -4,8 +4,9 @@
  *
  * The budget deliberately knows nothing about requests, and serves its callers in arrival order.
  */
-import type { EventLoopTick } from "../../io/process/EventLoopTick.ts"
+
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import type { EventLoopTick } from "../../io/process/EventLoopTick.ts"
 
 const ITERATION_BYTES_MAX = MEMORY.responseBytes / 4
 

@@ -18,8 +18,8 @@ import {
 import { Effect } from "effect"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { forEachGroup } from "./ForEachGroup.ts"
 import type { Handler } from "../request/Handler.ts"
+import { forEachGroup } from "./ForEachGroup.ts"
 
 const TOP_LEVEL_ERROR_FROM = 2
 const MANY_GROUPS_FROM = 8

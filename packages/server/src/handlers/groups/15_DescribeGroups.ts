@@ -14,8 +14,8 @@ import {
 import { Effect } from "effect"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { OPERATIONS_NOT_REQUESTED } from "../../metadata/ClusterView.ts"
-import { forEachGroup } from "./ForEachGroup.ts"
 import type { Handler } from "../request/Handler.ts"
+import { forEachGroup } from "./ForEachGroup.ts"
 
 const NOT_FOUND_FROM = 6
 /**

@@ -14,8 +14,8 @@ import {
 } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { Effect } from "effect"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
-import { forEachGroup } from "./ForEachGroup.ts"
 import type { Handler } from "../request/Handler.ts"
+import { forEachGroup } from "./ForEachGroup.ts"
 
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator

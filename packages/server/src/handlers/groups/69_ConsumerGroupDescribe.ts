@@ -17,10 +17,10 @@ import { Effect } from "effect"
 import { GroupCoordinator } from "../../coordinator/GroupCoordinator.ts"
 import { OPERATIONS_NOT_REQUESTED } from "../../metadata/ClusterView.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import type { Handler } from "../request/Handler.ts"
 import { GROUP_OPERATIONS } from "./15_DescribeGroups.ts"
 import { servesConsumerGroups } from "./68_ConsumerGroupHeartbeat.ts"
 import { forEachGroup } from "./ForEachGroup.ts"
-import type { Handler } from "../request/Handler.ts"
 
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator

@@ -27,18 +27,18 @@ import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effe
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
-import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { ProduceApi, ProduceRequest, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { IMPORT_ACKS } from "@chronik-effect/core/record/Import.ts"
 import { Effect } from "effect"
 import { type Deadline, Deadlines } from "../../actor/Deadlines.ts"
 import { Archive, type ArchiveService } from "../../archive/service/Archive.ts"
 import { TransactionVerification, type VerificationResult } from "../../coordinator/TransactionVerification.ts"
+import { afterNextPoll, monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import type { AcceptJob, CodecResult } from "../../io/threads/CodecJobs.ts"
 import { CodecPool } from "../../io/threads/CodecPool.ts"
 import type { CodecRunner, CodecThreadFailed } from "../../io/threads/CodecThread.ts"
-import { afterNextPoll, monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { NO_REGISTRY, RegistryPort, type SchemaVerdict } from "../../network/RegistryPort.ts"
 import type { Request } from "../../network/RequestHandler.ts"
@@ -55,8 +55,10 @@ import { hasLingered } from "../../storage/wal/CommitPacing.ts"
 import { Wal } from "../../storage/wal/Wal.ts"
 import { makeRecordAccess, type RecordAccess, type TopicAccessCheck, writeAccessCheck } from "../access/RecordAccess.ts"
 import { CurrentLeaders } from "../request/CurrentLeaders.ts"
-import { type ExpiryCheck, makeExpiryCheck } from "./ExpiredOnArrival.ts"
 import type { HotHandler } from "../request/Handler.ts"
+import { type CatchUp, isUnknownTopic, makeCatchUp } from "../request/MetadataCatchUp.ts"
+import { bodyOf } from "../request/RequestBody.ts"
+import { type ExpiryCheck, makeExpiryCheck } from "./ExpiredOnArrival.ts"
 import {
   acceptBatch,
   type DecompressionBudget,
@@ -65,7 +67,6 @@ import {
   type RejectedBatch,
   TICK_DECOMPRESSED_BYTES_MAX
 } from "./IncomingBatch.ts"
-import { type CatchUp, isUnknownTopic, makeCatchUp } from "../request/MetadataCatchUp.ts"
 import { handleImport } from "./ProduceImport.ts"
 import {
   addLeaders,
@@ -82,7 +83,6 @@ import {
 } from "./ProduceResponses.ts"
 import { startedTransaction } from "./ProduceTransaction.ts"
 import { ProduceWaits, VALIDATION, VERIFICATION } from "./ProduceWaits.ts"
-import { bodyOf } from "../request/RequestBody.ts"
 
 interface Services {
   readonly archive: ArchiveService | undefined

@@ -10,7 +10,6 @@
  * result.
  */
 
-import { compress, decompressProduced, estimateContentBytes } from "@chronik-effect/platform/compression/Compression.ts"
 import type { CompressionType, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
@@ -35,6 +34,7 @@ import {
   validateHeader,
   ZSTD_PRODUCE_VERSION_MIN
 } from "@chronik-effect/core/record/Validation.ts"
+import { compress, decompressProduced, estimateContentBytes } from "@chronik-effect/platform/compression/Compression.ts"
 import type { AcceptJob, CodecResult } from "../../io/threads/CodecJobs.ts"
 import { CodecThreadFailed } from "../../io/threads/CodecThread.ts"
 

@@ -15,8 +15,8 @@ import { type Acl, matches } from "@chronik-effect/core/security/Acl.ts"
 import { Effect, HashMap } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { fieldsOfAcl, filterOfFields, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 import type { Handler } from "../request/Handler.ts"
+import { fieldsOfAcl, filterOfFields, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 
 export const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl

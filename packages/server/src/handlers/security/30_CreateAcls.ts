@@ -18,8 +18,8 @@ import { unenforceable } from "../../access/OpenPeerPort.ts"
 import { proposeSecurity } from "../../access/SecurityChanges.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { aclOfFields, aclProblem, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 import type { Handler } from "../request/Handler.ts"
+import { aclOfFields, aclProblem, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 
 export const make = Effect.gen(function* () {
   const { authorizer } = yield* AccessControl

@@ -10,7 +10,6 @@
  * @see KIP-554
  */
 
-import { credentialOfSalted } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import type { AlterScramCredentials } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -23,6 +22,7 @@ import {
   SCRAM_ITERATIONS_MIN,
   ScramMechanism
 } from "@chronik-effect/core/security/Credentials.ts"
+import { credentialOfSalted } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import { Effect } from "effect"
 import { proposeSecurity } from "../../access/SecurityChanges.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"

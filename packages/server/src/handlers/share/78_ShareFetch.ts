@@ -7,8 +7,9 @@
  * would use up a delivery attempt of its records.
  * @see KIP-932
  */
-import { ShareFetchApi, type ShareFetchRequest } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+
 import { RecordSlices } from "@chronik-effect/core/protocol/codec/RecordSlices.ts"
+import { ShareFetchApi, type ShareFetchRequest } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { ClientQuotas } from "../../quota/ClientQuotas.ts"

@@ -6,8 +6,8 @@ import { shareDisabledReason, shareVersion } from "@chronik-effect/core/metadata
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
-import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/codec/Message.ts"
+import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type {
   ShareAcknowledgeRequest,
   ShareAcknowledgeResponse

@@ -21,8 +21,8 @@ import { NodeConfig } from "../../config/NodeConfig.ts"
 import { GroupCoordinator, OFFSETS_TOPIC } from "../../coordinator/GroupCoordinator.ts"
 import { TransactionVerification } from "../../coordinator/TransactionVerification.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import type { Handler } from "../request/Handler.ts"
 import { offsetResponses, planOffsets } from "../groups/OffsetsToCommit.ts"
+import type { Handler } from "../request/Handler.ts"
 
 const ABORTABLE_FROM = 4
 const IMPLICIT_ADD_FROM = 5

@@ -7,7 +7,7 @@
  * INVALID_TOPIC_EXCEPTION.
  * @see KIP-664
  */
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { sorting, type Work } from "@chronik-effect/core/base/Work.ts"
 import { mostActive } from "@chronik-effect/core/log/ActiveProducers.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
@@ -17,6 +17,7 @@ import {
   type DescribeProducersRequest,
   type DescribeProducersResponse
 } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import { Partitions } from "../../replication/Partitions.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"

@@ -8,15 +8,15 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { crc32 } from "node:zlib"
+import { removeTree, removeTreeLater, renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
+import { syncDirectory, syncDirectoryLater } from "@chronik-effect/platform/files/DirectorySync.ts"
+import { makeDirectory } from "@chronik-effect/platform/files/MakeDirectory.ts"
 import { fromCLibrary } from "@chronik-effect/platform/runtime/CLibrary.ts"
 import { codeOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Layer } from "effect"
-import { removeTree, removeTreeLater, renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
-import { syncDirectory, syncDirectoryLater } from "@chronik-effect/platform/files/DirectorySync.ts"
 import { Disk, DiskError, type DiskFile, type DiskOperation, type OpenMode } from "./Disk.ts"
 import { identifyDirectory } from "./FileIdentity.ts"
 import { FileSyncs } from "./FileSyncs.ts"
-import { makeDirectory } from "@chronik-effect/platform/files/MakeDirectory.ts"
 import { sendFile } from "./SendFile.ts"
 
 const ZEROES = new Uint8Array(1 << 20)

@@ -9,8 +9,8 @@
 import * as net from "node:net"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import { Effect, type Scope } from "effect"
-import { afterNextPoll } from "../process/EventLoopTick.ts"
 import { bind, type ListenError, type ListenOptions } from "../net/Net.ts"
+import { afterNextPoll } from "../process/EventLoopTick.ts"
 import type { TlsServer } from "../tls/TlsServer.ts"
 
 export interface HttpPort {

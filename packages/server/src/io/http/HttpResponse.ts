@@ -1,6 +1,7 @@
 /** Limits the time and the memory that an HTTP client can take by not reading its responses. */
-import { afterNextPoll } from "../process/EventLoopTick.ts"
+
 import { countDropped, countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
+import { afterNextPoll } from "../process/EventLoopTick.ts"
 
 // An `import` would read every export of the module, and one of them loads Node's HTTP client.
 const { ServerResponse } = process.getBuiltinModule("node:http")

@@ -8,6 +8,7 @@
 import type { IncomingMessage } from "node:http"
 import type { Socket } from "node:net"
 import type { TLSSocket } from "node:tls"
+import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
 import * as NodeHttpServerRequest from "@effect/platform-node/NodeHttpServerRequest"
 import { Context, Effect, Option, Scope } from "effect"
@@ -16,7 +17,6 @@ import type * as HttpServerResponse from "effect/http/HttpServerResponse"
 import { HEADERS_MS_MAX, type HttpConnection, type ServeHttp } from "./HttpPort.ts"
 import { HttpResponse, UnsentResponses } from "./HttpResponse.ts"
 import { HttpTurns } from "./HttpTurns.ts"
-import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 
 // An `import` would read every export of the module, and one of them loads Node's HTTP client.
 const { createServer } = process.getBuiltinModule("node:http")

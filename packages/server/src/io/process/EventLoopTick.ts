@@ -12,8 +12,8 @@
  * There are deliberately no priorities. This module also exports the data path's monotonic clock and timer.
  */
 
-import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 import { clearList } from "@chronik-effect/core/base/Lists.ts"
+import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
 
 /** A task that runs once at the end of the tick. `onTickEnd` must not throw. */
 export interface EndOfTickTask {

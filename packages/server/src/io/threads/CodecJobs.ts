@@ -6,13 +6,13 @@
  * result. An exception (out of memory) is a failure of the thread and says nothing about the data.
  */
 
-import { compress, decompress, decompressProduced } from "@chronik-effect/platform/compression/Compression.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { importProblem } from "@chronik-effect/core/record/Import.ts"
 import { type Codec, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchRules, makeRejection, type Rejection, rejectFault } from "@chronik-effect/core/record/Validation.ts"
+import { compress, decompress, decompressProduced } from "@chronik-effect/platform/compression/Compression.ts"
 
 export type CodecJob =
   | { readonly kind: "decompress"; readonly codec: Codec; readonly bytes: Uint8Array; readonly bytesMax: number }

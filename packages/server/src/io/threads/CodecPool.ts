@@ -7,11 +7,11 @@
  */
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { divideMemory } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
+import { coreCount, memoryBytes } from "@chronik-effect/platform/runtime/Host.ts"
 import { Context, Effect } from "effect"
 import type { CodecJob } from "./CodecJobs.ts"
 import { type CodecRunner, CodecThread, CodecThreadFailed } from "./CodecThread.ts"
-import { coreCount, memoryBytes } from "@chronik-effect/platform/runtime/Host.ts"
-import { divideMemory } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 
 /** Beyond this number, the event loop cannot receive batches fast enough to keep the threads busy. */
 const THREADS_MAX = 8

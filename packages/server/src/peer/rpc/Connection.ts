@@ -2,9 +2,10 @@
  * Both ends of a `requests` connection: an `RpcClient` and an `RpcServer` for `RequestRpcs`. The connection carries
  * nothing else, so a large or slow call cannot delay a vote or a heartbeat.
  */
-import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/platform/net/NetClient.ts"
+
 import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { type CallTag, type PayloadOf, PeerUnavailable, RequestRpcs } from "@chronik-effect/core/peer/RequestRpcs.ts"
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/platform/net/NetClient.ts"
 import { Cause, Deferred, Effect, type Fiber, type Scope, type Tracer } from "effect"
 import { RpcClient, RpcMessage, RpcServer } from "effect/rpc"
 import { asIdle } from "../../observe/Fibers.ts"

@@ -5,10 +5,11 @@
  * The reader yields to the event loop after 0.3 ms of work (`CleanWork`) and obeys
  * `log.cleaner.io.max.bytes.per.second`. If the file is truncated or removed meanwhile, the walk ends.
  */
-import { isSliceOver, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { isSliceOver, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import { type CleanWork, SLICE_MICROS, type VisitResult } from "../log/CleanWork.ts"

@@ -14,12 +14,12 @@
  * waits for `log.cleaner.backoff.ms`. Broker configs are read in each round.
  */
 
-import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { type CleanableFile, planCleaning } from "@chronik-effect/core/log/CleanPlan.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
+import { forEachInSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Context, Duration, Effect, Layer, Queue, Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { watchClockJumps } from "../../actor/WallClock.ts"

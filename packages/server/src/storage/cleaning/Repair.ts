@@ -3,10 +3,11 @@
  * compaction would do it, with fillers (empty batches) in place of the lost offsets, so all other records keep their
  * offsets. The damaged file is set aside, not deleted.
  */
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import { setAside } from "../directory/Strays.ts"

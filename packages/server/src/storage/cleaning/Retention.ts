@@ -11,7 +11,6 @@
  * which the operator has a moment to undo.
  */
 
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { durationInWords, UNDO_MS } from "@chronik-effect/core/config/RetentionChange.ts"
 import type { ClockJumps } from "@chronik-effect/core/log/ClockJumps.ts"
@@ -19,6 +18,7 @@ import { TABLES_PER_EXPIRY } from "@chronik-effect/core/log/ProducerState.ts"
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Clock, Context, Duration, Effect, Layer } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { ClockHistory, watchClockJumps } from "../../actor/WallClock.ts"

@@ -5,8 +5,12 @@
  * started in the wrong place does not mix its files with them.
  */
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
+import {
+  type DirectoryLocked,
+  type LockImpossible,
+  lockDirectory
+} from "@chronik-effect/platform/files/DirectoryLock.ts"
 import { Context, Effect, Layer } from "effect"
-import { type DirectoryLocked, type LockImpossible, lockDirectory } from "@chronik-effect/platform/files/DirectoryLock.ts"
 import { Disk, DiskError } from "../../io/disk/Disk.ts"
 import { finishMove } from "./DamagedFiles.ts"
 import { type DirectoryFormat, makeDirectoryFormat } from "./DirectoryFormat.ts"

@@ -5,7 +5,7 @@
  * Most batches are small and are processed inline, without an effect. Only one batch is processed at a time, so memory
  * use is bounded by its decompressed size.
  */
-import { isSliceOver, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import {
   type CodecRequest,
   type CodecResult,
@@ -14,10 +14,11 @@ import {
   type Steps
 } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
+import { isSliceOver, nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
+import type { DiskError } from "../../io/disk/Disk.ts"
 import { compressInThread, decompressInThread } from "../../io/threads/CodecPool.ts"
 import type { CodecThreadFailed } from "../../io/threads/CodecThread.ts"
-import type { DiskError } from "../../io/disk/Disk.ts"
 import { attempt, StorageError } from "../segment/StorageError.ts"
 import type { StoreContext } from "./StoreContext.ts"
 

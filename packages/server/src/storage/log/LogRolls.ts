@@ -8,10 +8,11 @@
  * processes only the batches added since the previous call, so an idle partition costs one comparison. The result is
  * not stored on disk, because it can be recomputed from the manifest.
  */
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { type LogSegment, SegmentRolls } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { LogView } from "./StoreContext.ts"

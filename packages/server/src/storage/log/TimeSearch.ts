@@ -9,12 +9,12 @@
  * may change meanwhile, so the search resumes by offset and not by file position.
  */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
-import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { RECORDS_PER_STEP, type Steps } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
+import { pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, Semaphore } from "effect"
 import type { HeaderVisitor, SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"

@@ -7,10 +7,10 @@
  * skipped when disk space is low. The list of garbage is not stored, because the next startup finds it again.
  */
 
-import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { atOnce } from "@chronik-effect/core/base/Work.ts"
+import { inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, Queue } from "effect"
 import { attemptDisk, type DiskError, diskCallback } from "../../io/disk/Disk.ts"
 import { asIdle, withProgress } from "../../observe/Fibers.ts"

@@ -5,13 +5,14 @@
  * An edit is never rejected. If the WAL has no space, the edit waits in a backlog, and batches and marks are rejected
  * until the backlog is empty. The WAL keeps its last bytes for edits, so that a full disk can record a deletion.
  */
-import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
+
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
 import { type Edit, encodeEdit } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
 import type { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
+import { inSlices } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect, Queue, type Scope, Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { type Disk, type DiskError, writeWholeLater } from "../../io/disk/Disk.ts"

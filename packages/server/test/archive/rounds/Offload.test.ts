@@ -10,11 +10,11 @@ import { APPLIED } from "@chronik-effect/core/metadata/Outcome.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { expect, test } from "vitest"
+import { Findings } from "../../../src/archive/journal/Findings.ts"
 import type { JournalWriter } from "../../../src/archive/journal/JournalWriter.ts"
 import type { Cut } from "../../../src/archive/journal/Nodes.ts"
 import { Offload, type OffloadParts } from "../../../src/archive/rounds/Offload.ts"
 import { Pack } from "../../../src/archive/upload/Pack.ts"
-import { Findings } from "../../../src/archive/journal/Findings.ts"
 
 const LOG = { topicId: "t", partition: 0, leaderEpoch: 0, startOffset: 0 }
 const PLACE = { pack: packName(1, "a"), packBytes: HEADER_BYTES, position: 0, bytes: HEADER_BYTES, crc32c: 0 }

@@ -3,12 +3,12 @@ import type { ArchivedLog } from "@chronik-effect/core/archive/Catalog.ts"
 import { type Extent, PAGED_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
 import { EMPTY_PLAN } from "@chronik-effect/core/archive/SweepPlan.ts"
+import { writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
+import { writePage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import { Array as Arrays, Effect } from "effect"
 import { expect, it } from "vitest"
 import { MemoryStore, storeFailure } from "../../../../transfer/test/objects/MemoryStore.ts"
 import { Sweeper } from "../../../src/archive/sweep/Sweeper.ts"
-import { writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
-import { writePage } from "@chronik-effect/transfer/archive/PageStore.ts"
 
 const run = Effect.runPromise
 const ID = "a".repeat(16)

@@ -1,4 +1,6 @@
 /** The reader of tiers with little memory, on archives whose layout each test chooses. */
+
+import { abortedBetween } from "@chronik-effect/core/archive/Aborted.ts"
 import { clusterStateOf } from "@chronik-effect/core/archive/ClusterState.ts"
 import { ARCHIVE_FORMAT, type Extent } from "@chronik-effect/core/archive/Format.ts"
 import { formatEntryName, keyOf, packName } from "@chronik-effect/core/archive/Names.ts"
@@ -9,14 +11,13 @@ import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/Me
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
+import { writePage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import { Array as Arrays, Effect, Fiber, Logger, type Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { expect, test } from "vitest"
 import { MemoryStore, storeFailure } from "../../../../transfer/test/objects/MemoryStore.ts"
-import { abortedBetween } from "@chronik-effect/core/archive/Aborted.ts"
 import { makeTierReader } from "../../../src/archive/tier/TierReader.ts"
-import { writeEntry } from "@chronik-effect/transfer/archive/Journal.ts"
-import { writePage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import type { Partition } from "../../../src/replication/Partition.ts"
 import type { TieredLogs, TierMiss } from "../../../src/replication/TieredLogs.ts"
 

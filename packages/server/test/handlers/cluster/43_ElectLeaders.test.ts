@@ -1,8 +1,8 @@
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { make } from "../../../src/handlers/cluster/43_ElectLeaders.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { make } from "../../../src/handlers/cluster/43_ElectLeaders.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 

@@ -1,11 +1,11 @@
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { wantedReplicas, wantedReplicasCommand } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Effect } from "effect"
 import { make } from "../../../src/handlers/cluster/45_AlterPartitionReassignments.ts"
 import { make as makeList } from "../../../src/handlers/cluster/46_ListPartitionReassignments.ts"
 import { ControllerRequests } from "../../../src/metadata/ControllerRequests.ts"
-import { describe, expect, it } from "@effect/vitest"
-import { Effect } from "effect"
 import { creation, registration, topicId } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 

@@ -1,9 +1,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Effect } from "effect"
 import { make } from "../../../src/handlers/cluster/55_DescribeQuorum.ts"
 import { make as makeUnregister } from "../../../src/handlers/cluster/64_UnregisterBroker.ts"
 import { MetadataLog } from "../../../src/metadata/MetadataLog.ts"
-import { describe, expect, it } from "@effect/vitest"
-import { Effect } from "effect"
 import { registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 

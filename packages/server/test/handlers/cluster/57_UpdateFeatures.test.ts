@@ -1,9 +1,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Effect } from "effect"
 import * as ApiVersions from "../../../src/handlers/cluster/18_ApiVersions.ts"
 import { make } from "../../../src/handlers/cluster/57_UpdateFeatures.ts"
 import { servesConsumerGroups } from "../../../src/handlers/groups/68_ConsumerGroupHeartbeat.ts"
-import { describe, expect, it } from "@effect/vitest"
-import { Effect } from "effect"
 import { ask, onCluster } from "../ClusterHarness.ts"
 
 const CLIENT = { clientSoftwareName: "test", clientSoftwareVersion: "1" }

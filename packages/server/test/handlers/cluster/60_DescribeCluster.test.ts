@@ -1,8 +1,8 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
-import { make } from "../../../src/handlers/cluster/60_DescribeCluster.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { make } from "../../../src/handlers/cluster/60_DescribeCluster.ts"
 import { registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 

@@ -1,9 +1,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { expect, it } from "@effect/vitest"
+import { Effect } from "effect"
 import { make as makeAdd } from "../../../src/handlers/cluster/80_AddRaftVoter.ts"
 import { make as makeRemove } from "../../../src/handlers/cluster/81_RemoveRaftVoter.ts"
 import { MetadataLog } from "../../../src/metadata/MetadataLog.ts"
-import { expect, it } from "@effect/vitest"
-import { Effect } from "effect"
 import { ask, onCluster } from "../ClusterHarness.ts"
 
 it.effect("AddRaftVoter and RemoveRaftVoter reject what Apache Kafka rejects, with its codes", () =>

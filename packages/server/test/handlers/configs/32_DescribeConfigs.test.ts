@@ -2,9 +2,9 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
-import { make } from "../../../src/handlers/configs/32_DescribeConfigs.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { make } from "../../../src/handlers/configs/32_DescribeConfigs.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 

@@ -1,9 +1,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
-import { make } from "../../../src/handlers/configs/33_AlterConfigs.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
+import { make } from "../../../src/handlers/configs/33_AlterConfigs.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 

@@ -1,10 +1,10 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
-import { LogLevels } from "../../../src/config/LogLevels.ts"
-import { make } from "../../../src/handlers/configs/44_IncrementalAlterConfigs.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
+import { LogLevels } from "../../../src/config/LogLevels.ts"
+import { make } from "../../../src/handlers/configs/44_IncrementalAlterConfigs.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 

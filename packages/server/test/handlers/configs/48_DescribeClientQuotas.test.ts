@@ -1,9 +1,9 @@
 import type { QuotaEntity } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { make } from "../../../src/handlers/configs/48_DescribeClientQuotas.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { make } from "../../../src/handlers/configs/48_DescribeClientQuotas.ts"
 import { registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 

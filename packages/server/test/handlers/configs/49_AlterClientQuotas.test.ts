@@ -1,11 +1,11 @@
 import { quotaOf } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
-import { make as makeDescribe } from "../../../src/handlers/configs/48_DescribeClientQuotas.ts"
-import { make } from "../../../src/handlers/configs/49_AlterClientQuotas.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, HashMap } from "effect"
 import { TestClock } from "effect/testing"
+import { make as makeDescribe } from "../../../src/handlers/configs/48_DescribeClientQuotas.ts"
+import { make } from "../../../src/handlers/configs/49_AlterClientQuotas.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 
 type Part = readonly [type: string, name: string | null]

@@ -1,7 +1,7 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { make } from "../../../src/handlers/configs/74_ListConfigResources.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { make } from "../../../src/handlers/configs/74_ListConfigResources.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 

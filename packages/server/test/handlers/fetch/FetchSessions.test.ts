@@ -1,8 +1,8 @@
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { assert, describe, expect, it } from "vitest"
 import type { FetchContext } from "../../../src/handlers/fetch/FetchContext.ts"
 import { FetchSessions } from "../../../src/handlers/fetch/FetchSessions.ts"
-import { assert, describe, expect, it } from "vitest"
 
 const asked = (topic: string, ...partitions: Array<number>) => ({
   topic,

@@ -1,7 +1,7 @@
 /** The targets that connections keep without a session. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
-import { FetchSessions } from "../../../src/handlers/fetch/FetchSessions.ts"
 import { assert, expect, it } from "vitest"
+import { FetchSessions } from "../../../src/handlers/fetch/FetchSessions.ts"
 
 /** The connections may keep ten targets in total. */
 const make = () => {

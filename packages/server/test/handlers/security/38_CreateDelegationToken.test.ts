@@ -1,14 +1,14 @@
-import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
 import { makeBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
+import { tokenSecret } from "@chronik-effect/platform/crypto/StoredSecrets.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Effect, Result } from "effect"
+import { TestClock } from "effect/testing"
 import { make as makeCreate } from "../../../src/handlers/security/38_CreateDelegationToken.ts"
 import { make as makeRenew } from "../../../src/handlers/security/39_RenewDelegationToken.ts"
 import { make as makeExpire } from "../../../src/handlers/security/40_ExpireDelegationToken.ts"
 import { make as makeDescribe } from "../../../src/handlers/security/41_DescribeDelegationToken.ts"
-import { describe, expect, it } from "@effect/vitest"
-import { Effect, Result } from "effect"
-import { TestClock } from "effect/testing"
 import { ask, onCluster } from "../ClusterHarness.ts"
 
 const broker = Result.getOrThrow(

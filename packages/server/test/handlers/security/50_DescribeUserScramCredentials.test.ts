@@ -1,9 +1,9 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
-import { make } from "../../../src/handlers/security/50_DescribeUserScramCredentials.ts"
-import { make as makeAlter } from "../../../src/handlers/security/51_AlterUserScramCredentials.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { make } from "../../../src/handlers/security/50_DescribeUserScramCredentials.ts"
+import { make as makeAlter } from "../../../src/handlers/security/51_AlterUserScramCredentials.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 
 const { SCRAM_SHA_256, SCRAM_SHA_512 } = ScramMechanism

@@ -1,12 +1,12 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { describe, expect, it } from "@effect/vitest"
+import { Effect, Fiber, Layer } from "effect"
+import { TestClock } from "effect/testing"
 import { make } from "../../../src/handlers/topics/21_DeleteRecords.ts"
 import { MetadataStore } from "../../../src/metadata/MetadataStore.ts"
 import { AppendFailed } from "../../../src/replication/Append.ts"
 import type { Partition } from "../../../src/replication/Partition.ts"
 import { Partitions } from "../../../src/replication/Partitions.ts"
-import { describe, expect, it } from "@effect/vitest"
-import { Effect, Fiber, Layer } from "effect"
-import { TestClock } from "effect/testing"
 import { ask } from "../ClusterHarness.ts"
 
 /**

@@ -1,8 +1,8 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
-import { make } from "../../../src/handlers/topics/37_CreatePartitions.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { make } from "../../../src/handlers/topics/37_CreatePartitions.ts"
 import { creation, registration } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "../ClusterHarness.ts"
 

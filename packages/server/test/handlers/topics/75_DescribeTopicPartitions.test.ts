@@ -1,8 +1,8 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { DescribeTopicPartitionsResponse } from "@chronik-effect/core/protocol/messages/75_DescribeTopicPartitions.ts"
-import { make } from "../../../src/handlers/topics/75_DescribeTopicPartitions.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { make } from "../../../src/handlers/topics/75_DescribeTopicPartitions.ts"
 import { creation, registration, topicId } from "../../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "../ClusterHarness.ts"
 

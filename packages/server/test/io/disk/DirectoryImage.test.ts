@@ -1,9 +1,9 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { expect, onTestFinished, test } from "vitest"
 import { readImage, writeImage } from "../../../src/io/disk/DirectoryImage.ts"
 import { MemoryPages, PAGE_BYTES } from "../../../src/io/disk/DiskMemory.ts"
-import { expect, onTestFinished, test } from "vitest"
 
 const contentOf = (pages: MemoryPages): Buffer => {
   const bytes = Buffer.alloc(pages.size)

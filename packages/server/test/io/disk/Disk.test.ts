@@ -1,13 +1,13 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { Disk, type DiskError, diskCallback, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
-import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
-import { layer as nodeLayer } from "../../../src/io/disk/DiskNode.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { describe } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import { Disk, type DiskError, diskCallback, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
+import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
+import { layer as nodeLayer } from "../../../src/io/disk/DiskNode.ts"
 
 const real = Effect.gen(function* () {
   const root = yield* Effect.acquireRelease(

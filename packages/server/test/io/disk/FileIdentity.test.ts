@@ -1,8 +1,8 @@
 import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, utimesSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { identifyDirectory, identityFrom } from "../../../src/io/disk/FileIdentity.ts"
 import { expect, it, onTestFinished } from "vitest"
+import { identifyDirectory, identityFrom } from "../../../src/io/disk/FileIdentity.ts"
 
 const [EXT4, FUSE] = [0xef53, 0x65735546]
 

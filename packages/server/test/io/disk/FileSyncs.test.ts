@@ -3,9 +3,9 @@
  * once.
  */
 import * as fs from "node:fs"
-import { FileSyncs, weakSyncWarning } from "../../../src/io/disk/FileSyncs.ts"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { onPlatform } from "../../../../../test/support/Platform.ts"
+import { FileSyncs, weakSyncWarning } from "../../../src/io/disk/FileSyncs.ts"
 
 vi.mock("node:fs", { spy: true })
 

@@ -1,12 +1,12 @@
 /** The behavior on Windows that Wine cannot provoke. */
 import fs from "node:fs"
 import { syncBuiltinESMExports } from "node:module"
+import { retryWhileBusy } from "@chronik-effect/platform/files/BusyFiles.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
+import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import { afterEach, expect, test, vi } from "vitest"
 import { onPlatform } from "../../../../../test/support/Platform.ts"
-import { retryWhileBusy } from "@chronik-effect/platform/files/BusyFiles.ts"
 import { disk } from "../../../src/io/disk/DiskNode.ts"
-import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 
 const failWith = (code: string) => (): never => {
   throw Object.assign(new Error(code), { code })

@@ -1,6 +1,6 @@
-import { shareDescriptors } from "../../../src/io/process/Descriptors.ts"
 import { openFilesMax } from "@chronik-effect/platform/runtime/Host.ts"
 import { expect, it } from "vitest"
+import { shareDescriptors } from "../../../src/io/process/Descriptors.ts"
 
 it("connections, files of partitions and the rest of the process fit into its limit together", () => {
   for (const limit of [128, 200, 256, 1024, 4096, 65_536, 1_048_576]) {

@@ -4,17 +4,17 @@
  * accepts.
  */
 
-import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import type { Disk } from "../../../src/io/disk/Disk.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
+import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { BUFFER_BYTES } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
+import type { Disk } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { appendWaiting, openStream, readAll, start, type World } from "../log/PartitionStoreWorld.ts"
 import { COMPACTS, cleanerOf, fingerprint, MIB, recordsOf, run } from "./CleanerWorld.ts"
 

@@ -1,8 +1,8 @@
 /** A cleaner over a `PartitionStoreWorld`, and readers for a compacted log. Tests only. */
 
-import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"

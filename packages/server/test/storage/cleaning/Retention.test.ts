@@ -1,10 +1,10 @@
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { effect } from "@effect/vitest"
 import { Effect, Logger } from "effect"
 import { TestClock } from "effect/testing"
 import { describe, expect, it } from "vitest"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import {
   appendWaiting,
   makeBatch,

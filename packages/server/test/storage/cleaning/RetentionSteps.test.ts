@@ -1,11 +1,11 @@
 /** Retention deletes in steps. Each of them must spare the same records as a single step would. */
 import { monotonicMsOf, PeerClocks } from "@chronik-effect/server/actor/WallClock.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { SEGMENTS_PER_STEP } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
 import { Clock, Effect, Logger } from "effect"
 import { TestClock } from "effect/testing"
 import { until } from "../../../../../test/support/Until.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { appendWaiting, makeBatch, openStream, SETTINGS, start, type World } from "../log/PartitionStoreWorld.ts"
 
 const DAY_MS = 86_400_000

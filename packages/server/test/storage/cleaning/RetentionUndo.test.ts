@@ -1,8 +1,8 @@
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { effect } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { expect } from "vitest"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { appendWaiting, makeBatch, openStream, SETTINGS, start } from "../log/PartitionStoreWorld.ts"
 
 effect("a topic whose retention was shortened just before a round keeps its records for another minute", () =>

@@ -1,5 +1,5 @@
 /** What a pass of the scrub reads, finds and reports, and when it runs. */
-import { readWhole } from "../../../src/io/disk/Disk.ts"
+
 import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import * as Scrub from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
@@ -8,6 +8,7 @@ import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Context, Effect, Layer } from "effect"
 import { TestClock } from "effect/testing"
+import { readWhole } from "../../../src/io/disk/Disk.ts"
 import { append, DATA, makeBatch, openStream, SETTINGS } from "../log/PartitionStoreWorld.ts"
 import { LARGE, type SimulatedNode, simulatedNode, turns } from "../SimulatedNode.ts"
 

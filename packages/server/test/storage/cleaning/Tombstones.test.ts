@@ -1,9 +1,9 @@
 /** Tombstones in a replicated log are removed only after every replica has them. */
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Clock, Effect } from "effect"
 import { expect, it } from "vitest"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { appendWaiting, openStream, start, type World } from "../log/PartitionStoreWorld.ts"
 import { COMPACTS, cleanerOf, recordsOf, run } from "./CleanerWorld.ts"
 

@@ -1,8 +1,8 @@
-import { Disk, writeWhole } from "../../../src/io/disk/Disk.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { deleteDamaged } from "@chronik-effect/server/storage/directory/DamagedFiles.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { Disk, writeWhole } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 
 it("a finished rebuild deletes the broker's old files, and keeps strays and an operator's files", async () => {
   const disk = DiskMemory.make()

@@ -1,10 +1,10 @@
 import { FORMAT_BASE } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { Disk } from "../../../src/io/disk/Disk.ts"
-import { make } from "../../../src/io/disk/DiskMemory.ts"
 import { type MigrationStep, migrate } from "@chronik-effect/server/storage/directory/Migration.ts"
 import { FORMAT_OLDEST, openNodeFile, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { Disk } from "../../../src/io/disk/Disk.ts"
+import { make } from "../../../src/io/disk/DiskMemory.ts"
 
 const open = openNodeFile("/data", { nodeId: 1 })
 

@@ -1,10 +1,10 @@
 import { isUuid } from "@chronik-effect/core/base/Uuid.ts"
-import { Disk, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
-import { make } from "../../../src/io/disk/DiskMemory.ts"
 import { FORMAT, openNodeFile, replaceNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import { Disk, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
+import { make } from "../../../src/io/disk/DiskMemory.ts"
 
 const on = (disk: Disk["Service"]) => Effect.provideService(Disk, disk)
 

@@ -1,8 +1,8 @@
-import { Disk } from "../../../src/io/disk/Disk.ts"
-import { make } from "../../../src/io/disk/DiskMemory.ts"
 import { NodeIdentity } from "@chronik-effect/server/storage/directory/NodeIdentity.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { Disk } from "../../../src/io/disk/Disk.ts"
+import { make } from "../../../src/io/disk/DiskMemory.ts"
 
 const startWith = (entries: ReadonlyArray<string>) => {
   const disk = make()

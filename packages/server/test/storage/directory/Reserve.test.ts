@@ -1,5 +1,3 @@
-import type { Disk } from "../../../src/io/disk/Disk.ts"
-import { make } from "../../../src/io/disk/DiskMemory.ts"
 import {
   freeSpaceForStartup,
   leavesSpace,
@@ -8,6 +6,8 @@ import {
   START_BYTES
 } from "@chronik-effect/server/storage/directory/Reserve.ts"
 import { expect, it } from "vitest"
+import type { Disk } from "../../../src/io/disk/Disk.ts"
+import { make } from "../../../src/io/disk/DiskMemory.ts"
 
 const MIB = 1 << 20
 const WHOLE = 12 * MIB

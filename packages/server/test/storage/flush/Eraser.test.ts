@@ -1,10 +1,10 @@
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { type Disk, readWhole } from "../../../src/io/disk/Disk.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
+import { type Disk, readWhole } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { appendWaiting, DATA, openStream, readAll, start, sweep, type World } from "../log/PartitionStoreWorld.ts"
 import { until } from "../wal/WalHarness.ts"
 

@@ -1,7 +1,7 @@
-import type { Disk } from "../../../src/io/disk/Disk.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import type { Disk } from "../../../src/io/disk/Disk.ts"
 import {
   appendWaiting,
   ModelLog,

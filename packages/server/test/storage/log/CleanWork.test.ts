@@ -3,14 +3,14 @@
  * loop.
  */
 
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { COMPACTS, cleanerOf, fingerprint, MIB, recordsOf, run } from "../cleaning/CleanerWorld.ts"
 import { appendWaiting, openStream, start, type World } from "./PartitionStoreWorld.ts"
 

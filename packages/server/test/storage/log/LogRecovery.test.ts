@@ -1,10 +1,10 @@
-import { DiskError } from "../../../src/io/disk/Disk.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { startCountingCalls } from "../../../../../test/support/CallCount.ts"
 import { failureOf } from "../../../../../test/support/Reasons.ts"
+import { DiskError } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import {
   append,
   appendWaiting,

@@ -5,12 +5,10 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
-import { Disk } from "../../../src/io/disk/Disk.ts"
-import * as DiskNode from "../../../src/io/disk/DiskNode.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
@@ -18,6 +16,8 @@ import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionSto
 import { describe, expect, it } from "@effect/vitest"
 import { Context, Effect, Layer } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import { Disk } from "../../../src/io/disk/Disk.ts"
+import * as DiskNode from "../../../src/io/disk/DiskNode.ts"
 import {
   append,
   appendWaiting,

@@ -1,11 +1,11 @@
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { StorageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { countCalls } from "../../../../../test/support/CallCount.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import {
   append,
   appendWaiting,

@@ -3,12 +3,11 @@
  * only.
  */
 
-import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { Disk } from "../../../src/io/disk/Disk.ts"
+import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as RetentionModule from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import * as FlusherModule from "@chronik-effect/server/storage/flush/Flusher.ts"
@@ -20,6 +19,7 @@ import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionSto
 import { Wal, WalEvents } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
+import { Disk } from "../../../src/io/disk/Disk.ts"
 
 export const DATA = "/data"
 export const CHUNK_BYTES = 64 * 1024

@@ -1,6 +1,5 @@
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
-import type { Disk } from "../../../src/io/disk/Disk.ts"
 import * as ScrubModule from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
@@ -8,6 +7,7 @@ import { snapshotPath } from "@chronik-effect/server/storage/log/ProducerSnapsho
 import { Context, Effect, Layer, Logger } from "effect"
 import { expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import type { Disk } from "../../../src/io/disk/Disk.ts"
 import { appendWaiting, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>

@@ -1,9 +1,9 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { Lease } from "../../../src/io/net/Slabs.ts"
 import { readSpan } from "@chronik-effect/server/storage/log/SpanReader.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import type { Lease } from "../../../src/io/net/Slabs.ts"
 import { appendWaiting, ModelLog, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
 
 const filled = Effect.gen(function* () {

@@ -1,10 +1,10 @@
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
-import { Disk, writeWhole } from "../../../src/io/disk/Disk.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import { encodeCheckpoint, expectedWalEnd, readCheckpoint } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
+import { Disk, writeWhole } from "../../../src/io/disk/Disk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 
 const setUp = (wasSynced = true) => {
   const disk = DiskMemory.make()

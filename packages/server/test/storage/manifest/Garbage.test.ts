@@ -1,12 +1,12 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
-import * as DiskNode from "../../../src/io/disk/DiskNode.ts"
 import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Logger } from "effect"
 import { TestClock } from "effect/testing"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
+import * as DiskNode from "../../../src/io/disk/DiskNode.ts"
 import {
   append,
   appendWaiting,

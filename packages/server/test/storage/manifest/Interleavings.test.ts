@@ -1,6 +1,5 @@
 /** Orders of events that random crashes rarely reach: background work that finishes late, and faults that combine. */
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { PartitionState } from "@chronik-effect/server/replication/PartitionState.ts"
 import { ReplicaWriter } from "@chronik-effect/server/replication/ReplicaWriter.ts"
@@ -11,6 +10,7 @@ import type { PartitionStore } from "@chronik-effect/server/storage/log/Partitio
 import { Effect, Fiber, Queue, Scheduler } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import { readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
 import { run, until } from "../../replication/PartitionHarness.ts"
 import { COMPACTS, cleanerOf } from "../cleaning/CleanerWorld.ts"
 import {

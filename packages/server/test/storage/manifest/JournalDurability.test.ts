@@ -1,10 +1,10 @@
 /** What a checkpoint and a proof guarantee, and when the journal writes them. */
 
-import { Disk } from "../../../src/io/disk/Disk.ts"
 import { expectedWalEnd } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
+import { Disk } from "../../../src/io/disk/Disk.ts"
 import { append, DATA, makeBatch, openStream } from "../log/PartitionStoreWorld.ts"
 import { LARGE, simulatedNode, turns, until } from "../SimulatedNode.ts"
 

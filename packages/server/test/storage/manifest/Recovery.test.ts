@@ -1,5 +1,5 @@
 /** The rows of `core/log/RecoveryCases` that ordinary crashes rarely reach, each on a whole data directory. */
-import { Disk, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
+
 import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import {
@@ -12,6 +12,7 @@ import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import { Disk, readWhole, writeWhole } from "../../../src/io/disk/Disk.ts"
 import { run, until } from "../../replication/PartitionHarness.ts"
 import {
   append,

@@ -1,9 +1,9 @@
 /** How recovery treats a direct write that no later block proves, and the records that follow it. */
 import type { Edit } from "@chronik-effect/core/log/Edit.ts"
-import { readWhole } from "../../../src/io/disk/Disk.ts"
 import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { readWhole } from "../../../src/io/disk/Disk.ts"
 import { append, DATA, makeBatch, openStream } from "../log/PartitionStoreWorld.ts"
 import { LARGE, simulatedNode, until } from "../SimulatedNode.ts"
 

@@ -1,7 +1,7 @@
 import { BLANK_LOG, LogManifest } from "@chronik-effect/core/log/LogManifest.ts"
-import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 import { gapProblem, sizeOnDisk } from "@chronik-effect/server/storage/segment/FileCheck.ts"
 import { expect, it, vi } from "vitest"
+import * as DiskMemory from "../../../src/io/disk/DiskMemory.ts"
 
 const FILE = { id: 0, size: 1, firstTimestamp: -1, maxTimestamp: -1, maxTimestampOffset: 0, isClosed: true }
 

@@ -1,10 +1,10 @@
-import { DiskError } from "../../../src/io/disk/Disk.ts"
-import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { describe } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { failureOf } from "../../../../../test/support/Reasons.ts"
+import { DiskError } from "../../../src/io/disk/Disk.ts"
+import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
 import {
   finishAll,
   manual,

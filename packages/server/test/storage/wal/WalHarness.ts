@@ -1,7 +1,6 @@
 /** A node with only a WAL. It writes numbered WAL records and compares them with the recovered ones. Tests only. */
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import { Disk, type DiskError } from "../../../src/io/disk/Disk.ts"
 import {
   type BatchNotification,
   type Wal,
@@ -13,6 +12,7 @@ import { make } from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Effect, Exit, Scope } from "effect"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
 import { turns, until } from "../../../../../test/support/Until.ts"
+import { Disk, type DiskError } from "../../../src/io/disk/Disk.ts"
 
 export const DIRECTORY = "/data/wal"
 export const SMALL: WalOptions = {

@@ -1,9 +1,9 @@
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
 import { DETACHED_CHUNKS_MAX, RING_CHUNKS } from "@chronik-effect/server/storage/wal/CommitRing.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { describe } from "vitest"
+import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
 import { payloadOf, range, startNode } from "./WalHarness.ts"
 
 describe("reading", () => {

@@ -1,10 +1,10 @@
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
-import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { describe } from "vitest"
 import { SimulatedDisk } from "../../../../../test/durability/SimulatedDisk.ts"
+import { make as makeMemory } from "../../../src/io/disk/DiskMemory.ts"
 import {
   DIRECTORY,
   finishAll,

@@ -1,10 +1,10 @@
 /** Decides whether a cutover may open its topics. It is a pure function of what was observed (docs/internals/mirror.md). */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Group } from "../groups/GroupList.ts"
-import type { Findings } from "../state/Mirror.ts"
 import type { Activity } from "../records/Activity.ts"
 import type { Bounds, ByPartition } from "../source/Bounds.ts"
 import { naming } from "../state/Entries.ts"
+import type { Findings } from "../state/Mirror.ts"
 import { type History, silenceOf, WAIT_MS_MAX } from "./Rhythm.ts"
 
 /** One read of the source, with what the checks of its topics, groups, queues and settings have found. */

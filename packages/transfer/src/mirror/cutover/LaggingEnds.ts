@@ -5,9 +5,9 @@ import { readRound } from "@chronik-effect/client/consume/RangeReader.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import * as Effect from "effect/Effect"
-import type { MirroredTopic } from "../state/Mirror.ts"
 import type { Bounds, ByPartition } from "../source/Bounds.ts"
 import { naming } from "../state/Entries.ts"
+import type { MirroredTopic } from "../state/Mirror.ts"
 
 const RELIABLE_ENDS_VERSION = 5
 

@@ -1,8 +1,9 @@
 /** Recognizes a fence: the ACLs with which an operator stops the source's producers (docs/internals/mirror.md). */
 import { listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import {
   type Acl,
   EVERY_ACL,
@@ -15,7 +16,6 @@ import {
 } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import type { Fences } from "../cutover/Decision.ts"
-import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { coveredBy } from "./Coverage.ts"
 import { isForTopics, isWide } from "./Revocations.ts"
 

@@ -1,8 +1,9 @@
 /** Chooses the commands that fence the selected topics in the source, and those that undo them. It runs none of them. */
 import { listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered, orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   type Acl,
@@ -12,13 +13,12 @@ import {
   PatternType,
   WILDCARD_PRINCIPAL
 } from "@chronik-effect/core/security/Acl.ts"
+import { quoted } from "@chronik-effect/core/text/Quoted.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
-import { quoted } from "@chronik-effect/core/text/Quoted.ts"
-import { ifOffered, orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { describeAt } from "../../import/TopicRequests.ts"
-import { coveredBy, coversAny } from "./Coverage.ts"
 import { naming } from "../state/Entries.ts"
+import { coveredBy, coversAny } from "./Coverage.ts"
 import { ALL_BUT_WRITE, APACHE_AUTHORIZER, deniesWrites, fenceGrants, isMsk, OPEN } from "./Fence.ts"
 import { isForTopics } from "./Revocations.ts"
 

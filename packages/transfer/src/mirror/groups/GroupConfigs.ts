@@ -1,14 +1,14 @@
 /** Copies the configs that are set on the source's groups. A value that is set here stays. */
 
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { alterConfigs, RESOURCE_TYPES } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { ifOffered, isRefusal, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"
 import { ownConfigs, SET_ON_GROUP } from "../../backup/ShareGroupConfigs.ts"
 import type { Mirror } from "../state/Mirror.ts"
-import { ifOffered, isRefusal, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 import { type Group, isShare, PIPELINED } from "./GroupList.ts"
 
 const UNREPORTED =

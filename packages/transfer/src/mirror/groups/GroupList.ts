@@ -1,15 +1,16 @@
 /** Lists a cluster's groups with their offsets, and checks that the source's list is complete. */
 
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import {
   type CommittedOffset,
   type GroupListing,
   groupOffsetsAt,
   STABLE_FROM
 } from "@chronik-effect/client/admin/GroupAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { shareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered, isLacked, isRefusal, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
@@ -18,7 +19,6 @@ import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGro
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
-import { ifOffered, isLacked, isRefusal, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
 
 export interface ListedGroup extends GroupListing {
   /** The broker that listed the group, which is normally its coordinator. */

@@ -3,19 +3,19 @@
  * after a crash, the state gets the old and the new offset before each commit.
  */
 
-import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { BY_NAME_MAX, type CommittedOffset, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
+import { isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { type MirrorPhase, mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
 import { MIRROR_GENERATION, replacedOffset } from "@chronik-effect/core/group/offsets/MirrorCommit.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { quoted } from "@chronik-effect/core/text/Quoted.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { quoted } from "@chronik-effect/core/text/Quoted.ts"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
-import { isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { atGroup, type Group, isShare, listAt, PIPELINED, withOffsets } from "./GroupList.ts"
 
 export type CopiedEnd = (topic: string, partition: number) => number | undefined

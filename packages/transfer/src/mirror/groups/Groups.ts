@@ -1,12 +1,12 @@
 /** Makes the groups follow the source, and checks at a cutover that their consumers have stopped there. */
 
-import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { groupOffsetsAt, lookUpGroup, PENDING_OFFSET } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { RetryMsMax } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type { Findings, Mirror, MirroredTopic, PlanPart } from "../state/Mirror.ts"
-import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { copyGroupConfigs } from "./GroupConfigs.ts"
 import {
   atGroup,

@@ -1,11 +1,12 @@
 /** The groups of --group. Some sources list only running groups, although they keep the offsets of stopped ones. */
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+
 import { groupOffsetsAt, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import * as Effect from "effect/Effect"
-import { quoted } from "@chronik-effect/core/text/Quoted.ts"
-import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
 import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
+import { quoted } from "@chronik-effect/core/text/Quoted.ts"
+import * as Effect from "effect/Effect"
+import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
 import { movedId } from "../state/State.ts"
 import { atGroup, type Group, isShare, PIPELINED, withOffsets } from "./GroupList.ts"
 import { cannotCopy, placeOf } from "./GroupOffsets.ts"

@@ -1,12 +1,12 @@
 /** The job queue marks redriven jobs under the id of their dead-letter topic, and the copy of that topic has another id. */
 
 import { BatchingProducer } from "@chronik-effect/client/produce/BatchingProducer.ts"
+import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { Marks } from "@chronik-effect/queue/letters/Marks.ts"
 import { readRedriveLog } from "@chronik-effect/queue/letters/RedriveLog.ts"
 import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Mirror } from "../state/Mirror.ts"
 import { cutoverEnds, movedKey, originKey } from "../state/State.ts"
 

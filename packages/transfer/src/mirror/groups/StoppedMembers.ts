@@ -1,18 +1,19 @@
 /** `--remove-stopped-members`, which is the only change that a cutover makes in the source (docs/internals/mirror.md). */
+
+import { type DescribedGroup, type GroupMember, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
-import { type DescribedGroup, type GroupMember, lookUpGroup } from "@chronik-effect/client/admin/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
+import { plural } from "@chronik-effect/core/text/Plural.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { plural } from "@chronik-effect/core/text/Plural.ts"
-import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
-import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { naming } from "../state/Entries.ts"
+import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
 import { readGroups } from "./Groups.ts"
 
 /** The state's key for the classic groups whose members were removed lately. */

@@ -3,11 +3,11 @@ import { ClientError, clientError } from "@chronik-effect/client/connection/Clie
 import { ConnectionPurpose } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as Effect from "effect/Effect"
-import type { Mirror } from "../state/Mirror.ts"
-import { Troubles } from "./Troubles.ts"
 import { type Bounds, type ByPartition, boundsOf } from "../source/Bounds.ts"
+import type { Mirror } from "../state/Mirror.ts"
 import type { Copies, Share } from "./Copies.ts"
 import type { PartitionCopy } from "./Copy.ts"
+import { Troubles } from "./Troubles.ts"
 
 export interface Timing {
   readonly ticks: () => number

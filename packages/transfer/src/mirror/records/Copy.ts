@@ -10,18 +10,18 @@ import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { baseOffset, endOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
-import { type ImportTarget, importBatches, importedEnd } from "../../import/Importer.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { hasPolicy } from "../../backup/Manifest.ts"
-import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
-import { requireCurrentLeaders } from "../source/StaleBrokers.ts"
+import { type ImportTarget, importBatches, importedEnd } from "../../import/Importer.ts"
 import { readConfigs } from "../../import/TopicRequests.ts"
 import type { Bounds } from "../source/Bounds.ts"
+import { requireCurrentLeaders } from "../source/StaleBrokers.ts"
+import { oddTimestampsNote } from "../source/Timestamps.ts"
+import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
 import { agrees, compare, type Verdict } from "./Compare.ts"
 import { type Doubt, doubtNote, doubtsOf, setDoubt } from "./Doubts.ts"
 import { type Log, type Read, readLog, release, Throttle } from "./LogReader.ts"
-import { oddTimestampsNote } from "../source/Timestamps.ts"
 
 /** The offsets at the end of a copy that show whether the source still continues it. */
 const TAIL_OFFSETS = 8

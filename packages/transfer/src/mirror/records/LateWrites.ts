@@ -4,9 +4,9 @@ import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import type { pollBounds } from "../source/Bounds.ts"
 import type { Mirror, Topics } from "../state/Mirror.ts"
 import { cutoverEnds, originKey } from "../state/State.ts"
-import type { pollBounds } from "../source/Bounds.ts"
 
 /** Returns one problem for each such topic. */
 export const lateWrites = (

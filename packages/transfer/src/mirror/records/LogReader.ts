@@ -2,17 +2,17 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
+import { BATCH_READ } from "@chronik-effect/client/consume/FetchBatches.ts"
 import type { RangeRead } from "@chronik-effect/client/consume/RangeRead.ts"
 import { type ReadOptions, readNext } from "@chronik-effect/client/consume/RangeReader.ts"
+import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { placeholderFor, withoutProducer } from "../../import/Importer.ts"
 import { countDownloaded, freeBuffer } from "@chronik-effect/platform/memory/HeapGarbage.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import { BATCH_READ } from "@chronik-effect/client/consume/FetchBatches.ts"
-import { fetchMerged } from "./MergedFetch.ts"
+import { placeholderFor, withoutProducer } from "../../import/Importer.ts"
 import { withStorableTimestamps } from "../source/Timestamps.ts"
+import { fetchMerged } from "./MergedFetch.ts"
 
 export const FETCH_BYTES = 1024 * 1024
 /** Reads of up to this many offsets share their requests. */

@@ -3,6 +3,7 @@
 import { authorizerOptions, createAcls, deleteAcls, listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import {
   type Acl,
@@ -19,15 +20,14 @@ import {
 } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
-import { listAt, withOffsets } from "../groups/GroupList.ts"
-import type { Follower, Mirror, Topics } from "../state/Mirror.ts"
-import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
-import { movedId, STATE_TOPIC } from "../state/State.ts"
 import { coversAny } from "../fence/Coverage.ts"
-import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "../state/Entries.ts"
 import { deniesWrites, fenceGrants } from "../fence/Fence.ts"
-import { lostPermissions } from "./Lockout.ts"
 import { fatesOf, isForTopics } from "../fence/Revocations.ts"
+import { listAt, withOffsets } from "../groups/GroupList.ts"
+import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "../state/Entries.ts"
+import type { Follower, Mirror, Topics } from "../state/Mirror.ts"
+import { movedId, STATE_TOPIC } from "../state/State.ts"
+import { lostPermissions } from "./Lockout.ts"
 
 type Acls = ReadonlyArray<Acl & Entry>
 

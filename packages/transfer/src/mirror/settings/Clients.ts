@@ -5,9 +5,9 @@ import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig
 import { apiName, apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import * as Effect from "effect/Effect"
 import type { Configs } from "../../backup/RestoreConfigs.ts"
+import { naming } from "../state/Entries.ts"
 import type { Mirror } from "../state/Mirror.ts"
 import { brokerConfigs } from "../topics/TopicTarget.ts"
-import { naming } from "../state/Entries.ts"
 
 export interface Side {
   readonly clusterId: string | null

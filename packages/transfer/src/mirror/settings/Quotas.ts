@@ -1,9 +1,9 @@
 /** Makes the target's quotas follow the source's. Each limit of an entity is one entry. */
 
 import { isIP } from "node:net"
+import { alterQuotas, listQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { alterQuotas, listQuotas } from "@chronik-effect/client/admin/QuotaAdmin.ts"
 import {
   entityKey,
   QUOTA_KEYS,
@@ -12,11 +12,11 @@ import {
   quotaOf,
   sortedEntity
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import { quoted } from "@chronik-effect/core/text/Quoted.ts"
 import * as Effect from "effect/Effect"
 import * as HashMap from "effect/HashMap"
-import { quoted } from "@chronik-effect/core/text/Quoted.ts"
-import type { Follower, Mirror } from "../state/Mirror.ts"
 import { changeEntries, type Entry, isCopy, naming, type Review, readEntries, reviewing } from "../state/Entries.ts"
+import type { Follower, Mirror } from "../state/Mirror.ts"
 
 interface Limit extends Entry {
   readonly entity: QuotaEntity

@@ -4,7 +4,11 @@
  */
 import { createHash } from "node:crypto"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { Call, RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import { Code } from "@chronik-effect/schemas/registry/RegistryError.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
 import { importRegistry, withRetries } from "../../schemas/Import.ts"
 import { planImport } from "../../schemas/ImportPlan.ts"
 import {
@@ -16,12 +20,8 @@ import {
   searchVersions,
   settingsOf
 } from "../../schemas/Inventory.ts"
-import type { Call, RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
-import * as Clock from "effect/Clock"
-import * as Effect from "effect/Effect"
-import * as Schema from "effect/Schema"
-import type { Follower, Mirror } from "../state/Mirror.ts"
 import { type Review, reviewing } from "../state/Entries.ts"
+import type { Follower, Mirror } from "../state/Mirror.ts"
 
 /** No route lists configs, so the subjects take turns. A cutover reads all. */
 const CONFIGS_PER_POLL = 20

@@ -1,16 +1,16 @@
 /** Finds the differences in access that the mirror cannot copy: passwords, and the authorizer's configs. */
 
 import { authorizerOptions, listAcls } from "@chronik-effect/client/admin/AclAdmin.ts"
-import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import { listUsers } from "@chronik-effect/client/admin/UserAdmin.ts"
+import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { EVERY_ACL } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
-import type { Mirror } from "../state/Mirror.ts"
-import { orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
-import { naming } from "../state/Entries.ts"
 import { OPEN } from "../fence/Fence.ts"
+import { naming } from "../state/Entries.ts"
+import type { Mirror } from "../state/Mirror.ts"
 
 type Lines = Effect.fn.Return<ReadonlyArray<string>, ClientError>
 

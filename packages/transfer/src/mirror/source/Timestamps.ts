@@ -3,16 +3,16 @@
  * batch, and a result stays as it is, so both sides of a comparison can pass through here.
  */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
-import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
-import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
+import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
 import { utf8Bytes, writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { readVarint } from "@chronik-effect/core/base/Varint.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/platform/compression/Compression.ts"
 import * as Effect from "effect/Effect"
-import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 
 const HEADER = "__mirror.timestamp"
 /** The latest `Date`. A conversion to milliseconds would be a guess, and could make retention delete the record. */

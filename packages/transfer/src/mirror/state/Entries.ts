@@ -5,12 +5,12 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { isLacked, orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Follower, Mirror, PlanPart, Topics } from "./Mirror.ts"
-import { isLacked, orRefusal } from "@chronik-effect/client/connection/Refusal.ts"
 
 export interface Entry {
   /** The key in the state. */

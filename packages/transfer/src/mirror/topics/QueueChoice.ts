@@ -1,8 +1,8 @@
 /** Selects the topics of the job queue together with their job topics, and finds a queue that would be split. It is pure. */
 import { type Subscription, withUnknownDeadLetters } from "@chronik-effect/queue/topics/Companions.ts"
 import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
-import type { Findings, Mirror } from "../state/Mirror.ts"
 import { naming } from "../state/Entries.ts"
+import type { Findings, Mirror } from "../state/Mirror.ts"
 
 /** What the flags say about a name. */
 export interface TopicFlags extends Pick<Mirror, "wantsTopic" | "wantsGroup"> {

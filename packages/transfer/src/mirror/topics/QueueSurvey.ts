@@ -1,6 +1,7 @@
 /** Finds the job queues of the source, so that the selection also covers companion topics that are created later. */
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { mirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -9,13 +10,12 @@ import { companionsOf, type Subscription } from "@chronik-effect/queue/topics/Co
 import { WAIT_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import * as Effect from "effect/Effect"
 import { DEAD_LETTER_TOPIC, ownConfigs } from "../../backup/ShareGroupConfigs.ts"
-import { type Group, isShare, listAt, PIPELINED, withOffsets } from "../groups/GroupList.ts"
-import type { Findings, Follower, Mirror } from "../state/Mirror.ts"
-import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
-import { movedId } from "../state/State.ts"
-import { naming, reviewing } from "../state/Entries.ts"
-import { type Queues, selects, splitQueues, type TopicFlags } from "./QueueChoice.ts"
 import { readConfigs } from "../../import/TopicRequests.ts"
+import { type Group, isShare, listAt, PIPELINED, withOffsets } from "../groups/GroupList.ts"
+import { naming, reviewing } from "../state/Entries.ts"
+import type { Findings, Follower, Mirror } from "../state/Mirror.ts"
+import { movedId } from "../state/State.ts"
+import { type Queues, selects, splitQueues, type TopicFlags } from "./QueueChoice.ts"
 
 type Clusters = Pick<Mirror, "source" | "target" | "state">
 

@@ -1,10 +1,11 @@
 /** Finds out what the target can do. It changes nothing. */
 
-import { validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
-import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { nodeCount } from "@chronik-effect/client/admin/ClusterAdmin.ts"
 import { describeConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
+import { validateTopic } from "@chronik-effect/client/admin/TopicAdmin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
@@ -12,11 +13,10 @@ import { IMPORT_SOURCE, VALIDATION_CONFIGS } from "@chronik-effect/core/config/T
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { requestImport } from "../../import/Importer.ts"
 import * as Effect from "effect/Effect"
 import type { Configs } from "../../backup/RestoreConfigs.ts"
 import { destinationOf, tierObstacle } from "../../backup/RestorePlan.ts"
-import { ifOffered } from "@chronik-effect/client/connection/Refusal.ts"
+import { requestImport } from "../../import/Importer.ts"
 import { STATE_TOPIC } from "../state/State.ts"
 import type { TargetRules } from "./TopicConfigs.ts"
 

@@ -5,11 +5,11 @@ import { once } from "node:events"
 import { openSync, readFileSync } from "node:fs"
 import { delimiter, join } from "node:path"
 import { createInterface } from "node:readline"
-import type { Progress } from "../../../src/mirror/state/Mirror.ts"
 import { hasExited, killAll, spawnLogged } from "../../../../../test/kafka/Children.ts"
 import { kafkaJars } from "../../../../../test/kafka/Jars.ts"
 import { LIGHT_JVM } from "../../../../../test/kafka/Launcher.ts"
 import { eventually, withinMs } from "../../../../../test/support/Until.ts"
+import type { Progress } from "../../../src/mirror/state/Mirror.ts"
 import type { Cluster } from "./Clusters.ts"
 
 /** Only catches hangs. */

@@ -1,0 +1,2 @@
+/** The entry point `chronik-effect/admin/promises`. */
+export * from "@chronik-effect/admin/promises.ts"

@@ -1,0 +1,2 @@
+/** The entry point `chronik-effect`. */
+export * from "@chronik-effect/embedded/effect.ts"

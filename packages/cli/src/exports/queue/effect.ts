@@ -1,0 +1,2 @@
+/** The entry point `chronik-effect/queue/effect`. */
+export * from "@chronik-effect/queue/effect.ts"

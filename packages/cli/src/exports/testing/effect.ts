@@ -1,0 +1,2 @@
+/** The entry point `chronik-effect/testing/effect`. */
+export * from "@chronik-effect/testkit/runners/effect.ts"

@@ -1,0 +1,2 @@
+/** The entry point `chronik-effect/testing/jest`. */
+export * from "@chronik-effect/testkit/runners/jest.ts"

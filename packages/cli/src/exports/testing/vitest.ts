@@ -1,0 +1,2 @@
+/** The entry point `chronik-effect/testing/vitest`. */
+export * from "@chronik-effect/testkit/runners/vitest.ts"
