@@ -17,7 +17,7 @@ const UNIT = [
   "packages/platform/test/terminal/*.test.ts",
   "packages/server/test/{actor,cluster,coordinator,handlers,metadata,quota,registry,replication,storage}/**/*.test.ts",
   "packages/cli/test/{args,render,commands/run,settings}/**/*.test.ts",
-  "test/tidy/**/*.test.ts"
+  "test/{manual,tidy}/**/*.test.ts"
 ]
 /** Unit tests that need their own modules: the first expects unused CRC memory, and the others call `vi.mock`. */
 const UNIT_ISOLATED = [

@@ -64,6 +64,7 @@ export const COMMIT_LANES: ReadonlyArray<ReadonlyArray<Step>> = [
         "--faults killJobsLeader,killCoordinator,killSchemasLeader,killWorkers"
     ),
     step("fallbacks", "npm run test:platforms -- fallbacks"),
+    step("manual", "npm run manual", "openssl"),
     step("drill", `${CACHED} npm run drill -- --rounds 1`, "seaweedfs"),
     step("simulate", `${CACHED} npm run simulate -- --runs 200 --from 1000 --processes 1`),
     step("simulate-server", `${CACHED} npm run simulate:server -- --runs 12 --from 1000 --processes 1`)

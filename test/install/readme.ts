@@ -1,5 +1,5 @@
 /**
- * Runs the code blocks of README.md verbatim and in order, in a fresh folder and home directory.
+ * Runs the code blocks of README.md verbatim and in order, in a fresh folder and home directory, and compares their outputs.
  *
  * A block that ends by starting a broker keeps running in the background, as in the reader's first terminal, until another block starts
  * one. KafkaJS writes to each of these brokers, and reads from it.
@@ -13,6 +13,9 @@ import { connect } from "node:net"
 import { basename, join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { pathToFileURL } from "node:url"
+import { stripVTControlCharacters } from "node:util"
+import { type Command, stepsOf } from "../manual/Page.ts"
+import { difference } from "../manual/Shape.ts"
 import { kafkaAt, send, WAIT_MS } from "../platforms/Clients.ts"
 import { environment, REPOSITORY, run } from "./InstallEnvironment.ts"
 
@@ -21,16 +24,34 @@ const TESTS = "npm ci && npm test"
 const CI_TESTS = /^ *npm ci( --no-audit| --no-fund)*\n *npm test$/m
 const PORT = 9092
 
-interface Block {
-  readonly language: string
-  readonly text: string
+const blocksOf = (page: string): ReadonlyArray<Command> =>
+  stepsOf(page).flatMap((step) => {
+    if (step.kind === "not run") return []
+    ok(step.kind === "command" && step.language !== "ts", `README.md: cannot run ${JSON.stringify(step)}`)
+    return [step]
+  })
+
+/** The README shows a part of a shell block's output, because npm and the block's other commands print too. */
+async function compare({ line, language, output }: Command, printed: () => string, waitMs = 0): Promise<void> {
+  if (output === undefined) return
+  const shown = language === "sh" ? { ...output, text: `...\n${output.text}...` } : output
+  const problem = (): string | undefined => difference(shown, stripVTControlCharacters(printed()))
+  const endMs = performance.now() + waitMs
+  while (problem() !== undefined && performance.now() < endMs) await pause(50)
+  ok(problem() === undefined, `README.md:${line}: ${problem()}\n${printed()}`)
 }
 
-const blocksOf = (page: string): ReadonlyArray<Block> =>
-  [...page.matchAll(/^```(sh|js)\n([\s\S]*?)^```$/gm)].map(([, language, text]) => ({
-    language: language!,
-    text: text!
-  }))
+/** Passes a child's output on, and returns a function that reads what it has printed so far. */
+function capture({ stdout, stderr }: ChildProcess): () => string {
+  let printed = ""
+  for (const stream of [stdout!, stderr!]) {
+    stream.setEncoding("utf8").on("data", (text: string) => {
+      printed += text
+      process.stdout.write(text)
+    })
+  }
+  return () => printed
+}
 
 const accepts = (): Promise<boolean> =>
   new Promise((settle) => {
@@ -101,12 +122,14 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
     while (await accepts()) await pause(50)
   }
   try {
-    for (const { language, text } of blocks) {
+    for (const block of blocks) {
+      const { language, text } = block
       if (text.trim() === TESTS) {
         match(readFileSync(join(REPOSITORY, ".ci/run"), "utf8"), CI_TESTS)
       } else if (language === "js") {
         writeFileSync(join(cwd, "readme.mjs"), text)
-        await run("node", ["readme.mjs"], { cwd, node })
+        const printed = await run("node", ["readme.mjs"], { cwd, node })
+        await compare(block, () => printed)
       } else {
         const serves = / (serve|cluster dev)$/.test(text.trim())
         if (serves) await stop()
@@ -114,16 +137,18 @@ export async function runReadme(cwd: string, node: string): Promise<number> {
         const child = spawn("bash", ["-ec", text], {
           cwd: place,
           env,
-          stdio: ["ignore", "inherit", "inherit"],
+          stdio: ["ignore", "pipe", "pipe"],
           detached: true
         })
-        const ended = once(child, "exit")
+        const printed = capture(child)
+        const ended = once(child, "close")
         if (serves) {
           broker = child
           while (child.exitCode === null && !(await accepts())) await pause(50)
         } else await ended
         if (child.exitCode !== (serves ? null : 0))
           throw new Error(`README.md: this block exited with ${child.exitCode}:\n${text}`)
+        await compare(block, printed, serves ? WAIT_MS : 0)
         if (serves) await useWithKafkaJs()
       }
     }

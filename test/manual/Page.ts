@@ -8,7 +8,7 @@ export interface Command {
   readonly text: string
   /** Any of `setup`, `background`, `fails` and `eventually`. */
   readonly markers: ReadonlySet<string>
-  readonly output?: Shown
+  readonly output?: Shown | undefined
 }
 
 export type Step =
@@ -23,6 +23,9 @@ interface Block {
   readonly text: string
   readonly markers: ReadonlyMap<string, string>
 }
+
+/** Whether this runner checks the page, given as a path in the repository. */
+export const isGuide = (page: string): boolean => /^docs\/(testing\/)?(?!performance\.)[^/]+$/.test(page)
 
 const PART = /^( *)```(\w*).*\n([\s\S]*?)^\1```$|^ *<!--\s*([\s\S]*?)\s*-->/gm
 /** `file` belongs to test/tidy/Documents.ts. */

@@ -20,7 +20,7 @@ async function takePorts(offsets: ReadonlyArray<number>): Promise<number> {
   }
 }
 
-export async function portsFor(page: string): Promise<PortMap> {
+async function findPorts(page: string): Promise<PortMap> {
   const named = Array.from(page.matchAll(NAMED), (match) => Number(match[1] ?? match[2]))
   const ports = new Map<number, number>()
   for (const port of [...DEFAULT_PORTS, ...named.sort((a, b) => a - b)]) {
@@ -31,6 +31,14 @@ export async function portsFor(page: string): Promise<PortMap> {
     for (const offset of offsets) if (!ports.has(port + offset)) ports.set(port + offset, first + offset)
   }
   return ports
+}
+
+let previous: Promise<PortMap> = Promise.resolve(new Map())
+
+/** Searches take turns, because concurrent ones would take the ports next to each other's. */
+export function portsFor(page: string): Promise<PortMap> {
+  previous = previous.then(() => findPorts(page))
+  return previous
 }
 
 /** Keeps the columns of a table aligned if a port gets shorter. */

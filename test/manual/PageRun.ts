@@ -16,13 +16,15 @@ export interface Options {
   readonly source: string
   /** Also prints the outputs of the steps that pass. */
   readonly verbose: boolean
+  /** Compares only the outputs that the page waits for, because messages may change between releases. */
+  readonly released: boolean
   readonly signal: AbortSignal
 }
 
 interface Run extends Options {
   readonly shell: Shell
   readonly counts: Counts
-  readonly background: Array<{ readonly line: number; readonly job: Job }>
+  readonly background: Array<{ readonly command: Command; readonly job: Job }>
   /** The TypeScript files that have not been type-checked yet. */
   readonly unchecked: Set<string>
   /** Puts the page's own ports back. */
@@ -73,15 +75,26 @@ async function scriptOf(run: Run, { language, line, text }: Command): Promise<st
   return `${isTest ? "vitest run" : "node"} ${name}`
 }
 
-async function runBackground(run: Run, { line, output }: Command, script: string): Promise<void> {
+async function runBackground(run: Run, command: Command, script: string): Promise<void> {
+  const { line, output } = command
   const job = run.shell.start(script, true)
-  run.background.push({ line, job })
+  run.background.push({ command, job })
   const problem = (): string | undefined => {
     if (output !== undefined) return difference({ ...output, text: `${output.text}\n...` }, run.restore(job.output()))
     return STARTS_BROKER.test(script) && !READY.test(job.output()) ? "The broker did not become ready." : undefined
   }
   await until(() => job.status() !== null || problem() === undefined)
   run.report(line, problem(), job.output())
+}
+
+/** Removes jobs from the list, and reports those that have failed. A code above 128 means that the page sent a signal. */
+function takeBackground({ background, report }: Run, from: number): ReadonlyArray<Job> {
+  return background.splice(from).map(({ command, job }) => {
+    const status = job.status()
+    const hasFailed = typeof status === "number" && status > 0 && status < 128 && !command.markers.has("fails")
+    if (hasFailed) report(command.line, `The background block exited with ${status}.`, job.output())
+    return job
+  })
 }
 
 async function runForeground(run: Run, { line, markers, output }: Command, script: string): Promise<void> {
@@ -104,7 +117,7 @@ async function runStep(run: Run, step: Step): Promise<void> {
       run.counts.notRun++
       return
     case "stop":
-      return run.background.pop()?.job.stop() ?? run.report(step.line, "There is no background block to stop.")
+      return takeBackground(run, -1)[0]?.stop() ?? run.report(step.line, "There is no background block to stop.")
     case "file":
       run.counts.run++
       return save(run, step.name, step.text)
@@ -117,6 +130,11 @@ async function runStep(run: Run, step: Step): Promise<void> {
       return (step.markers.has("background") ? runBackground : runForeground)(run, step, await scriptOf(run, step))
   }
 }
+
+const withoutOutput = (step: Step): Step =>
+  step.kind !== "command" || step.markers.has("background") || step.markers.has("eventually")
+    ? step
+    : { ...step, output: undefined }
 
 export async function runPage(page: string, options: Options): Promise<Counts> {
   const text = readFileSync(page, "utf8")
@@ -139,8 +157,10 @@ export async function runPage(page: string, options: Options): Promise<Counts> {
   try {
     for (const step of stepsOf(text)) {
       options.signal.throwIfAborted()
-      await runStep(run, "text" in step ? { ...step, text: replacePorts(step.text, ports) } : step)
+      const own = "text" in step ? { ...step, text: replacePorts(step.text, ports) } : step
+      await runStep(run, options.released ? withoutOutput(own) : own)
     }
+    takeBackground(run, 0)
     await checkTypes(run)
     return counts
   } finally {

@@ -2,6 +2,7 @@
  * Runs the examples of the guides, and compares their outputs with those shown. See CONTRIBUTING.md.
  *
  *   node test/manual/manual.ts [--verbose] [--jobs N] [PAGE]…   Default: every guide, one at a time
+ *   node test/manual/manual.ts --release FOLDER                 The guides in the checkout of an earlier release
  */
 import { globSync } from "node:fs"
 import { join, relative } from "node:path"
@@ -9,15 +10,21 @@ import { parseArgs } from "node:util"
 import { addProgramsToPath } from "../ci/Programs.ts"
 import { REPOSITORY, run } from "../install/InstallEnvironment.ts"
 import { isolateFromAws } from "../support/AwsIsolation.ts"
+import { isGuide } from "./Page.ts"
 import { type Counts, runPage } from "./PageRun.ts"
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { verbose: { type: "boolean", default: false }, jobs: { type: "string", default: "1" } }
+  options: {
+    release: { type: "string" },
+    verbose: { type: "boolean", default: false },
+    jobs: { type: "string", default: "1" }
+  }
 })
 if (!/^[1-9]$/.test(values.jobs)) throw new Error(`--jobs must be from 1 to 9, but is "${values.jobs}".`)
-const guides = globSync(["docs/*.md", "docs/testing/*.md"], { cwd: REPOSITORY, exclude: ["docs/performance.md"] })
-const pages = positionals.length > 0 ? positionals : guides.sort().map((page) => relative("", join(REPOSITORY, page)))
+const root = values.release ?? REPOSITORY
+const guides = globSync("docs/**/*.md", { cwd: root }).filter(isGuide)
+const pages = positionals.length > 0 ? positionals : guides.sort().map((page) => relative("", join(root, page)))
 
 addProgramsToPath()
 isolateFromAws()
@@ -28,6 +35,7 @@ const interruption = new AbortController()
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interruption.abort(signal))
 process.stdout.on("error", (error) => interruption.abort(error))
 
+const options = { source, verbose: values.verbose, released: values.release !== undefined, signal: interruption.signal }
 const total: Counts = { run: 0, compared: 0, notRun: 0, failures: 0 }
 const summary = (counts: Counts): string =>
   `${counts.run} blocks run, ${counts.compared} outputs compared, ${counts.notRun} blocks not run, ${counts.failures} failures`
@@ -36,7 +44,7 @@ async function work(): Promise<void> {
   for (let page = pages.shift(); page !== undefined && !interruption.signal.aborted; page = pages.shift()) {
     const beganMs = performance.now()
     try {
-      const counts = await runPage(page, { source, verbose: values.verbose, signal: interruption.signal })
+      const counts = await runPage(page, options)
       console.log(`${page}: ${summary(counts)} (${Math.round((performance.now() - beganMs) / 1_000)} s)`)
       for (const key of ["run", "compared", "notRun", "failures"] as const) total[key] += counts[key]
     } catch (error) {

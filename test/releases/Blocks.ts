@@ -1,6 +1,7 @@
 /** Finds the JavaScript and TypeScript blocks in a release's manual, and decides how each is checked. */
-import { globSync, readFileSync } from "node:fs"
+import { existsSync, globSync, readFileSync } from "node:fs"
 import { join } from "node:path"
+import { isGuide } from "../manual/Page.ts"
 
 export type Treatment =
   | { readonly kind: "fragment" | "compiles"; readonly reason: string }
@@ -39,7 +40,7 @@ const RULES: ReadonlyArray<readonly [RegExp, Treatment]> = [
 
 const FENCED = /^[ >]*```([cm]?[jt]sx?|javascript|typescript)\b.*\n([\s\S]*?)^[ >]*```$/gm
 
-export const blocksOf = (checkout: string): ReadonlyArray<Block> =>
+const allBlocksOf = (checkout: string): ReadonlyArray<Block> =>
   globSync(["README.md", "{docs,examples}/**/*.md"], { cwd: checkout })
     .sort()
     .flatMap((page) => {
@@ -55,3 +56,13 @@ export const blocksOf = (checkout: string): ReadonlyArray<Block> =>
         })
       )
     })
+
+/** Whether the release's guides are written for the runner in test/manual. */
+export const hasRunnableGuides = (checkout: string): boolean => existsSync(join(checkout, "test/manual"))
+
+/** Leaves runnable guides to their runner, except for the test frameworks that it lacks. */
+export const blocksOf = (checkout: string): ReadonlyArray<Block> =>
+  allBlocksOf(checkout).filter(
+    ({ page, treatment }) =>
+      !hasRunnableGuides(checkout) || !isGuide(page) || ["jest", "playwright"].includes(treatment.kind)
+  )

@@ -158,7 +158,7 @@ export async function checkManual(checkout: string, project: string): Promise<vo
     }).then((output) => console.log(`${name}: ${output.match(/\d+ passed/g)?.at(-1)}`), keep)
   await runPrograms(cwd, ofKind(blocks, "node")).catch(keep)
   await run(process.execPath, [TSC], { cwd }).catch(keep)
-  await runner(cwd, "vitest", "run")
+  if (blocks.some(({ treatment }) => ["vitest", "excerpt"].includes(treatment.kind))) await runner(cwd, "vitest", "run")
   await runner(jest, "jest", "--runInBand", `--testTimeout=${LIMIT_MS}`)
   if (hasPlaywright) await runner(cwd, "playwright", "test", ".spec.", `--timeout=${LIMIT_MS}`)
   if (failures.length > 0) throw new AggregateError(failures, "Programs in the release's manual no longer work.")

@@ -10,6 +10,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
+import { hasRunnableGuides } from "./Blocks.ts"
 import { checkoutOf } from "./Checkout.ts"
 import { RELEASES } from "./Commits.ts"
 import { checkHold } from "./Hold.ts"
@@ -39,7 +40,10 @@ type Part = (checkout: string, project: () => Promise<string>) => Promise<void>
 const PARTS: Readonly<Record<string, Part>> = {
   names: checkNames,
   types: async (checkout, project) => checkTypes(checkout, await project()),
-  manual: async (checkout, project) => checkManual(checkout, await project()),
+  manual: async (checkout, project) => {
+    await checkManual(checkout, await project())
+    if (hasRunnableGuides(checkout)) await runScript("../manual/manual.ts", "--release", checkout)
+  },
   examples: async (checkout) =>
     existsSync(join(checkout, "examples"))
       ? runScript("../install/examples.ts", "--from", join(checkout, "examples"))
