@@ -1,5 +1,5 @@
 /** Gives a page free ports in place of the default ports and the ports that it names. */
-import { freePort, takePort } from "../support/Ports.ts"
+import { freePorts } from "../support/Ports.ts"
 
 export type PortMap = ReadonlyMap<number, number>
 
@@ -10,15 +10,8 @@ const NODES = [0, 1, 2, 3, 4, 5, 6, 7]
 /** `cluster dev` derives the Kafka, peer and admin ports of its nodes from one port. */
 const CLUSTER = NODES.flatMap((node) => [node, node + 1_000, node + 2_000])
 
-async function takePorts(offsets: ReadonlyArray<number>): Promise<number> {
-  for (;;) {
-    const first = await freePort()
-    // Leaves out round numbers, which outputs have for other reasons, and the default ports of `cluster dev`.
-    let isTaken = first % 100 > 0 && first % 100 < 80
-    for (const offset of offsets.slice(1)) isTaken &&= await takePort(first + offset)
-    if (isTaken) return first
-  }
-}
+/** Leaves out round numbers, which outputs have for other reasons, and the default ports of `cluster dev`. */
+const suits = (port: number): boolean => port % 100 > 0 && port % 100 < 80
 
 async function findPorts(page: string): Promise<PortMap> {
   const named = Array.from(page.matchAll(NAMED), (match) => Number(match[1] ?? match[2]))
@@ -27,7 +20,7 @@ async function findPorts(page: string): Promise<PortMap> {
     if (ports.has(port)) continue
     const isCluster = port === 9092 || new RegExp(`--kafka-port[ =]${port}`).test(page)
     const offsets = isCluster ? CLUSTER : port % 100 === 81 ? NODES : [0]
-    const first = await takePorts(offsets)
+    const first = await freePorts(offsets, suits)
     for (const offset of offsets) if (!ports.has(port + offset)) ports.set(port + offset, first + offset)
   }
   return ports
