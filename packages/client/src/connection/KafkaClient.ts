@@ -14,8 +14,10 @@ import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/s
 import type { ClientTls, Connect } from "@chronik-effect/platform/net/NetClient.ts"
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import * as Schedule from "effect/Schedule"
 import * as Scope from "effect/Scope"
 import { brokerError, type ClientError, clientError, notRetriable } from "./ClientError.ts"
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
@@ -117,29 +119,45 @@ export const ConnectionPurpose: Context.Reference<string> = Context.Reference("c
   defaultValue: () => ""
 })
 
+/** Ends instead of a pause that would last beyond the timeout. It calls `onWaiting` at most once. */
+const retries = (
+  startMs: number,
+  timeoutMs: number,
+  onWaiting: ((error: ClientError) => void) | undefined
+): Schedule.Schedule<unknown, ClientError> => {
+  let notified = false
+  return Schedule.min([Schedule.exponential(RETRY_FIRST_MS), Schedule.spaced(RETRY_MS_MAX)]).pipe(
+    Schedule.setInputType<ClientError>(),
+    Schedule.while(({ input, now, duration }) =>
+      RetryMsMax.useSync(
+        (msMax) => input.retriable && now + Duration.toMillis(duration) <= startMs + Math.min(timeoutMs, msMax)
+      )
+    ),
+    Schedule.tap(({ input, now }) =>
+      Effect.sync(() => {
+        if (notified || now - startMs < NOTIFY_AFTER_MS) return
+        notified = true
+        onWaiting?.(input)
+      })
+    )
+  )
+}
+
 /** Retries after retriable errors, with exponential backoff, until `timeoutMs` has passed. */
 export const retrying = <A, R>(
   timeoutMs: number,
   attempt: (tries: number) => Effect.Effect<A, ClientError, R>,
   onWaiting?: (error: ClientError) => void
 ): Effect.Effect<A, ClientError, R> =>
-  Effect.gen(function* () {
-    const clock = yield* Clock.Clock
-    const startMs = clock.currentTimeMillisUnsafe()
-    let notified = false
-    for (let tries = 0; ; tries++) {
-      const exit = yield* Effect.result(attempt(tries))
-      if (exit._tag === "Success") return exit.success
-      const endMs = startMs + Math.min(timeoutMs, yield* RetryMsMax)
-      const pauseMs = Math.min(RETRY_FIRST_MS * 2 ** Math.min(tries, 10), RETRY_MS_MAX)
-      if (!exit.failure.retriable || clock.currentTimeMillisUnsafe() + pauseMs > endMs) return yield* exit.failure
-      if (!notified && clock.currentTimeMillisUnsafe() - startMs >= NOTIFY_AFTER_MS) {
-        notified = true
-        onWaiting?.(exit.failure)
-      }
-      yield* Effect.sleep(pauseMs)
-    }
-  })
+  Effect.flatMap(Clock.currentTimeMillis, (startMs) =>
+    // Producers and consumers call this too, so only a request that has failed pays for a schedule.
+    Effect.catch(attempt(0), (first) =>
+      Effect.retry(
+        Schedule.CurrentMetadata.use(({ attempt: tries }) => (tries === 0 ? Effect.fail(first) : attempt(tries))),
+        retries(startMs, timeoutMs, onWaiting)
+      )
+    )
+  )
 
 export class KafkaClient {
   readonly timeoutMs: number
