@@ -1,7 +1,8 @@
 /**
  * An in-process node that exposes its internals, such as the memory that requests hold.
  */
-import { defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { GroupCoordinator } from "@chronik-effect/server/coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"

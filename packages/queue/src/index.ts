@@ -24,7 +24,6 @@ import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
 import { CONTROL, type Control } from "./api/Control.ts"
-import { QueueError } from "./api/Errors.ts"
 import {
   callback,
   DISCARD_OPTIONS,
@@ -34,6 +33,7 @@ import {
   STOP_OPTIONS,
   WORK_OPTIONS
 } from "./api/OptionChecks.ts"
+import { QueueError } from "./api/QueueError.ts"
 import { recordOf } from "./api/Records.ts"
 import { queueErrorOf } from "./api/Reports.ts"
 import type {
@@ -55,7 +55,8 @@ import { type Send, topicOf } from "./sender/Topic.ts"
 import { TopicWatch } from "./worker/TopicWatch.ts"
 import { JobWorker } from "./worker/Worker.ts"
 
-export { QueueError, type QueueErrorCode, RejectJob, RetryJob } from "./api/Errors.ts"
+export { RejectJob, RetryJob } from "./api/Errors.ts"
+export { QueueError, type QueueErrorCode } from "./api/QueueError.ts"
 export type {
   ConnectOptions,
   DiscardOptions,

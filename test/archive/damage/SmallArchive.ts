@@ -4,7 +4,7 @@ import { storedOffsets, storeOffsets } from "@chronik-effect/client/admin/GroupP
 import { lastStableOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"

@@ -6,7 +6,7 @@
  */
 
 import { installRuntime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import type { PeerSetting } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import { Effect, type Exit, type Scope } from "effect"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { uniform, weighted } from "../kernel/Draw.ts"

@@ -11,12 +11,8 @@ import { Tuning } from "@chronik-effect/server/archive/service/Tuning.ts"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import type { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
 import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
-import {
-  NodeConfig,
-  type NodeConfigShape,
-  type NodeConfigValues,
-  type PeerSetting
-} from "@chronik-effect/server/config/NodeConfig.ts"
+import { NodeConfig, type NodeConfigShape } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues, PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import { Release } from "@chronik-effect/server/config/Release.ts"
 import type { TransactionCoordinator } from "@chronik-effect/server/coordinator/TransactionCoordinator.ts"
 import { Disk, type FileIdentity } from "@chronik-effect/server/io/disk/Disk.ts"

@@ -1,5 +1,5 @@
 /** Flags shared by the commands that connect to a cluster. */
-import type { Flag } from "../args/Command.ts"
+import type { Argument, Flag } from "../args/Command.ts"
 
 export const JSON_OUTPUT: Flag = { name: "json", doc: "Print JSON" }
 
@@ -77,3 +77,83 @@ export const YES: Flag = { name: "yes", doc: "Do not ask on a terminal if the ch
 
 /** The flags of a command that shows a plan before it changes anything. */
 export const PLAN_FLAGS: ReadonlyArray<Flag> = [{ name: "dry-run", doc: "Only show what would change" }, YES]
+
+export const ADMIN: ReadonlyArray<Flag> = [
+  JSON_OUTPUT,
+  {
+    name: "admin",
+    value: "HOST:PORT",
+    doc: "Address of a node's admin port",
+    fallback: '127.0.0.1:9094, or a node of the running "cluster dev"',
+    variable: "CHRONIK_ADMIN",
+    connection: true
+  },
+  {
+    name: "admin-key-file",
+    value: "FILE",
+    doc: "File with the admin key, if the node requires one",
+    variable: "CHRONIK_ADMIN_KEY_FILE",
+    connection: true
+  },
+  {
+    ...USER,
+    doc: "Authenticate as this user, whose ACLs then apply. The variable applies only if no admin key is found"
+  },
+  PASSWORD_FILE,
+  ...TOKEN_FLAGS,
+  {
+    name: "tls-ca",
+    value: "FILE",
+    doc: "PEM file with the CAs to trust if --admin starts with https://",
+    variable: "CHRONIK_TLS_CA",
+    connection: true
+  }
+]
+
+export const REGISTRY: ReadonlyArray<Flag> = [
+  {
+    name: "schema-registry-url",
+    value: "URL",
+    doc: "Schema registry to use. Separate several URLs with commas",
+    fallback: "the broker's registry",
+    variable: "CHRONIK_SCHEMA_REGISTRY_URL",
+    connection: true
+  },
+  {
+    name: "schema-registry-user",
+    value: "NAME",
+    doc: "Authenticate to the registry as this user. The value may also be NAME:PASSWORD",
+    variable: "CHRONIK_SCHEMA_REGISTRY_USER",
+    connection: true
+  },
+  {
+    name: "schema-registry-password-file",
+    value: "FILE",
+    doc: "File that contains the password of --schema-registry-user",
+    variable: "CHRONIK_SCHEMA_REGISTRY_PASSWORD_FILE",
+    connection: true
+  },
+  {
+    name: "schema-registry-token-file",
+    value: "FILE",
+    doc: "File that contains a bearer token for the registry",
+    variable: "CHRONIK_SCHEMA_REGISTRY_TOKEN_FILE",
+    connection: true
+  }
+]
+
+export const TOPIC: Argument = { name: "topic", doc: "Topic name" }
+
+export const ANY_CLUSTER = "These commands work with any Kafka-compatible cluster."
+
+const encodingFlags = (name: string, parts: string): ReadonlyArray<Flag> => [
+  { name, value: "SUBJECT", doc: `Read ${parts} as JSON, and encode them with this subject's schema` },
+  { name: `${name}-version`, value: "N", doc: `Version of --${name}`, fallback: "latest" },
+  { name: `${name}-message`, value: "NAME", doc: `Protobuf message of --${name}`, fallback: "the first message" }
+]
+
+/** The flags of `produce` that choose schemas. */
+export const ENCODING: ReadonlyArray<Flag> = [
+  ...encodingFlags("schema", "values"),
+  ...encodingFlags("key-schema", "keys")
+]

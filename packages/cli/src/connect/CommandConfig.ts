@@ -6,13 +6,13 @@ import { jksConversionHint, storeFormat, trustStoreConversionHint } from "@chron
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readBytes, readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { warn } from "@chronik-effect/platform/terminal/Output.ts"
 import { SECURITY_PROTOCOLS } from "@chronik-effect/server/config/Listeners.ts"
 import * as Result from "effect/Result"
 import { nameToShow, parseProperties } from "../settings/Properties.ts"
-import { readChoice } from "../settings/Setting.ts"
 import { type SaslProperties, saslIn, type Take } from "./SaslProperties.ts"
 
 export interface ClientConfig {

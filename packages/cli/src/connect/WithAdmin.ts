@@ -9,11 +9,11 @@ import { localAdminAddress } from "@chronik-effect/admin/transport/LocalCluster.
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
 import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { readPasswordFile, readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { reportLostOutput, stdout, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"
-import { readInt } from "../settings/Setting.ts"
 import { loginFlagOf } from "./LoginFlags.ts"
 
 export interface AdminTarget {

@@ -5,7 +5,7 @@ import { type BearerLogin, fetchBearerToken } from "@chronik-effect/client/conne
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { httpTransport, parseRegistryUrls } from "@chronik-effect/client/registry/HttpTransport.ts"
-import type { RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
+import { type Call, RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import { RegistryClient } from "@chronik-effect/client/registry/RegistryClient.ts"
 import { type RegistryTransport, RegistryUnreachable } from "@chronik-effect/client/registry/RegistryTransport.ts"
 import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"
@@ -137,3 +137,15 @@ export async function withRegistry<A>(
     )
   )
 }
+
+export const isSameUrl = (a: URL, b: URL): boolean =>
+  isOnHost(a, b.hostname) && a.port === b.port && a.pathname === b.pathname
+
+/** Makes the errors say which registry and which request have failed. */
+export const labeled =
+  (role: string, call: Call, explain: Registry["explain"]): Call =>
+  (method, url, ...rest) =>
+    Effect.mapError(call(method, url, ...rest), (error) => {
+      const message = `${method} ${url.split("?")[0]} failed at the ${role}. ${explain(error)}`
+      return new RegistryError({ kind: error.kind, code: error.code, message })
+    })

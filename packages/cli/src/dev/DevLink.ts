@@ -4,9 +4,9 @@
  * a network partition.
  */
 import type { ChildProcess } from "node:child_process"
-import type { DevCluster } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { DevState } from "@chronik-effect/core/admin/DevRpcs.ts"
+import type { DevCluster } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { DevCommand, DevResult } from "./DevControl.ts"
-import type { DevState } from "./DevNode.ts"
 
 interface LinkRequest {
   readonly id: number

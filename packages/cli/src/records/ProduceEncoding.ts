@@ -1,11 +1,11 @@
 /** The flags of `produce` that choose schemas. The registry's client is loaded only if one of them is given. */
 
 import type { SchemaChoice } from "@chronik-effect/client/registry/RecordEncoder.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import * as Result from "effect/Result"
 import type { Parsed } from "../args/Command.ts"
-import { readInt } from "../settings/Setting.ts"
 import type { Encoding } from "./RecordInput.ts"
 
 function choiceOf(parsed: Parsed, flag: string): SchemaChoice | undefined {

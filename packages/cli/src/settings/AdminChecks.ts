@@ -2,10 +2,10 @@
 
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
-import type { AdminSetting, NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeDefaults.ts"
+import type { AdminSetting, NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import * as Result from "effect/Result"
-import type { Draft } from "./Setting.ts"
+import type { Draft } from "./Draft.ts"
 
 type AdminDraft = Pick<Draft, "adminHost" | "adminPort" | "adminKeyFile" | "metricsKeyFile">
 

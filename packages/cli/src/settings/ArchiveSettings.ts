@@ -5,14 +5,15 @@ import { isTimelineId } from "@chronik-effect/core/archive/Names.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { localPath } from "@chronik-effect/platform/input/LocalPath.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { archiveConfigIn } from "@chronik-effect/server/config/BrokerSettings.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { isUrl, parseLocation } from "@chronik-effect/transfer/objects/Location.ts"
 import * as Result from "effect/Result"
 import { readTime } from "../args/Time.ts"
+import type { Setting } from "./Draft.ts"
 import { expandHome } from "./Environment.ts"
 import { LOOPBACK } from "./PeerChecks.ts"
 import type { Resolution } from "./Resolution.ts"
-import type { Setting } from "./Setting.ts"
 import { readSwitch } from "./Switch.ts"
 
 /** No error repeats the text, because it may contain a credential. */
@@ -91,9 +92,6 @@ const realPath = (path: string): string => {
   if (existsSync(path)) return realpathSync(path)
   return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path))
 }
-
-export const archiveConfigIn = (broker: ReadonlyMap<string, string>): string | undefined =>
-  [...broker.keys()].find((name) => name.startsWith("archive."))
 
 /** Checks the settings after all sources have been read, and makes their paths absolute. */
 export function archiveOf(

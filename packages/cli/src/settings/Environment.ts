@@ -1,9 +1,8 @@
 /** The inputs from which settings are read: flags, environment variables and files. */
 
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
+import type { Env } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-
-export type Env = Readonly<Record<string, string | undefined>>
 
 export interface SourceInput {
   /** The command-line values by flag name. `set` holds the `name=value` pairs, and `config` the path of the file. */

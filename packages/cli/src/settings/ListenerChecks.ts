@@ -8,7 +8,7 @@ import { harmlessHint } from "@chronik-effect/core/config/SettingRule.ts"
 import { reviewBroker } from "@chronik-effect/server/config/BrokerReview.ts"
 import { isSecret } from "@chronik-effect/server/config/BrokerSettings.ts"
 import { listenersOf, usesTls } from "@chronik-effect/server/config/Listeners.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import * as Result from "effect/Result"
 import type { Resolution } from "./Resolution.ts"
 

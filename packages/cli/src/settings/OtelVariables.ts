@@ -7,8 +7,9 @@
  *
  * @see https://opentelemetry.io/docs/specs/otel/protocol/exporter/
  */
+
+import type { Env } from "@chronik-effect/platform/input/Values.ts"
 import type { OtlpSettings, OtlpTarget } from "@chronik-effect/server/config/OtlpSettings.ts"
-import type { Env } from "./Environment.ts"
 import type { Resolution } from "./Resolution.ts"
 
 type Signal = "TRACES" | "METRICS"

@@ -2,10 +2,11 @@
 
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
-import { bindsEverywhere, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { bindsEverywhere } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import * as Result from "effect/Result"
+import type { Draft } from "./Draft.ts"
 import { hasAuthorizer, isAnonymousSuperUser, restrictsClients } from "./Protection.ts"
-import type { Draft } from "./Setting.ts"
 
 export const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
 

@@ -3,7 +3,7 @@
  * and its peer port must be protected too, so that clients cannot bypass the restriction.
  */
 import { listenersOf, usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import * as Result from "effect/Result"
 
 export const hasAuthorizer = ({ broker }: NodeConfigValues): boolean =>

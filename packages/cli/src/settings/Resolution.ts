@@ -5,7 +5,7 @@
 import type { ConfigEnvironment } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import * as Result from "effect/Result"
-import type { Draft } from "./Setting.ts"
+import type { Draft } from "./Draft.ts"
 
 export interface Resolution {
   readonly draft: Draft

@@ -5,67 +5,16 @@
  * `BrokerSettings.ts`.
  */
 
-import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { localPath } from "@chronik-effect/platform/input/LocalPath.ts"
+import { invalidValue, readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import type {
-  Advertised,
-  LogFormat,
-  LogLevel,
-  NodeConfigValues,
-  PeerSetting,
-  RestoreSetting
-} from "@chronik-effect/server/config/NodeConfig.ts"
-import {
-  DEFAULT_ADMIN,
-  defaultNodeConfig,
-  LOG_FORMATS,
-  LOG_LEVELS
-} from "@chronik-effect/server/config/NodeDefaults.ts"
-import type { Flag } from "../args/Command.ts"
+import type { Advertised, LogFormat, LogLevel } from "@chronik-effect/server/config/NodeConfig.ts"
+import { DEFAULT_ADMIN, defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
+import { LOG_FORMATS, LOG_LEVELS, type PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import { ARCHIVE_SETTINGS } from "./ArchiveSettings.ts"
+import type { Draft, Setting } from "./Draft.ts"
 import { listenerText, readListeners } from "./ListenerText.ts"
 import { readSwitch } from "./Switch.ts"
-
-/** A node's settings while they are being read. It has only the values that a source has set. */
-export type Draft = {
-  -readonly [Key in Exclude<keyof NodeConfigValues, "broker" | "admin" | "restore">]?: NodeConfigValues[Key]
-} & {
-  /** Broker configs, by Kafka's names. */
-  readonly broker: Map<string, string>
-  /** The paths of secret files. The files are read after all sources have been combined. */
-  clusterSecretFile?: string
-  previousClusterSecretFile?: string
-  adminHost?: string
-  adminPort?: number | "off"
-  adminKeyFile?: string
-  metricsKeyFile?: string
-  restore?: Partial<RestoreSetting>
-}
-
-export interface Setting extends Flag {
-  /** Parses the text into the draft. `where` names the source (`--kafka-port`) in error messages. */
-  readonly read: (text: string, where: string, draft: Draft) => void
-  /** Returns the value as `config print` shows it. */
-  readonly show: (values: NodeConfigValues) => string
-}
-
-const invalidValue = (where: string, text: string, expected: string) =>
-  usage(`${where} must be ${expected}, but is "${text}".`)
-
-export function readInt(text: string, where: string, min: number, max: number, what: string): number {
-  const value = /^[+-]?\d{1,16}$/.test(text.trim()) ? Number(text) : Number.NaN
-  if (!(value >= min && value <= max)) throw invalidValue(where, text, `${what} (an integer from ${min} to ${max})`)
-  return value
-}
-
-export function readChoice<A extends string>(text: string, where: string, choices: ReadonlyArray<A>): A {
-  const found = choices.find((choice) => choice.toLowerCase() === text.trim().toLowerCase())
-  if (found === undefined) {
-    throw usage(`${where} must be one of ${choices.join(", ")}, but is "${text}".${didYouMean(text, choices)}`)
-  }
-  return found
-}
 
 const readText = (text: string, where: string, what: string): string => {
   if (text.trim() === "") throw usage(`${where} is empty. Set it to ${what}, or omit it.`)

@@ -16,11 +16,12 @@ import {
   isSecret,
   lowerSizes
 } from "@chronik-effect/server/config/BrokerSettings.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { parse as parseToml, TomlError } from "smol-toml"
 import { adminOf, avoidListenerPorts } from "./AdminChecks.ts"
 import { archiveOf } from "./ArchiveSettings.ts"
+import type { Setting } from "./Draft.ts"
 import { expandHome, injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { applyImageDefaults, mountedProperties, warnAboutIgnoredKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
@@ -30,7 +31,7 @@ import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
 import { isPropertiesFile } from "./Properties.ts"
 import { attempt, newResolution, type Resolution, throwProblems } from "./Resolution.ts"
 import { applyKafkaProperties, type KafkaProperty, propertiesOfFile } from "./ServerProperties.ts"
-import { SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
+import { SETTINGS, settingByName, variableOf } from "./Setting.ts"
 import { readSwitch } from "./Switch.ts"
 
 export type { SourceInput }

@@ -3,8 +3,8 @@ import { valuesOf } from "@chronik-effect/embedded/broker/NodeValues.ts"
 import { expect, it } from "vitest"
 import { parse } from "../../src/args/Command.ts"
 import { ROOT } from "../../src/Commands.ts"
-import { checkSettings } from "../../src/commands/serve/ServeTesting.ts"
 import { resolveSettings } from "../../src/settings/Sources.ts"
+import { checkSettings } from "../../src/settings/TestingSettings.ts"
 
 const settings = (line: string, env = {}, file = "") =>
   resolveSettings({ flags: parse(ROOT, ["serve", ...line.split(" ")]).flags, env, readFile: () => file })

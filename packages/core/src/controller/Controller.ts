@@ -39,7 +39,7 @@ import type { ReplicaId } from "../replication/AppendRequest.ts"
 import { ControllerContext } from "./ControllerContext.ts"
 import type { ControllerOptions } from "./ControllerOptions.ts"
 import { Decommission } from "./Decommission.ts"
-import { type Election, Elections } from "./Elections.ts"
+import { Elections } from "./Elections.ts"
 import { reviewInSync } from "./InSync.ts"
 import { LeaderBalancer } from "./LeaderBalancer.ts"
 import { Liveness } from "./Liveness.ts"
@@ -50,7 +50,7 @@ import type {
   OperatorResponse,
   PromiseResponse
 } from "./Messages.ts"
-import type { Intent, TrackedPartition } from "./PartitionTable.ts"
+import type { Election, Intent, TrackedPartition } from "./PartitionTable.ts"
 import { Reassignment } from "./Reassignment.ts"
 import { cancelledTarget } from "./ReassignmentPlan.ts"
 import { ReplicationIncrease } from "./ReplicationIncrease.ts"

@@ -28,29 +28,13 @@ import type { PartitionOp } from "../metadata/Command.ts"
 import { countedReplicas, leaderReplica, majorityOf } from "../metadata/Replicas.ts"
 import { isUnhealthy, isWritableWithout } from "../metadata/UnhealthyNodes.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
-import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 import type { ControllerContext } from "./ControllerContext.ts"
 import { failureOf } from "./Failures.ts"
 import { choose, chooseAmongAll, chooseUnclean, type Promised } from "./LeaderSelection.ts"
 import type { PromiseResponse } from "./Messages.ts"
-import type { TrackedPartition } from "./PartitionTable.ts"
+import type { Election, Round, TrackedPartition } from "./PartitionTable.ts"
 import { Revisit } from "./Revisit.ts"
-import { type Round, RoundClock } from "./Round.ts"
-
-export interface Election {
-  /** The requested epoch, which is higher than every known promise. */
-  readonly epoch: number
-  /** The leader epoch and config version when the election opened. If either changes, the election is obsolete. */
-  readonly leaderEpoch: number
-  readonly configVersion: number
-  /** The target of a leadership transfer, which wins if it is eligible. */
-  readonly target: number | undefined
-  /** The nodes that were sent a promise request. */
-  readonly asked: Set<number>
-  readonly positions: Map<number, OffsetAndEpoch>
-  /** Undefined once the command that ends the election has been proposed. */
-  round: Round | undefined
-}
+import { RoundClock } from "./Round.ts"
 
 /**
  * How long a request for an unclean election stays valid. It expires because the operator decided based on the replicas

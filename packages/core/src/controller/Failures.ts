@@ -6,20 +6,7 @@
 
 import type { ControllerContext } from "./ControllerContext.ts"
 import type { PartitionReport } from "./Messages.ts"
-import type { TrackedPartition } from "./PartitionTable.ts"
-
-/**
- * A `damaged` replica still takes part in elections, and acknowledges appends if the leader needs it for a quorum. A
- * `stopped` replica does neither, like a lost disk.
- */
-export type FailureState = "damaged" | "stopped"
-
-export interface Failed {
-  readonly state: FailureState
-  /** The incarnation (process run) of the node that reported the failure. */
-  readonly incarnation: number | undefined
-  readonly sinceMs: number
-}
+import type { FailureState, TrackedPartition } from "./PartitionTable.ts"
 
 export const failureOf = (
   { image }: ControllerContext,

@@ -7,11 +7,52 @@
  * when its epoch or config version is no longer current (rule 30).
  */
 import { assert } from "../base/Assert.ts"
+import type { DeadlineHandle } from "../base/DeadlineHeap.ts"
 import type { PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { isSetConfirmed } from "../metadata/ReassignmentState.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
-import type { Election } from "./Elections.ts"
-import type { Failed } from "./Failures.ts"
+import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
+
+/**
+ * A `damaged` replica still takes part in elections, and acknowledges appends if the leader needs it for a quorum. A
+ * `stopped` replica does neither, like a lost disk.
+ */
+export type FailureState = "damaged" | "stopped"
+
+export interface Failed {
+  readonly state: FailureState
+  /** The incarnation (process run) of the node that reported the failure. */
+  readonly incarnation: number | undefined
+  readonly sinceMs: number
+}
+
+export interface Election {
+  /** The requested epoch, which is higher than every known promise. */
+  readonly epoch: number
+  /** The leader epoch and config version when the election opened. If either changes, the election is obsolete. */
+  readonly leaderEpoch: number
+  readonly configVersion: number
+  /** The target of a leadership transfer, which wins if it is eligible. */
+  readonly target: number | undefined
+  /** The nodes that were sent a promise request. */
+  readonly asked: Set<number>
+  readonly positions: Map<number, OffsetAndEpoch>
+  /** Undefined once the command that ends the election has been proposed. */
+  round: Round | undefined
+}
+
+export interface Round {
+  readonly attempt: number
+  /** All partitions that ever joined the round. `Election.round` tells which are still in it. */
+  readonly members: Array<TrackedPartition>
+  /** The number of remaining members. The round is over at 0. */
+  open: number
+  readonly endsMs: number
+  /** When the grace period ends, or undefined if it has not started. */
+  graceMs: number | undefined
+  graceEnded: boolean
+  handle: DeadlineHandle<Round> | undefined
+}
 
 export interface Transfer {
   readonly target: number

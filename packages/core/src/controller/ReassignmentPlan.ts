@@ -14,7 +14,7 @@ import type { BrokerImage, PartitionImage } from "../metadata/MetadataImage.ts"
 import { originalOf } from "../metadata/ReassignmentState.ts"
 import { countedReplicas, isLive, majorityOf } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
-import type { FailureState } from "./Failures.ts"
+import type { FailureState } from "./PartitionTable.ts"
 
 export type Step =
   | { readonly _tag: "None" }

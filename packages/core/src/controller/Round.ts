@@ -4,22 +4,9 @@
  * deadline moves to the end of a short grace period for the remaining replicas.
  */
 import { assert } from "../base/Assert.ts"
-import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
+import { DeadlineHeap } from "../base/DeadlineHeap.ts"
 import type { ControllerOptions } from "./ControllerOptions.ts"
-import type { TrackedPartition } from "./PartitionTable.ts"
-
-export interface Round {
-  readonly attempt: number
-  /** All partitions that ever joined the round. `Election.round` tells which are still in it. */
-  readonly members: Array<TrackedPartition>
-  /** The number of remaining members. The round is over at 0. */
-  open: number
-  readonly endsMs: number
-  /** When the grace period ends, or undefined if it has not started. */
-  graceMs: number | undefined
-  graceEnded: boolean
-  handle: DeadlineHandle<Round> | undefined
-}
+import type { Round, TrackedPartition } from "./PartitionTable.ts"
 
 export class RoundClock {
   readonly #options: ControllerOptions

@@ -7,8 +7,8 @@
 
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "../config/TopicConfig.ts"
-import type { TopicRequest } from "./Decide.ts"
 import { SCHEMAS_TOPIC } from "./RegistryNodes.ts"
+import type { TopicRequest } from "./TopicRequest.ts"
 
 type Settings = Pick<TopicRequest, "numPartitions" | "replicationFactor" | "configs">
 

@@ -22,6 +22,7 @@ import { place } from "./Placement.ts"
 import { validationProblem } from "./RegistryNodes.ts"
 import { shareConfigProblem } from "./ShareVersion.ts"
 import { tieredTopicProblem } from "./TieredTopics.ts"
+import type { TopicRequest } from "./TopicRequest.ts"
 import { storesRecords } from "./UnhealthyNodes.ts"
 import { configuredReplicas, isDeadLetterTopic, REPLICAS_CONFIG } from "./WantedReplicas.ts"
 
@@ -71,29 +72,6 @@ export const topicNameProblem = (name: string): string | undefined => {
   return /^[a-zA-Z0-9._-]+$/.test(name)
     ? undefined
     : `Topic name is invalid: '${name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'`
-}
-
-export interface Assignment {
-  readonly partition: number
-  readonly replicas: ReadonlyArray<number>
-}
-
-export interface TopicRequest {
-  readonly name: string
-  /** A random id, chosen once by the caller. */
-  readonly topicId: string
-  /** -1 for the broker's default. */
-  readonly numPartitions: number
-  /** -1 for the broker's default. */
-  readonly replicationFactor: number
-  /**
-   * Whether to create the topic even if there are fewer nodes than replicas. The missing replicas are added as nodes
-   * join.
-   */
-  readonly allowFewerReplicas?: boolean
-  /** Empty for automatic placement. */
-  readonly assignments: ReadonlyArray<Assignment>
-  readonly configs: ReadonlyArray<{ readonly name: string; readonly value: string | null }>
 }
 
 /** Validates a topic creation and chooses its replica assignments. */

@@ -5,9 +5,9 @@
  */
 
 import type { AppendRequest, ReplicaId } from "../replication/AppendRequest.ts"
+import { sameReplica } from "../replication/Assignment.ts"
 import type { EntryState } from "../replication/Follower.ts"
 import { type Proposal, type ProposalAcknowledgement, type ProposalEntry, requestOf } from "../replication/Proposal.ts"
-import { sameReplica } from "../replication/ReplicaContext.ts"
 import type { HostedReplica, ReplicaRouter, ReplicaShell } from "./HostedReplica.ts"
 
 /** How long an entry that is still being written may hold back the acknowledgement of durable ones. */

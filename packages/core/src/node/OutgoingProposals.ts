@@ -5,9 +5,9 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
+import { sameReplica } from "../replication/Assignment.ts"
+import type { OwnEntry } from "../replication/PeerChannel.ts"
 import type { Proposal, ProposalAcknowledgement } from "../replication/Proposal.ts"
-import type { OwnEntry } from "../replication/Proposing.ts"
-import { sameReplica } from "../replication/ReplicaContext.ts"
 import type { Offer } from "./SenderInbox.ts"
 
 /** A proposal is split after this size, so that the peer can begin before everything has arrived. */

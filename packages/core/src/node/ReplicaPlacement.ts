@@ -13,8 +13,7 @@ import { addedAtOf } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { RecoveredReplica, ReplicaOptions } from "../replication/Assignment.ts"
 import { comparePositions, ORIGIN } from "../replication/OffsetAndEpoch.ts"
-import type { Outbox } from "../replication/Output.ts"
-import { Replica } from "../replication/Replica.ts"
+import { type Outbox, Replica } from "../replication/Replica.ts"
 import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
 
 export interface PlacementPorts<D, S extends ReplicaShell<D>> {

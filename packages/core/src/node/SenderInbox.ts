@@ -3,7 +3,7 @@
  * takes from it. It is part of the replicator's mailbox, without the cost of a message for every batch.
  */
 import type { AppendRequest } from "../replication/AppendRequest.ts"
-import type { OwnEntry, PeerInbox } from "../replication/Proposing.ts"
+import type { OwnEntry, PeerInbox } from "../replication/PeerChannel.ts"
 import type { LogRead } from "../replication/SendPlan.ts"
 
 /** The entries for one proposal. */

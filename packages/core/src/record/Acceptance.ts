@@ -14,18 +14,12 @@
 import { writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import { readVarint, readVarlong, varintSize, writeVarint } from "../base/Varint.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
+import type { BatchRules, Rejection } from "./BatchRules.ts"
 import { CompressionFault, type Compressor } from "./Compression.ts"
 import { lz4IsPortable } from "./Lz4.ts"
 import * as RecordBatch from "./RecordBatch.ts"
 import { RecordScan } from "./RecordScan.ts"
-import {
-  type BatchRules,
-  type Decompression,
-  type Rejection,
-  reject,
-  rejectFault,
-  validateRecords
-} from "./Validation.ts"
+import { type Decompression, reject, rejectFault, validateRecords } from "./Validation.ts"
 
 const { Codec } = RecordBatch
 

@@ -5,9 +5,9 @@
  * It lists each invalid record, up to a limit, and uses Kafka's wording for messages that clients inspect.
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
+import type { BatchRules, RecordError, Rejection } from "./BatchRules.ts"
 import * as RecordBatch from "./RecordBatch.ts"
 import { RecordReader } from "./Records.ts"
-import type { BatchRules, RecordError, Rejection } from "./Validation.ts"
 
 /** The maximum number of invalid records that are listed individually. */
 export const RECORD_ERRORS_MAX = 1000

@@ -4,7 +4,6 @@
  */
 import type { ReplicaId } from "./AppendRequest.ts"
 import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
-import { sameReplica } from "./ReplicaContext.ts"
 
 export interface Assignment {
   readonly epoch: number
@@ -133,3 +132,5 @@ export interface RecoveredReplica {
    */
   readonly lastSequence?: number
 }
+
+export const sameReplica = (a: ReplicaId, b: ReplicaId): boolean => a.node === b.node && a.directoryId === b.directoryId

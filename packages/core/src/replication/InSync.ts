@@ -7,9 +7,9 @@
  * An epoch starts with the set from the metadata image. In epoch 0 that is all initial replicas, because the log is
  * empty. A follower that does not catch up within `lagTimeMaxMs` leaves the set.
  */
-import type { Assignment } from "./Assignment.ts"
+import { type Assignment, sameReplica } from "./Assignment.ts"
 import type { FollowerProgress } from "./FollowerProgress.ts"
-import { type ReplicaContext, sameReplica } from "./ReplicaContext.ts"
+import type { ReplicaContext } from "./ReplicaContext.ts"
 
 type Followers = ReadonlyArray<FollowerProgress>
 

@@ -9,7 +9,7 @@
 
 import { assert } from "../base/Assert.ts"
 import type { Acknowledgement, AppendRequest, Batch, Mismatch, NotYet, ReplicaId } from "./AppendRequest.ts"
-import type { Assignment } from "./Assignment.ts"
+import { type Assignment, sameReplica } from "./Assignment.ts"
 import {
   committedBy,
   type Held,
@@ -25,9 +25,10 @@ import { FollowerProgress } from "./FollowerProgress.ts"
 import { InSyncSet } from "./InSync.ts"
 import { LeadershipTransfer } from "./LeadershipTransfer.ts"
 import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
-import { type OwnEntry, promptCount, propose, type ReadAppended } from "./Proposing.ts"
+import type { OwnEntry } from "./PeerChannel.ts"
+import { promptCount, propose, type ReadAppended } from "./Proposing.ts"
 import { QuorumWatch } from "./QuorumWatch.ts"
-import { type ReplicaContext, sameReplica } from "./ReplicaContext.ts"
+import type { ReplicaContext } from "./ReplicaContext.ts"
 import { buildRequest, planRequest } from "./Requesting.ts"
 import type { SendPlan } from "./SendPlan.ts"
 import { lacksTierEnd } from "./TierEnd.ts"

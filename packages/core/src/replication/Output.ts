@@ -8,10 +8,8 @@
  * machine holds back any message that depends on a write until that write is durable.
  */
 
-import type { AppendRequest, Batch, EpochStartRecord, ReplicaMessage } from "./AppendRequest.ts"
+import type { Batch, EpochStartRecord } from "./AppendRequest.ts"
 import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
-import type { PeerChannel } from "./Proposing.ts"
-import type { Replica } from "./Replica.ts"
 
 export type ReplicaWrite<D> =
   /** A promise: from now on, the replica accepts, appends and sends nothing in an epoch below `epoch`. */
@@ -138,18 +136,3 @@ export interface Discard {
  * passes the request in again once the records are saved.
  */
 export type SaveState = "saving" | "saved" | "not-saved"
-
-export interface Outbox<D> {
-  /**
-   * The fenced nodes. Replicas read this on append, because notifying thousands of replicas of each fence would be too
-   * costly.
-   */
-  readonly fenced?: ReadonlySet<number>
-  write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void
-  /** Called before a follower truncates records. Committed records are truncated only after they are saved. */
-  save?(replica: Replica<D>, discard: Discard, request: AppendRequest<D>): SaveState
-  send(replica: Replica<D>, message: ReplicaMessage<D>): void
-  /** Without this, a leader sends only append requests. */
-  senderTo?(peer: number): PeerChannel<D>
-  event(replica: Replica<D>, event: ReplicaEvent): void
-}

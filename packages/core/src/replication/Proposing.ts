@@ -2,50 +2,16 @@
  * A leader's side of proposals. While a follower has been sent the whole log, each new batch goes straight into the next
  * proposal to its node. Otherwise the leader plans append requests, and reads the log for them.
  */
-import type { Batch, ReplicaId } from "./AppendRequest.ts"
-import type { FollowerProgress, InflightAppend } from "./FollowerProgress.ts"
-import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
-import type { ProposalEntry } from "./Proposal.ts"
+import type { FollowerProgress } from "./FollowerProgress.ts"
+import type { OwnEntry } from "./PeerChannel.ts"
 import type { ReplicaContext } from "./ReplicaContext.ts"
 import type { LogRead } from "./SendPlan.ts"
 
 /** An entry takes no more batches beyond this size, so that the follower can begin before everything has arrived. */
 const ENTRY_BYTES_MAX = 256 * 1024
 
-/** Where leaders leave their entries for a replicator. */
-export interface PeerInbox<D> {
-  add(entry: OwnEntry<D>): void
-  /** Takes over a read whose batches were added to a waiting entry. */
-  hold(read: LogRead<D>): void
-  /** Says that a commit or a leadership transfer waits for the peer. */
-  needed(): void
-}
-
-/** What a leader sees of the replicator for one peer. It can change nothing but the inbox. */
-export interface PeerChannel<D> {
-  readonly inbox: PeerInbox<D>
-  /** Whether the peer understands proposals, and keeps up with them. */
-  readonly takesEntries: boolean
-  /** The entries for a spare peer wait for a larger proposal, until a leader needs the peer. */
-  isSpare(nowMs: number): boolean
-  /** Returns whether the peer makes progress, and has not passed the requests of that time yet. */
-  isWorkingToward(nowMs: number, sinceMs: number): boolean
-}
-
 /** Reads the batch that is being appended. Returns undefined if it is not in memory. */
 export type ReadAppended<D> = (baseOffset: number, endOffset: number) => LogRead<D> | undefined
-
-/** An entry on its leader. It is in flight from its creation, and grows until it is sent. */
-export interface OwnEntry<D> extends ProposalEntry<D>, InflightAppend {
-  readonly to: ReplicaId
-  readonly createdMs: number
-  readonly batches: Array<Batch<D>>
-  end: OffsetAndEpoch
-  endOffset: number
-  highWatermark: number
-  bytes: number
-  isSent: boolean
-}
 
 /**
  * Proposes the log from `baseOffset` to its end, or only the high watermark if `read` is undefined. Returns false if the

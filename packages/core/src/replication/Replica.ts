@@ -48,18 +48,40 @@
 
 import { assert, unreachable } from "../base/Assert.ts"
 import type { AppendRequest, Batch, EpochStartRecord, Rejection, ReplicaId, ReplicaMessage } from "./AppendRequest.ts"
-import { type Assignment, type RecoveredReplica, type ReplicaOptions, sameAssignment } from "./Assignment.ts"
+import {
+  type Assignment,
+  type RecoveredReplica,
+  type ReplicaOptions,
+  sameAssignment,
+  sameReplica
+} from "./Assignment.ts"
 import { type EntryState, Follower } from "./Follower.ts"
 import type { Backlog } from "./FollowerProgress.ts"
 import { Leader } from "./Leader.ts"
 import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
-import type { Outbox, ReplicaEvent } from "./Output.ts"
+import type { Discard, ReplicaEvent, ReplicaWrite, SaveState } from "./Output.ts"
+import type { OwnEntry, PeerChannel } from "./PeerChannel.ts"
 import type { ProposalEntry } from "./Proposal.ts"
-import type { OwnEntry, ReadAppended } from "./Proposing.ts"
-import { type ReplicaContext, type ResponseBody, sameReplica } from "./ReplicaContext.ts"
+import type { ReadAppended } from "./Proposing.ts"
+import type { ReplicaContext, ResponseBody } from "./ReplicaContext.ts"
 import { ReplicaLog } from "./ReplicaLog.ts"
 import type { SendPlan } from "./SendPlan.ts"
 import type { Watermarks } from "./Watermarks.ts"
+
+export interface Outbox<D> {
+  /**
+   * The fenced nodes. Replicas read this on append, because notifying thousands of replicas of each fence would be too
+   * costly.
+   */
+  readonly fenced?: ReadonlySet<number>
+  write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void
+  /** Called before a follower truncates records. Committed records are truncated only after they are saved. */
+  save?(replica: Replica<D>, discard: Discard, request: AppendRequest<D>): SaveState
+  send(replica: Replica<D>, message: ReplicaMessage<D>): void
+  /** Without this, a leader sends only append requests. */
+  senderTo?(peer: number): PeerChannel<D>
+  event(replica: Replica<D>, event: ReplicaEvent): void
+}
 
 export type { SendPlan } from "./SendPlan.ts"
 

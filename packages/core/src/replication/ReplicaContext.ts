@@ -3,7 +3,7 @@
 import type { Acknowledgement, AppendRequest, Mismatch, NotYet, Rejection, ReplicaId } from "./AppendRequest.ts"
 import type { ReplicaOptions } from "./Assignment.ts"
 import type { Discard, ReplicaEvent, SaveState } from "./Output.ts"
-import type { PeerChannel } from "./Proposing.ts"
+import type { PeerChannel } from "./PeerChannel.ts"
 import type { ReplicaLog } from "./ReplicaLog.ts"
 
 type Response = Acknowledgement | Mismatch | Rejection | NotYet
@@ -23,5 +23,3 @@ export interface ReplicaContext<D> {
   readonly senderTo: (peer: number) => PeerChannel<D> | undefined
   readonly respond: (to: ReplicaId, body: ResponseBody) => void
 }
-
-export const sameReplica = (a: ReplicaId, b: ReplicaId): boolean => a.node === b.node && a.directoryId === b.directoryId

@@ -7,13 +7,13 @@ import {
   decideCreatePartitions,
   decideCreateTopic,
   decideElectionsAfterRestart,
-  type TopicRequest,
   topicNameProblem
 } from "../../src/metadata/Decide.ts"
 import { decideAlterConfigs } from "../../src/metadata/DecideConfigs.ts"
 import type { MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { place, placeReplacement } from "../../src/metadata/Placement.ts"
 import { replay } from "../../src/metadata/Replay.ts"
+import type { TopicRequest } from "../../src/metadata/TopicRequest.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { replayAll, topicIdOf } from "./Arbitrary.ts"
 

@@ -2,11 +2,12 @@ import { Result } from "effect"
 import { describe, expect, it } from "vitest"
 import { BrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { type Command, ConfigOp, ConfigResource } from "../../src/metadata/Command.ts"
-import { decideCreateTopic, type TopicRequest } from "../../src/metadata/Decide.ts"
+import { decideCreateTopic } from "../../src/metadata/Decide.ts"
 import { decideAlterConfigs, decideReplaceConfigs } from "../../src/metadata/DecideConfigs.ts"
 import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
 import type { MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
+import type { TopicRequest } from "../../src/metadata/TopicRequest.ts"
 import {
   effectiveWantedReplicas,
   formationCommand,

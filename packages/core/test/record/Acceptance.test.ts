@@ -4,11 +4,12 @@ import { utf8Bytes, writeInt16, writeInt32, writeInt64 } from "../../src/base/By
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "../../src/record/Acceptance.ts"
 import { BatchBuilder, buildBatch } from "../../src/record/BatchBuilder.ts"
+import type { BatchRules } from "../../src/record/BatchRules.ts"
 import { CompressionFault } from "../../src/record/Compression.ts"
 import { largestTimestamp } from "../../src/record/LargestTimestamp.ts"
 import * as RecordBatch from "../../src/record/RecordBatch.ts"
 import { readAllRecords } from "../../src/record/Records.ts"
-import { type BatchRules, makeRejection } from "../../src/record/Validation.ts"
+import { makeRejection } from "../../src/record/Validation.ts"
 import { compress, decompress, NOW, recordInput, rules } from "./batches.ts"
 
 const { Codec } = RecordBatch

@@ -4,15 +4,14 @@ import { concatBytes, utf8Bytes, writeInt32, writeInt64 } from "../../src/base/B
 import { ErrorCode, errorName } from "../../src/model/ErrorCode.ts"
 import { acceptRecords } from "../../src/record/Acceptance.ts"
 import { BatchBuilder, buildBatch, type RecordInput } from "../../src/record/BatchBuilder.ts"
+import type { BatchRules, Rejection } from "../../src/record/BatchRules.ts"
 import { CompressionFault } from "../../src/record/Compression.ts"
 import { buildMarkerBatch } from "../../src/record/ControlRecord.ts"
 import * as RecordBatch from "../../src/record/RecordBatch.ts"
 import { RECORD_ERRORS_MAX } from "../../src/record/RecordProblems.ts"
 import {
-  type BatchRules,
   type Decompression,
   makeRejection,
-  type Rejection,
   rejectFault,
   validateForLog,
   validateHeader

@@ -1,11 +1,12 @@
 /** Arbitrary records and shared pieces of the record tests. */
 import * as fc from "fast-check"
 import type { RecordInput } from "../../src/record/BatchBuilder.ts"
+import type { BatchRules } from "../../src/record/BatchRules.ts"
 import { CompressionFault, type Decompressor } from "../../src/record/Compression.ts"
 import { lz4Compress, lz4Decompress } from "../../src/record/Lz4.ts"
 import { Codec } from "../../src/record/RecordBatch.ts"
 import { snappyCompress, snappyDecompress } from "../../src/record/Snappy.ts"
-import type { BatchRules, Decompression } from "../../src/record/Validation.ts"
+import type { Decompression } from "../../src/record/Validation.ts"
 
 const field = fc.option(fc.uint8Array({ maxLength: 40 }), { nil: null })
 

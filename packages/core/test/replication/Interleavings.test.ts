@@ -6,11 +6,10 @@
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import type { ReplicaId } from "../../src/replication/AppendRequest.ts"
-import { type Assignment, defaultReplicaOptions } from "../../src/replication/Assignment.ts"
+import { type Assignment, defaultReplicaOptions, sameReplica } from "../../src/replication/Assignment.ts"
 import { majorityOf } from "../../src/replication/CommitQuorum.ts"
 import { comparePositions, type OffsetAndEpoch } from "../../src/replication/OffsetAndEpoch.ts"
 import type { ReplicaEvent } from "../../src/replication/Output.ts"
-import { sameReplica } from "../../src/replication/ReplicaContext.ts"
 import { type Node, World } from "./World.ts"
 
 const NAMES = ["A", "B", "C", "D", "E"]

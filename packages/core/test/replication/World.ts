@@ -12,8 +12,8 @@ import type {
 } from "../../src/replication/AppendRequest.ts"
 import type { Assignment, RecoveredReplica, ReplicaOptions } from "../../src/replication/Assignment.ts"
 import { type OffsetAndEpoch, ORIGIN } from "../../src/replication/OffsetAndEpoch.ts"
-import type { Outbox, ReplicaEvent, ReplicaWrite } from "../../src/replication/Output.ts"
-import { Replica } from "../../src/replication/Replica.ts"
+import type { ReplicaEvent, ReplicaWrite } from "../../src/replication/Output.ts"
+import { type Outbox, Replica } from "../../src/replication/Replica.ts"
 
 /** A batch's content is its name. */
 export type Content = string

@@ -3,10 +3,10 @@ import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { localPathArgument } from "@chronik-effect/platform/input/LocalPath.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { applyBrokerSetting, lowerSizes } from "@chronik-effect/server/config/BrokerSettings.ts"
-import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { applyBrokerSetting, archiveConfigIn, lowerSizes } from "@chronik-effect/server/config/BrokerSettings.ts"
+import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { Durability, NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
-import { archiveConfigIn } from "../../../cli/src/settings/ArchiveSettings.ts"
 import type { EmbeddedOptions } from "./Options.ts"
 
 export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Observer }): NodeConfigValues {

@@ -9,7 +9,7 @@ import {
   satisfying,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
-import { LOG_LEVELS } from "@chronik-effect/server/config/NodeDefaults.ts"
+import { LOG_LEVELS } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { EmbeddedOptions } from "./Options.ts"
 
 const port = integer(0, 65_535)

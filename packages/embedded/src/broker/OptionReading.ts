@@ -4,7 +4,7 @@
  */
 import { type Check, checkArgument, fields } from "@chronik-effect/core/base/Arguments.ts"
 import { nearMiss } from "@chronik-effect/core/base/Suggest.ts"
-import { LOG_LEVELS } from "@chronik-effect/server/config/NodeDefaults.ts"
+import { LOG_LEVELS } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { EmbeddedOptions } from "./Options.ts"
 
 type Fields = Record<string, unknown>

@@ -2,7 +2,7 @@
 
 import { brokerClient } from "@chronik-effect/admin/transport/BrokerClient.ts"
 import { noteBrokerWithoutPort } from "@chronik-effect/admin/transport/BrokerWithoutPort.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { explainStart } from "@chronik-effect/server/config/StartErrors.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import type { EmbeddedBroker } from "./EmbeddedBroker.ts"

@@ -1,6 +1,7 @@
 /** Passes the broker's log lines to the loggers of the embedding program. */
+
+import type { LogLevel as NodeLogLevel } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { LogLine } from "@chronik-effect/server/observe/Observer.ts"
-import type { BrokerOptions } from "@chronik-effect/testkit/index.ts"
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -23,7 +24,7 @@ const LEVELS = {
 } as const
 
 /** Returns the program's minimum log level, as the broker names it. */
-export const logLevelOf = (context: Context.Context<never>): NonNullable<BrokerOptions["logLevel"]> =>
+export const logLevelOf = (context: Context.Context<never>): NodeLogLevel =>
   LEVELS[Context.get(context, References.MinimumLogLevel)]
 
 /** Returns undefined if the program has no logger of its own. */

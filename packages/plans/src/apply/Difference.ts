@@ -24,8 +24,8 @@ import {
 } from "@chronik-effect/core/security/Acl.ts"
 import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { deniesWrites } from "@chronik-effect/transfer/mirror/fence/Fence.ts"
-import { canonicalName } from "../../../cli/src/commands/quota/QuotaText.ts"
 import { isSystemTopic, lostPermission, protectedPrincipals, SYSTEM_CONFIG, topicProtection } from "./Protected.ts"
+import { canonicalName } from "./QuotaLimits.ts"
 import {
   type Caller,
   type ConfigStep,

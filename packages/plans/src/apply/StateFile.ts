@@ -21,10 +21,9 @@ import {
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readBytes, readPasswordFile } from "@chronik-effect/platform/input/InputFiles.ts"
+import { type Env, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import { limitsOf } from "../../../cli/src/commands/quota/QuotaText.ts"
-import type { Env } from "../../../cli/src/settings/Environment.ts"
-import { readInt } from "../../../cli/src/settings/Setting.ts"
+import { limitsOf } from "./QuotaLimits.ts"
 import {
   type Declared,
   type DeclaredConfig,

@@ -5,7 +5,6 @@
 
 import { existsSync } from "node:fs"
 import { fileURLToPath } from "node:url"
-import { isUrl, parseLocation } from "@chronik-effect/transfer/objects/Location.ts"
 import { reasonOf } from "../runtime/Thrown.ts"
 import { usage } from "../terminal/CliFailure.ts"
 import { warn } from "../terminal/Output.ts"
@@ -14,7 +13,7 @@ import { warn } from "../terminal/Output.ts"
  * Matches a scheme, which may be nested as in `s3:https://`. One letter is a Windows drive. One slash is enough, because
  * programs that join paths remove the second.
  */
-const URL_START = /^\s*([a-z][a-z\d+.-]+)(?::[a-z][a-z\d+.-]*)*:[/\\]/i
+export const URL_START: RegExp = /^\s*([a-z][a-z\d+.-]+)(?::[a-z][a-z\d+.-]*)*:[/\\]/i
 
 /**
  * Returns a path as it is, and converts a `file:` URL. Throws for any other URL. `name` says where the text came from.
@@ -43,27 +42,6 @@ export function localPath(text: string, name: string, fail: (message: string) =>
   } catch (error) {
     throw fail(`${name} is not a valid file URL: ${reasonOf(error)}. Use a path, or a URL such as file:///var/data.`)
   }
-}
-
-/** Like `localPath`, but returns the URL of a bucket as it is. It rejects a URL that names a local directory. */
-export function backupPath(text: string): string {
-  if (!URL_START.test(text)) {
-    if (!isUrl(text)) return text
-    warn(
-      'The backup location is a local directory. To confirm that, put "./" before it. A bucket URL starts with s3://.'
-    )
-    return `./${text}`
-  }
-  if (existsSync(text)) {
-    throw usage(
-      'An earlier release has written a backup with this URL to the local disk. To use that backup, put "./" before the URL. ' +
-        "To use the URL, run the command in another directory."
-    )
-  }
-  const parsed = parseLocation(text)
-  if (parsed._tag === "Success" && parsed.success._tag === "Bucket") return text.trim()
-  if (parsed._tag === "Success" || /^\s*file:/i.test(text)) return localPath(text, "The backup directory")
-  throw usage(`The backup location is not valid. ${parsed.failure}`)
 }
 
 /** Like `localPath`, for an argument of a library function. */

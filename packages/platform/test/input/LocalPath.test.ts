@@ -6,8 +6,9 @@ import { valuesOf } from "@chronik-effect/embedded/broker/NodeValues.ts"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { parse } from "../../../cli/src/args/Command.ts"
 import { ROOT } from "../../../cli/src/Commands.ts"
+import { backupPath } from "../../../cli/src/commands/backup/BackupPath.ts"
 import { resolveSettings } from "../../../cli/src/settings/Sources.ts"
-import { backupPath, localPath } from "../../src/input/LocalPath.ts"
+import { localPath } from "../../src/input/LocalPath.ts"
 
 const REJECTED = "is a URL (s3://), but only local directories are supported"
 

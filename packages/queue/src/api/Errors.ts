@@ -1,27 +1,6 @@
-/** The errors of `chronik-effect/queue`. */
+/** The errors with which a handler rejects a job or asks for a retry. */
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
 import { RETRY_JOB_OPTIONS } from "./OptionChecks.ts"
-
-export type QueueErrorCode =
-  | "BROKER"
-  | "CONFIG"
-  | "CLOSED"
-  | "INVALID_PAYLOAD"
-  | "HANDLER_FAILED"
-  | "REJECTED"
-  | "TIMED_OUT"
-  | "LOCK_LOST"
-
-export class QueueError extends Error {
-  readonly _tag = "QueueError"
-  override readonly name = "QueueError"
-  readonly code: QueueErrorCode
-
-  constructor(code: QueueErrorCode, message: string, cause?: unknown) {
-    super(message, cause === undefined ? {} : { cause })
-    this.code = code
-  }
-}
 
 /** Thrown by a handler to end a job without another attempt. The job becomes a dead letter. */
 export class RejectJob extends Error {

@@ -2,7 +2,7 @@
 import { inspect } from "node:util"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { escapedText } from "@chronik-effect/core/base/Escapes.ts"
-import { QueueError, type QueueErrorCode } from "./Errors.ts"
+import { QueueError, type QueueErrorCode } from "./QueueError.ts"
 import { runningHeaders } from "./Records.ts"
 import type { Job } from "./Types.ts"
 

@@ -1,5 +1,5 @@
 /** The public types of `chronik-effect/queue`. */
-import type { QueueError } from "./Errors.ts"
+import type { QueueError } from "./QueueError.ts"
 
 export interface ConnectOptions {
   /** One or more brokers, as `host:port`. */

@@ -8,17 +8,16 @@ import * as Effect from "effect/Effect"
 import { type Content, type Wait, withWait } from "../topics/JobHeaders.ts"
 import { CLOCK_PARTITION, partitionFor, waitTopicOf } from "../topics/JobTopics.ts"
 import { endedMessage, Owners } from "../topics/Owners.ts"
+import { isDeleted } from "../topics/Setup.ts"
 import { isForbidden, topicExists } from "../topics/TopicSetup.ts"
 import { type Arrivals, UNWATCHED_MS_MAX } from "./Arrivals.ts"
 import { type Copy, idOf } from "./Copies.ts"
 import { Election, type Term } from "./Election.ts"
 import type { Position } from "./Lane.ts"
 import { MoveMachine, type Step } from "./MoveMachine.ts"
-import { isDeleted, RoundWriter, type RoundWriterOptions } from "./RoundWriter.ts"
+import { RoundWriter, type RoundWriterOptions } from "./RoundWriter.ts"
 import { makeTurn, type Turn } from "./Turns.ts"
 import { deleteBefore, fetchPages, rangesFrom, searchSince, stableProgress, type WaitTopic } from "./WaitReader.ts"
-
-export { isDeleted }
 
 /** The limit for the requests that only tidy up. */
 const CLEANUP_MS_MAX = 1_000

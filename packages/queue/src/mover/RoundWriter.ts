@@ -15,6 +15,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import * as Effect from "effect/Effect"
 import { waitTopicOf } from "../topics/JobTopics.ts"
+import { isDeleted } from "../topics/Setup.ts"
 import type { Copy } from "./Copies.ts"
 import type { FailedCopy } from "./MoveMachine.ts"
 
@@ -44,9 +45,6 @@ export interface RoundWriterOptions {
   readonly destination: string
   readonly onError: (error: ClientError) => void
 }
-
-export const isDeleted = ({ code }: ClientError): boolean =>
-  code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || code === ErrorCode.UNKNOWN_TOPIC_ID
 
 function batchesOf(topic: string, byPartition: Map<number, Array<Copy>>, bytesMax: number): Array<TransactionBatch> {
   const batches: Array<TransactionBatch & { readonly records: Array<Copy["record"]> }> = []

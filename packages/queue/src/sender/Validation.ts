@@ -1,6 +1,7 @@
 /** Validates a job before it is sent. A synchronous schema runs without a promise, so that jobs keep their order. */
-import { QueueError } from "../api/Errors.ts"
+
 import { isSameValue } from "../api/Host.ts"
+import { QueueError } from "../api/QueueError.ts"
 import { payloadOf, warnOnce } from "../api/Records.ts"
 import { reasonOf } from "../api/Reports.ts"
 import type { StandardSchema } from "../api/Types.ts"

@@ -1,9 +1,9 @@
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { refusesRecord } from "@chronik-effect/client/produce/Transactions.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { isDeleted } from "../mover/Mover.ts"
 
 /** Returns whether `before` sends again after this error. */
 export const isCurable = (error: ClientError): boolean => refusesRecord(error) || isDeleted(error)
@@ -49,3 +49,6 @@ export class Setup {
     })
   }
 }
+
+export const isDeleted = ({ code }: ClientError): boolean =>
+  code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || code === ErrorCode.UNKNOWN_TOPIC_ID

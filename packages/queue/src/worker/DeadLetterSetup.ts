@@ -5,7 +5,7 @@ import { type ClientError, clientError } from "@chronik-effect/client/connection
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
 import * as Effect from "effect/Effect"
-import { QueueError } from "../api/Errors.ts"
+import { QueueError } from "../api/QueueError.ts"
 import { configError } from "../api/Reports.ts"
 import { DEAD_LETTER_PREFIX, deadLetterTopicOf, VALID_NAME } from "../topics/JobTopics.ts"
 import {

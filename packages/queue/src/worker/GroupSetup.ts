@@ -11,7 +11,7 @@ import { type ClientError, clientError } from "@chronik-effect/client/connection
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 
 import * as Effect from "effect/Effect"
-import type { QueueError } from "../api/Errors.ts"
+import type { QueueError } from "../api/QueueError.ts"
 import { configError } from "../api/Reports.ts"
 
 const RESET = "share.auto.offset.reset"

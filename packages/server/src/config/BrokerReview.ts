@@ -3,7 +3,7 @@ import { type ConfigEnvironment, resolvePlaceholders } from "@chronik-effect/cor
 import { type Review, reviewSettings } from "@chronik-effect/core/config/SettingReview.ts"
 import * as Result from "effect/Result"
 import { type ListenerSetting, listenersOf } from "./Listeners.ts"
-import type { NodeConfigValues } from "./NodeConfig.ts"
+import type { NodeConfigValues } from "./NodeSettings.ts"
 
 export const reviewBroker = (
   values: NodeConfigValues,

@@ -69,3 +69,6 @@ export function lowerSizes(configs: Map<string, string>): ReadonlyArray<string> 
 /** Maps `CHRONIK_BROKER_LOG_RETENTION_MS` to `log.retention.ms`, because a variable name cannot contain dots. */
 export const brokerNameOfVariable = (variable: string, prefix: string): string =>
   variable.slice(prefix.length).toLowerCase().replaceAll("_", ".")
+
+export const archiveConfigIn = (broker: ReadonlyMap<string, string>): string | undefined =>
+  [...broker.keys()].find((name) => name.startsWith("archive."))

@@ -2,13 +2,7 @@
  * The default settings of a node. They are separate from `NodeConfig`, so that a command that starts no node loads none
  * of the node's layers.
  */
-import type { AdminSetting, NodeConfigValues } from "./NodeConfig.ts"
-
-export const LOG_FORMATS = ["pretty", "json", "logfmt"] as const
-export type LogFormat = (typeof LOG_FORMATS)[number]
-
-export const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "none"] as const
-export type LogLevel = (typeof LOG_LEVELS)[number]
+import type { AdminSetting, NodeConfigValues } from "./NodeSettings.ts"
 
 /** The default admin port of `serve`. */
 export const DEFAULT_ADMIN: AdminSetting = { host: "127.0.0.1", port: 9094, exactly: false }

@@ -6,7 +6,7 @@
  */
 import { REGISTRY_PORT_DEFAULT } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
-import type { NodeConfigValues } from "./NodeConfig.ts"
+import type { NodeConfigValues } from "./NodeSettings.ts"
 
 type ListenConfig = Pick<
   NodeConfigValues,

@@ -10,7 +10,7 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import type { Effect } from "effect/Effect"
 import type { RpcMessage } from "effect/rpc"
 import type { SecurityProtocol } from "./Listeners.ts"
-import type { Durability } from "./NodeConfig.ts"
+import type { Durability } from "./NodeSettings.ts"
 
 export interface RecoveryFacts {
   /**

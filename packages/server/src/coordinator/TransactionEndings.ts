@@ -18,12 +18,7 @@ import { TransactionState } from "@chronik-effect/core/transaction/Transaction.t
 import type { Ending } from "@chronik-effect/core/transaction/TransactionMachine.ts"
 import { Effect, Schedule } from "effect"
 import type { MarkerHold } from "./MarkerHold.ts"
-import type { EndOfTransaction } from "./TransactionMarkers.ts"
-
-export interface TopicPartition {
-  readonly topic: string
-  readonly partition: number
-}
+import type { EndOfTransaction, TopicPartition } from "./TransactionMarkers.ts"
 
 export interface EndingParts {
   /** This node's id. */

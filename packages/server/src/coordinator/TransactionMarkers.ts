@@ -12,7 +12,11 @@ import type { Append } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { GroupCoordinator, OFFSETS_TOPIC } from "./GroupCoordinator.ts"
-import type { TopicPartition } from "./TransactionEndings.ts"
+
+export interface TopicPartition {
+  readonly topic: string
+  readonly partition: number
+}
 
 export type EndOfTransaction = Omit<Extract<TransactionRequest, { readonly _tag: "End" }>, "_tag" | "topics">
 

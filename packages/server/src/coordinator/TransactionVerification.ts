@@ -15,8 +15,9 @@ import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Verification } from "../replication/PartitionTransactions.ts"
 import { TransactionCoordinator } from "./TransactionCoordinator.ts"
-import { byTopic, type TopicPartition } from "./TransactionEndings.ts"
+import { byTopic } from "./TransactionEndings.ts"
 import { type CoordinatorRequest, handleCoordinatorRequest } from "./TransactionHandlers.ts"
+import type { TopicPartition } from "./TransactionMarkers.ts"
 import { TransactionPeers } from "./TransactionPeers.ts"
 
 /** The options that follow from the producer's request. */

@@ -7,13 +7,9 @@
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import type { CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
-import {
-  type Decision,
-  decideCreateTopic,
-  type Rejection,
-  type TopicRequest
-} from "@chronik-effect/core/metadata/Decide.ts"
+import { type Decision, decideCreateTopic, type Rejection } from "@chronik-effect/core/metadata/Decide.ts"
 import type { CommandResult, MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { TopicRequest } from "@chronik-effect/core/metadata/TopicRequest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Random, Result } from "effect"
 import type { MetadataError, MetadataStore } from "./MetadataStore.ts"

@@ -8,7 +8,7 @@ import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts
 import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { REGISTRY_ENDPOINT } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { RecordError } from "@chronik-effect/core/record/Validation.ts"
+import type { RecordError } from "@chronik-effect/core/record/BatchRules.ts"
 import { Context, Effect } from "effect"
 
 export interface SchemaRejection {

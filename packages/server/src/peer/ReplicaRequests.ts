@@ -4,8 +4,8 @@
  */
 import { encodeReplicaMessage, encodeSenderAndReceiver, isCopied } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Writer } from "@chronik-effect/core/protocol/codec/Writer.ts"
+import { sameReplica } from "@chronik-effect/core/replication/Assignment.ts"
 import type { ReplicationMessage } from "@chronik-effect/core/replication/Proposal.ts"
-import { sameReplica } from "@chronik-effect/core/replication/ReplicaContext.ts"
 import type { EndOfTickTask, EventLoopTick } from "../io/process/EventLoopTick.ts"
 import type { PeerLink } from "./PeerLink.ts"
 

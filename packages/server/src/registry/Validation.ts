@@ -8,10 +8,10 @@
 
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { RecordError } from "@chronik-effect/core/record/BatchRules.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { Codec, codecId, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
-import type { RecordError } from "@chronik-effect/core/record/Validation.ts"
 import { decompress } from "@chronik-effect/platform/compression/Compression.ts"
 import { nextSlice } from "@chronik-effect/platform/runtime/Slices.ts"
 import { headerPrefix, type RecordPart, type SchemaHandle, schemaAt } from "@chronik-effect/schemas/records/Framing.ts"

@@ -9,7 +9,8 @@ import { readTimelines } from "@chronik-effect/transfer/archive/Journal.ts"
 import { type ChosenPoint, choosePoint, timeText } from "@chronik-effect/transfer/archive/Points.ts"
 import { readNotices, retireAdvice } from "@chronik-effect/transfer/archive/TimelineFacts.ts"
 import { Effect, HashMap } from "effect"
-import { NodeConfig, type RestoreSetting } from "../config/NodeConfig.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import type { RestoreSetting } from "../config/NodeSettings.ts"
 import {
   type Metadata,
   type OpenStore,

@@ -16,7 +16,7 @@ import { encodeDeliveryState } from "@chronik-effect/core/share/DeliveryState.ts
 import { REDRIVE_PREFIX } from "@chronik-effect/queue/topics/JobTopics.ts"
 import { forEachKeyedRecord, type GroupPosition, readGroups } from "@chronik-effect/transfer/import/ArchivedGroups.ts"
 import type { Losses } from "@chronik-effect/transfer/import/Losses.ts"
-import type { Point } from "@chronik-effect/transfer/import/RestoreLogs.ts"
+import type { Point } from "@chronik-effect/transfer/import/Point.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Array as Arrays, Clock, Effect } from "effect"
 import { BATCH_OVERHEAD_BYTES, bytesOf } from "../coordinator/CoordinatorLog.ts"

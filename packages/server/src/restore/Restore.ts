@@ -24,13 +24,8 @@ import { dropUnusedTiers, hasRecords, isTiered, presetTier } from "@chronik-effe
 import { loadPoint } from "@chronik-effect/transfer/archive/LostEntries.ts"
 import { timeText } from "@chronik-effect/transfer/archive/Points.ts"
 import { Losses, lossSummary } from "@chronik-effect/transfer/import/Losses.ts"
-import {
-  logsOf,
-  type Point,
-  type RestoreProgress,
-  restoreLogs,
-  sourceOf
-} from "@chronik-effect/transfer/import/RestoreLogs.ts"
+import type { Point } from "@chronik-effect/transfer/import/Point.ts"
+import { logsOf, type RestoreProgress, restoreLogs, sourceOf } from "@chronik-effect/transfer/import/RestoreLogs.ts"
 import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.ts"
 import { Clock, Effect, Random, Result } from "effect"
 import { unenforceable } from "../access/OpenPeerPort.ts"

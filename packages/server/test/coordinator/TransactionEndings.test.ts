@@ -11,12 +11,8 @@ import { type Transaction, TransactionState } from "@chronik-effect/core/transac
 import { Deferred, Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
 import { MarkerHold } from "../../src/coordinator/MarkerHold.ts"
-import {
-  completeTransaction,
-  type EndingParts,
-  EndingProgress,
-  type TopicPartition
-} from "../../src/coordinator/TransactionEndings.ts"
+import { completeTransaction, type EndingParts, EndingProgress } from "../../src/coordinator/TransactionEndings.ts"
+import type { TopicPartition } from "../../src/coordinator/TransactionMarkers.ts"
 import { turns } from "../replication/PartitionHarness.ts"
 
 const HERE = 1

@@ -1,4 +1,5 @@
 /** `topic()`: the records and offsets of one topic. */
+
 import {
   type Checks,
   checkArgument,
@@ -11,6 +12,7 @@ import {
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import type { Harness } from "../harness/Harness.ts"
 import * as Reading from "../operations/Reading.ts"
+import type { DecodedViews } from "../operations/RecordTypes.ts"
 import { duration } from "../rules/Duration.ts"
 import { recordText } from "../rules/SentBatches.ts"
 import { fitsWhere } from "../rules/Where.ts"
@@ -34,7 +36,7 @@ export function recordOf(
   topic: string,
   partition: number,
   stored: ReadRecord,
-  { decodedKey, decodedValue }: Reading.DecodedViews = {}
+  { decodedKey, decodedValue }: DecodedViews = {}
 ): TopicRecord {
   const { offset, timestamp } = stored
   const value = contentOf(stored.value, decodedValue)

@@ -3,7 +3,7 @@
 import { Addresses } from "@chronik-effect/platform/net/NetClient.ts"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { BrokerLifecycle } from "@chronik-effect/server/cluster/BrokerLifecycle.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { type Listen, Ports } from "@chronik-effect/server/io/net/Net.ts"
 import { ControllerRequests } from "@chronik-effect/server/metadata/ControllerRequests.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"

@@ -12,7 +12,7 @@ import {
   type Connect,
   ConnectFailed
 } from "@chronik-effect/platform/net/NetClient.ts"
-import type { PeerSetting } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { PeerSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { Listening, NetSocket, SocketEvents } from "@chronik-effect/server/io/net/Net.ts"
 import { afterCallback, afterNextPoll } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import { Effect } from "effect"

@@ -4,7 +4,7 @@
  */
 
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { CallAdmin } from "@chronik-effect/server/config/StartReport.ts"
 import { afterCallback } from "@chronik-effect/server/io/process/EventLoopTick.ts"
 import type { Harness } from "../harness/Harness.ts"

@@ -1,5 +1,6 @@
 /** How a test node differs from a production node, so that tests do not wait for it. */
-import type { NodeConfigShape, NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigShape } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { type Platform, platformOf } from "@chronik-effect/server/Layers.ts"
 
 const CENTURY_MS = 100 * 365 * 86_400_000

@@ -8,11 +8,8 @@ import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Clock, Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { callClient } from "../harness/KitClient.ts"
+import type { OutgoingRecord } from "./RecordTypes.ts"
 import { noSuchPartition, requireTopic } from "./Topics.ts"
-
-export interface OutgoingRecord extends RecordInput {
-  readonly partition?: number | undefined
-}
 
 export interface Placed {
   readonly partition: number

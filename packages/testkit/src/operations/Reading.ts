@@ -3,13 +3,13 @@
 import { listTransactions } from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/connection/KafkaClient.ts"
-import type { DecodedView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
 import { callClient, withClient } from "../harness/KitClient.ts"
 import { boundsOf, partitionsOf, readRange } from "./Ranges.ts"
+import type { DecodedViews } from "./RecordTypes.ts"
 import { deadLetterSources, skipBackoff } from "./Retries.ts"
 import type { Decode } from "./Schemas.ts"
 import { counted } from "./Text.ts"
@@ -47,12 +47,6 @@ export async function offsets(
   await afterMarkers(harness, name)
   const bounds = await callClient(harness, (client) => topicBounds(client, name))
   return bounds.map(({ start, end }, partition) => ({ partition, start, end }))
-}
-
-/** The parts of a record that name a schema. */
-export interface DecodedViews {
-  readonly decodedKey?: DecodedView | undefined
-  readonly decodedValue?: DecodedView | undefined
 }
 
 export interface Selection<A> {

@@ -12,8 +12,7 @@ import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import { nodeRegistry } from "@chronik-effect/server/admin/handlers/NodeRegistry.ts"
 import { Effect } from "effect"
 import type { Harness } from "../harness/Harness.ts"
-import type { OutgoingRecord } from "./Producing.ts"
-import type { DecodedViews } from "./Reading.ts"
+import type { DecodedViews, OutgoingRecord } from "./RecordTypes.ts"
 
 const NO_NODE = new RegistryUnreachable({ message: "No node is running. Restart one, or start a new broker." })
 const NO_REGISTRY =

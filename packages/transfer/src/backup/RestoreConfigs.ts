@@ -23,9 +23,7 @@ import {
 } from "@chronik-effect/core/config/TopicConfig.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"
-import type { SavedTopic } from "./Manifest.ts"
-
-export type Configs = SavedTopic["configs"]
+import type { Configs } from "../import/TopicRequests.ts"
 
 /** The config that marks an unfinished restore. Its value is one below the default of 2^63 - 1. */
 const MARK = { name: "message.timestamp.before.max.ms", value: "9223372036854775806" }

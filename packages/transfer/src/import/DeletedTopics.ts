@@ -7,7 +7,7 @@ import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import { Effect } from "effect"
 import { listEntries, loadCatalog } from "../archive/Journal.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
-import type { Point } from "./RestoreLogs.ts"
+import type { Point } from "./Point.ts"
 
 /** Returns the last index below `end` that passes, or -1. The steps double, so a short run of indexes can be missed. */
 const searchBack = Effect.fnUntraced(function* (

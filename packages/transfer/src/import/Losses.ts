@@ -10,7 +10,7 @@ import { ArchiveError } from "../archive/Documents.ts"
 import { readStart } from "../archive/History.ts"
 import { readNotices } from "../archive/TimelineFacts.ts"
 import type { ObjectStore, StoreError } from "../objects/ObjectStore.ts"
-import type { Point } from "./RestoreLogs.ts"
+import type { Point } from "./Point.ts"
 
 export interface LostOffsets {
   /** The name in the archive. */

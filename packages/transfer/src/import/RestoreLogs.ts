@@ -10,7 +10,7 @@ import {
   isContiguous
 } from "@chronik-effect/core/archive/Catalog.ts"
 import type { ArchivedTopic } from "@chronik-effect/core/archive/ClusterState.ts"
-import { type EntryName, formatEntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
+import { formatEntryName, parseEntryName } from "@chronik-effect/core/archive/Names.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { countGarbage } from "@chronik-effect/platform/memory/HeapGarbage.ts"
@@ -23,12 +23,7 @@ import { type ImportTarget, importBatches, importedEnd, placeholderFor, withoutP
 import { setImportSources } from "./ImportState.ts"
 import type { Losses } from "./Losses.ts"
 import { makePace, UNPACED } from "./Pacing.ts"
-
-export interface Point {
-  readonly timeline: string
-  readonly name: EntryName
-  readonly catalog: Catalog
-}
+import type { Point } from "./Point.ts"
 
 export interface Target {
   readonly topic: ArchivedTopic

@@ -15,8 +15,18 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
-import type { Configs } from "../backup/RestoreConfigs.ts"
-import type { ConfigChanges, TopicConfigs } from "../mirror/topics/TopicConfigs.ts"
+
+export interface TopicConfigs {
+  /** The effective values. */
+  readonly all: Configs
+  /** The values that are set on the topic. */
+  readonly own: Configs
+}
+
+/** Null removes a config. */
+export type ConfigChanges = ReadonlyArray<readonly [name: string, value: string | null]>
+
+export type Configs = Readonly<Record<string, string>>
 
 export type Failures = ReadonlyArray<readonly [topic: string, message: string]>
 

@@ -12,7 +12,7 @@ import { markerRecord } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import { putDocument } from "../../src/archive/Documents.ts"
-import type { Point } from "../../src/import/RestoreLogs.ts"
+import type { Point } from "../../src/import/Point.ts"
 import type { ObjectStore } from "../../src/objects/ObjectStore.ts"
 
 export const TIMELINE = "00000000000000aa"

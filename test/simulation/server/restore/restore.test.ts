@@ -14,7 +14,7 @@ import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { loadMarks } from "@chronik-effect/queue/letters/RedriveLog.ts"
-import type { RestoreSetting } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { RestoreSetting } from "@chronik-effect/server/config/NodeSettings.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import * as Creation from "@chronik-effect/server/metadata/TopicCreation.ts"
 import { Started } from "@chronik-effect/server/Started.ts"

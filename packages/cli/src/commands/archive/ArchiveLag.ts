@@ -2,13 +2,13 @@
 
 import { isAdminError } from "@chronik-effect/admin/NodeClient.ts"
 import { warningsOf } from "@chronik-effect/client/health/ArchiveHealth.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withAdmin } from "../../connect/WithAdmin.ts"
 import { lagText, pointText } from "../../render/archive.ts"
-import { readInt } from "../../settings/Setting.ts"
 
 export async function status(parsed: Parsed): Promise<number> {
   const misplaced = ["at", "timeline"].find((name) => parsed.flags.has(name))

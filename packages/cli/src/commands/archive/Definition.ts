@@ -1,7 +1,6 @@
 /** Definitions of the commands that inspect the continuous backup of `serve --archive`. */
 import type { Command, Flag, Parsed } from "../../args/Command.ts"
-import { JSON_OUTPUT, PLAN_FLAGS } from "../../connect/ClientFlags.ts"
-import { ADMIN } from "../inspect/Definition.ts"
+import { ADMIN, JSON_OUTPUT, PLAN_FLAGS } from "../../connect/ClientFlags.ts"
 
 const LOCATION = { name: "location", doc: "The archive: s3://bucket/prefix or a directory" }
 

@@ -2,7 +2,6 @@
 
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { runWithFiles, withFiles } from "@chronik-effect/platform/input/FileAccess.ts"
-import { backupPath } from "@chronik-effect/platform/input/LocalPath.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr } from "@chronik-effect/platform/terminal/Output.ts"
 import { backUp } from "@chronik-effect/transfer/backup/Backup.ts"
@@ -15,7 +14,8 @@ import { completeManifest, verifyTopics } from "@chronik-effect/transfer/backup/
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
-import { optionalInt, pairs } from "../topic/Topic.ts"
+import { optionalInt, pairs } from "../../settings/ConfigFlags.ts"
+import { backupPath } from "./BackupPath.ts"
 import { isArchive, restoreArchive } from "./RestoreArchive.ts"
 
 /** Runs a command with a progress line, and prints its summary. */

@@ -1,7 +1,4 @@
-/**
- * Definitions of `backup` and `restore`, which copy topics and group offsets to a directory and back to a cluster, and
- * of `salvage`, which reads a damaged data directory.
- */
+/** Definitions of `backup` and `restore`. */
 import type { Command, Flag } from "../../args/Command.ts"
 import { CLUSTER, JSON_OUTPUT } from "../../connect/ClientFlags.ts"
 
@@ -75,20 +72,4 @@ export const restore: Command = {
     ]
   ],
   run: async (parsed) => (await import("./Backup.ts")).restore(parsed)
-}
-
-export const salvage: Command = {
-  name: "salvage",
-  doc: "Copy everything that is intact in a damaged data directory to a new one",
-  notes: [
-    "Stop the node first. The damaged directory is only read. The new directory starts as a single node, even if the damaged one belonged to a cluster.",
-    "The exit code is 0 if nothing is lost, and 3 if the new directory starts but something is or may be lost."
-  ],
-  flags: [
-    { name: "data-dir", value: "DIR", doc: "Damaged data directory (required)" },
-    { name: "to", value: "DIR", doc: "New or empty directory for the result (required)" },
-    JSON_OUTPUT
-  ],
-  examples: [["Salvage a directory", "chronik-effect salvage --data-dir /var/lib/chronik --to /var/lib/chronik-new"]],
-  run: async (parsed) => (await import("../salvage/Salvage.ts")).salvage(parsed)
 }

@@ -16,9 +16,7 @@ import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { compress } from "@chronik-effect/platform/compression/Compression.ts"
-import type { KeyPattern, Payload, Plan } from "./Plan.ts"
-
-export const VALUE_BYTES_MIN = 20
+import { type KeyPattern, type Payload, type Plan, VALUE_BYTES_MIN } from "./Plan.ts"
 
 /** Hashes a record's identity, to be mixed into the checksum of its body (murmur3's finalizer). */
 export function identityHash(tag: number, lane: number, sequence: number): number {

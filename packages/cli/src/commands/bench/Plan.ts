@@ -2,10 +2,9 @@
  * The plan of a benchmark run. It is read from the command line and validated before connecting.
  */
 import type { Acks } from "@chronik-effect/client/produce/Produce.ts"
+import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import type { Parsed } from "../../args/Command.ts"
-import { readChoice, readInt } from "../../settings/Setting.ts"
-import { VALUE_BYTES_MIN } from "./Content.ts"
 
 export const MODES = ["produce", "consume", "round-trip", "metadata"] as const
 export type Mode = (typeof MODES)[number]
@@ -137,3 +136,5 @@ function readKey(text: string): KeyPattern {
   if (head === "fixed" && colon + 1 < text.length) return { kind: "fixed", text: text.slice(colon + 1) }
   throw usage(`--key must be none, sequence, random, random:N or fixed:TEXT, but is "${text}".`)
 }
+
+export const VALUE_BYTES_MIN = 20

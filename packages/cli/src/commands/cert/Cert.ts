@@ -7,13 +7,13 @@ import { isIP } from "node:net"
 import { join } from "node:path"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { orFileFailure, runWithFiles } from "@chronik-effect/platform/input/FileAccess.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import type { Parsed } from "../../args/Command.ts"
-import { readInt } from "../../settings/Setting.ts"
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const
 const DAY_MS = 86_400_000

@@ -17,6 +17,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { nodeRemoval } from "@chronik-effect/plans/kinds/Nodes.ts"
 import { spreadReplicas } from "@chronik-effect/plans/kinds/Replicas.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
@@ -25,7 +26,6 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
-import { readInt } from "../../settings/Setting.ts"
 import { describeSpread } from "./ClusterMoves.ts"
 
 const NODE_MAX = 2_147_483_647

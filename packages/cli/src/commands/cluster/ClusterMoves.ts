@@ -12,6 +12,7 @@ import { nodeList, plural } from "@chronik-effect/core/text/Plural.ts"
 import type { ChangeOf, Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import * as Replicas from "@chronik-effect/plans/kinds/Replicas.ts"
 import { lookAtUpgrade, type SeenUpgrade, upgradeWarnings } from "@chronik-effect/plans/kinds/Versions.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
@@ -19,7 +20,6 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
-import { readInt } from "../../settings/Setting.ts"
 
 const NODE_MAX = 2_147_483_647
 const PARTITION_MAX = 1_000_000

@@ -5,6 +5,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { REPAIR_PREFIX } from "@chronik-effect/core/protocol/ResetElection.ts"
 import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
 import { LOSS, ResetRejected, resetPartition } from "@chronik-effect/plans/kinds/ResetPartition.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { type CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
@@ -12,7 +13,6 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { confirm, planOf, warnAbout } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
-import { readInt } from "../../settings/Setting.ts"
 
 const PARTITION_MAX = 1_000_000
 

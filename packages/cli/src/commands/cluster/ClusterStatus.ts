@@ -9,7 +9,7 @@ import {
   type NodeProblem,
   type PartitionTrouble
 } from "@chronik-effect/client/health/ClusterHealth.ts"
-import { fewReplicasRemedy, hasFewReplicas } from "@chronik-effect/client/health/FewReplicas.ts"
+import { fewReplicasRemedy } from "@chronik-effect/client/health/FewReplicas.ts"
 import { SAFE_REPLICAS } from "@chronik-effect/core/metadata/Replicas.ts"
 import { nodeList } from "@chronik-effect/core/text/Plural.ts"
 import { sizeText } from "@chronik-effect/core/text/Units.ts"
@@ -19,33 +19,12 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { withClient } from "../../connect/WithClient.ts"
+import { describeProblem, NO_CONTROLLER, nameOf, withFewReplicas } from "../../render/problems.ts"
 import { renderTable } from "../../render/table.ts"
 import { releaseText, renderUpgrade } from "../../render/upgrade.ts"
 
-export const NO_CONTROLLER =
-  "There is no controller: a majority of the voting nodes cannot reach each other. This status is the last " +
-  "known state."
 /** The number of lines shown per kind of problem. The rest are only counted. */
 const SHOWN_MAX = 20
-
-const nameOf = ({ topic, partition }: Pick<NodeProblem, "topic" | "partition">): string => `${topic}-${partition}`
-
-export const describeProblem = (problem: NodeProblem): string =>
-  `Node ${problem.node}, ${problem.kind}${problem.topic === undefined ? "" : ` on ${nameOf(problem)}`}: ${problem.message}`
-
-/**
- * Returns the partitions that have one or two replicas in a cluster. Their `replicas` leave out an unfinished copy,
- * which would not save the records.
- */
-export const withFewReplicas = ({ nodes, partitions, moves }: ClusterHealth): ClusterHealth["partitions"] => {
-  const adding = new Map(moves?.map((move) => [nameOf(move), move.adding]))
-  return partitions
-    .filter(({ replicas }) => hasFewReplicas(replicas.length, nodes.length))
-    .map((one) => ({
-      ...one,
-      replicas: one.replicas.filter((node) => one.inSync.includes(node) || !adding.get(nameOf(one))?.includes(node))
-    }))
-}
 
 export async function status(parsed: Parsed): Promise<number> {
   const { found, open } = await withClient(parsed, (client) =>

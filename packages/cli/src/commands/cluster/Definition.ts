@@ -1,9 +1,8 @@
 /** Definitions of the `cluster` commands. */
 
 import type { Argument, Command, Flag } from "../../args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS, YES } from "../../connect/ClientFlags.ts"
+import { ADMIN, CLUSTER, JSON_OUTPUT, PLAN_FLAGS, YES } from "../../connect/ClientFlags.ts"
 import { ARCHIVE_SETTINGS } from "../../settings/ArchiveSettings.ts"
-import { ADMIN } from "../inspect/Definition.ts"
 
 const DEV_DIRECTORY: Flag = {
   name: "data-dir",

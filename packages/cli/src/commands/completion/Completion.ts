@@ -3,9 +3,9 @@
  */
 
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
+import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import { type Command, commandsOf, type Flag, HELP, type Parsed } from "../../args/Command.ts"
-import { readChoice } from "../../settings/Setting.ts"
 
 const flagsOf = (command: Command): ReadonlyArray<Flag> => [...command.flags, HELP]
 const takesFile = ({ value }: Flag): boolean => value === "FILE" || value === "DIR"

@@ -26,7 +26,7 @@ import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { bootstrapOf, withClient } from "../../connect/WithClient.ts"
 import { lagText } from "../../render/archive.ts"
-import { describeProblem, NO_CONTROLLER, withFewReplicas } from "../cluster/ClusterStatus.ts"
+import { describeProblem, NO_CONTROLLER, withFewReplicas } from "../../render/problems.ts"
 
 interface Finding {
   readonly level: "ok" | "warning" | "problem"

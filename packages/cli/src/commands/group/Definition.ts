@@ -1,6 +1,6 @@
-/** Definitions of the `group` and `transaction` commands. */
+/** Definitions of the `group` commands. */
 import type { Argument, Command } from "../../args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS, YES } from "../../connect/ClientFlags.ts"
+import { ANY_CLUSTER, CLUSTER, JSON_OUTPUT, PLAN_FLAGS, YES } from "../../connect/ClientFlags.ts"
 
 const GROUP: Argument = { name: "group", doc: "Group ID" }
 const DEAD_LETTER = {
@@ -9,7 +9,6 @@ const DEAD_LETTER = {
   doc: "Read the dead jobs from this topic",
   fallback: "the group's dead-letter topic"
 }
-const ANY_CLUSTER = "These commands work with any Kafka-compatible cluster."
 
 export const group: Command = {
   name: "group",
@@ -139,71 +138,6 @@ export const group: Command = {
       flags: [...PLAN_FLAGS, ...CLUSTER],
       examples: [["Delete a group", "chronik-effect group delete billing"]],
       run: async (parsed) => (await import("./Group.ts")).remove(parsed)
-    }
-  ]
-}
-
-export const transaction: Command = {
-  name: "transaction",
-  doc: "Inspect transactions and abort hanging transactions",
-  notes: [ANY_CLUSTER],
-  flags: [],
-  examples: [["Find transactions that block read_committed consumers", "chronik-effect transaction find-hanging"]],
-  subcommands: [
-    {
-      name: "list",
-      synonym: "ls",
-      doc: "List transactional IDs with their state",
-      flags: [JSON_OUTPUT, ...CLUSTER],
-      examples: [["List all transactional IDs", "chronik-effect transaction list"]],
-      run: async (parsed) => (await import("../transaction/Transaction.ts")).list(parsed)
-    },
-    {
-      name: "describe",
-      doc: "Show the state and partitions of a transaction",
-      arguments: [{ name: "id", doc: "Transactional ID" }],
-      flags: [JSON_OUTPUT, ...CLUSTER],
-      examples: [["Describe a producer's current transaction", "chronik-effect transaction describe payments-1"]],
-      run: async (parsed) => (await import("../transaction/Transaction.ts")).describe(parsed)
-    },
-    {
-      name: "find-hanging",
-      doc: "Find open transactions that no coordinator will complete",
-      flags: [
-        {
-          name: "older-than",
-          value: "MINUTES",
-          doc: "Check only transactions that have been idle for this long",
-          fallback: "15"
-        },
-        JSON_OUTPUT,
-        ...CLUSTER
-      ],
-      examples: [
-        [
-          "Check transactions that have been idle for an hour",
-          "chronik-effect transaction find-hanging --older-than 60"
-        ]
-      ],
-      run: async (parsed) => (await import("../transaction/Transaction.ts")).findHanging(parsed)
-    },
-    {
-      name: "abort",
-      doc: "Abort a hanging transaction in one partition",
-      notes: ['"transaction find-hanging" prints the arguments for this command.'],
-      arguments: [
-        { name: "topic", doc: "Topic name" },
-        { name: "partition", doc: "Partition number" },
-        { name: "offset", doc: "First offset of the transaction" }
-      ],
-      flags: [...PLAN_FLAGS, ...CLUSTER],
-      examples: [
-        [
-          "Abort the transaction that starts at offset 1200 of partition 0",
-          "chronik-effect transaction abort orders 0 1200"
-        ]
-      ],
-      run: async (parsed) => (await import("../transaction/Transaction.ts")).abort(parsed)
     }
   ]
 }

@@ -2,6 +2,7 @@
 
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { discard as discardJobs } from "@chronik-effect/plans/kinds/GroupKinds.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import { LIMIT_MAX, type ListedJob, listJobs } from "@chronik-effect/queue/letters/JobList.ts"
@@ -11,7 +12,6 @@ import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { renderTable } from "../../render/table.ts"
-import { readInt } from "../../settings/Setting.ts"
 
 const VALUE_WIDTH = 40
 const ERROR_WIDTH = 100

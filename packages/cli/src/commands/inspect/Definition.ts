@@ -1,38 +1,6 @@
 /** Definitions of the commands that inspect a node through its admin port. */
 import type { Command, Flag } from "../../args/Command.ts"
-import { JSON_OUTPUT, PASSWORD_FILE, TOKEN_FLAGS, USER } from "../../connect/ClientFlags.ts"
-
-export const ADMIN: ReadonlyArray<Flag> = [
-  JSON_OUTPUT,
-  {
-    name: "admin",
-    value: "HOST:PORT",
-    doc: "Address of a node's admin port",
-    fallback: '127.0.0.1:9094, or a node of the running "cluster dev"',
-    variable: "CHRONIK_ADMIN",
-    connection: true
-  },
-  {
-    name: "admin-key-file",
-    value: "FILE",
-    doc: "File with the admin key, if the node requires one",
-    variable: "CHRONIK_ADMIN_KEY_FILE",
-    connection: true
-  },
-  {
-    ...USER,
-    doc: "Authenticate as this user, whose ACLs then apply. The variable applies only if no admin key is found"
-  },
-  PASSWORD_FILE,
-  ...TOKEN_FLAGS,
-  {
-    name: "tls-ca",
-    value: "FILE",
-    doc: "PEM file with the CAs to trust if --admin starts with https://",
-    variable: "CHRONIK_TLS_CA",
-    connection: true
-  }
-]
+import { ADMIN } from "../../connect/ClientFlags.ts"
 
 const search = (what: string): Flag => ({
   name: "search",

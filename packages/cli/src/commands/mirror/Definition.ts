@@ -1,18 +1,7 @@
 /** Definitions of `mirror` and `mirror cutover`. */
 import type { Command, Flag } from "../../args/Command.ts"
-import { CLUSTER, JSON_OUTPUT } from "../../connect/ClientFlags.ts"
-import { FOLLOWER_FLAGS } from "./FollowerFlags.ts"
-
-export const BOTH_CLUSTERS: ReadonlyArray<Flag> = [
-  { name: "from", value: "HOST:PORT", doc: "Brokers of the source, separated by commas (required)" },
-  ...CLUSTER,
-  ...CLUSTER.filter(({ name }) => name !== "bootstrap-server" && name !== "timeout").map(({ name, value }) => ({
-    name: `from-${name}`,
-    value: value!,
-    doc: `Like --${name}, for the source`,
-    connection: true
-  }))
-]
+import { JSON_OUTPUT } from "../../connect/ClientFlags.ts"
+import { BOTH_CLUSTERS, FOLLOWER_FLAGS } from "./FollowerFlags.ts"
 
 const flags = (allTopics: string, ...own: ReadonlyArray<Flag>): ReadonlyArray<Flag> => [
   ...BOTH_CLUSTERS,

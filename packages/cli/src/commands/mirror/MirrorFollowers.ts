@@ -4,6 +4,7 @@ import { httpTransport, parseRegistryUrls } from "@chronik-effect/client/registr
 import { callsOver } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { anonymous } from "@chronik-effect/core/security/Principal.ts"
+import { readChoice } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { aclFollower } from "@chronik-effect/transfer/mirror/settings/Acls.ts"
 import { quotaFollower } from "@chronik-effect/transfer/mirror/settings/Quotas.ts"
@@ -18,9 +19,14 @@ import type { Parsed } from "../../args/Command.ts"
 import { accessOf, type ClientAccess, passwordLogin } from "../../connect/ClientAccess.ts"
 import type { ClientConfig } from "../../connect/CommandConfig.ts"
 import { authorizationIn, registrySettingsOf } from "../../connect/RegistrySettings.ts"
-import { discoverRegistry, explainWith, givenRegistry, tlsElsewhere } from "../../connect/WithRegistry.ts"
-import { readChoice } from "../../settings/Setting.ts"
-import { isSameUrl, labeled } from "../schema/SchemaImport.ts"
+import {
+  discoverRegistry,
+  explainWith,
+  givenRegistry,
+  isSameUrl,
+  labeled,
+  tlsElsewhere
+} from "../../connect/WithRegistry.ts"
 
 const CHOICES = "followers"
 const Choices = Schema.Struct({ skipped: Schema.Array(Schema.String), registry: Schema.optional(Schema.String) })

@@ -15,6 +15,7 @@ import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { fileFailure } from "@chronik-effect/platform/input/FileAccess.ts"
+import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { stderr, warn } from "@chronik-effect/platform/terminal/Output.ts"
 import * as NodeStream from "@effect/platform-node/NodeStream"
@@ -26,7 +27,6 @@ import { withClient } from "../../connect/WithClient.ts"
 import { encodingOf } from "../../records/ProduceEncoding.ts"
 import { type InputFormat, isSkipped, Lines, lineCleaner, recordOf, recordOfLine } from "../../records/RecordInput.ts"
 import type { PartitionedRecord } from "../../records/RecordJson.ts"
-import { readChoice, readInt } from "../../settings/Setting.ts"
 
 const LINE_BYTES_MAX = 64 * 1024 * 1024
 /** The batch size limit: below the brokers' default maximum, with space for record overhead. */

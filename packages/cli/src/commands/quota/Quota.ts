@@ -7,6 +7,7 @@ import {
   type QuotaEntity,
   type QuotaKey
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import { keyOf, limitsOf, limitText } from "@chronik-effect/plans/apply/QuotaLimits.ts"
 import { alterQuotas } from "@chronik-effect/plans/kinds/Quotas.ts"
 import { entityText, loginsOf, quotaWarnings } from "@chronik-effect/plans/kinds/QuotaWarnings.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
@@ -17,7 +18,7 @@ import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { renderTable } from "../../render/table.ts"
-import { canonical, keyOf, limitsOf, limitText, requiredEntity, typedEntity } from "./QuotaText.ts"
+import { canonical, requiredEntity, typedEntity } from "./QuotaText.ts"
 
 const COLUMNS = ["USER", "CLIENT-ID", "IP", "LIMIT", "VALUE"].map((title) => ({ title }))
 

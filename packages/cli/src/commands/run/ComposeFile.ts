@@ -1,9 +1,9 @@
 /** Reads the services of Docker Compose files. This module knows nothing about Kafka. */
 import { dirname, join, posix, resolve } from "node:path"
+import { type Env, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { isNode, isScalar, parseDocument, visit } from "yaml"
-import { type Env, exists, expandHome, readFile, type SourceInput } from "../../settings/Environment.ts"
-import { readInt } from "../../settings/Setting.ts"
+import { exists, expandHome, readFile, type SourceInput } from "../../settings/Environment.ts"
 import { interpolate, parseEnvFile } from "./Interpolation.ts"
 
 export interface Service {

@@ -1,6 +1,7 @@
 /** Docker Compose's syntax for variables, and for files of variables such as `.env`. */
+
+import type { Env } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import type { Env } from "../../settings/Environment.ts"
 
 const REFERENCE = /\$(?:\$|([A-Za-z_]\w*)|\{([A-Za-z_]\w*)(?:\}|(:?[-+?]))|\{)/
 

@@ -1,7 +1,7 @@
 /** Starts the test broker of `run`, or a test cluster if a Compose file has several brokers. */
 import { randomBytes } from "node:crypto"
 import { CliFailure, EXIT_FAILED } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { startNode } from "@chronik-effect/testkit/api/Broker.ts"
 import type { Harness } from "@chronik-effect/testkit/harness/Harness.ts"
 import { LOOPBACK } from "../../settings/PeerChecks.ts"

@@ -1,7 +1,7 @@
 /** Starts a test cluster in which each node has the listeners and configs of one Compose service. */
 
 import { explained } from "@chronik-effect/embedded/broker/Started.ts"
-import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { applyKitOptions } from "@chronik-effect/testkit/api/KitOptions.ts"
 import { TestCluster } from "@chronik-effect/testkit/cluster/TestCluster.ts"
 import { Harness } from "@chronik-effect/testkit/harness/Harness.ts"

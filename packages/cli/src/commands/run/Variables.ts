@@ -1,7 +1,7 @@
 /** The environment in which `run` starts its command. */
 import { readFileSync, statSync } from "node:fs"
 import { parseEnv } from "node:util"
-import type { Env } from "../../settings/Environment.ts"
+import type { Env } from "@chronik-effect/platform/input/Values.ts"
 
 export interface Addresses {
   /** One `host:port` per node. */

@@ -1,50 +1,6 @@
-/** Definitions of the `schema` commands, and the flags of every command that uses a schema registry. */
+/** Definitions of the `schema` commands. */
 import type { Argument, Command, Flag } from "../../args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "../../connect/ClientFlags.ts"
-
-export const REGISTRY: ReadonlyArray<Flag> = [
-  {
-    name: "schema-registry-url",
-    value: "URL",
-    doc: "Schema registry to use. Separate several URLs with commas",
-    fallback: "the broker's registry",
-    variable: "CHRONIK_SCHEMA_REGISTRY_URL",
-    connection: true
-  },
-  {
-    name: "schema-registry-user",
-    value: "NAME",
-    doc: "Authenticate to the registry as this user. The value may also be NAME:PASSWORD",
-    variable: "CHRONIK_SCHEMA_REGISTRY_USER",
-    connection: true
-  },
-  {
-    name: "schema-registry-password-file",
-    value: "FILE",
-    doc: "File that contains the password of --schema-registry-user",
-    variable: "CHRONIK_SCHEMA_REGISTRY_PASSWORD_FILE",
-    connection: true
-  },
-  {
-    name: "schema-registry-token-file",
-    value: "FILE",
-    doc: "File that contains a bearer token for the registry",
-    variable: "CHRONIK_SCHEMA_REGISTRY_TOKEN_FILE",
-    connection: true
-  }
-]
-
-const encodingFlags = (name: string, parts: string): ReadonlyArray<Flag> => [
-  { name, value: "SUBJECT", doc: `Read ${parts} as JSON, and encode them with this subject's schema` },
-  { name: `${name}-version`, value: "N", doc: `Version of --${name}`, fallback: "latest" },
-  { name: `${name}-message`, value: "NAME", doc: `Protobuf message of --${name}`, fallback: "the first message" }
-]
-
-/** The flags of `produce` that choose schemas. */
-export const ENCODING: ReadonlyArray<Flag> = [
-  ...encodingFlags("schema", "values"),
-  ...encodingFlags("key-schema", "keys")
-]
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS, REGISTRY } from "../../connect/ClientFlags.ts"
 
 const SHARED: ReadonlyArray<Flag> = [JSON_OUTPUT, ...REGISTRY, ...CLUSTER]
 const SUBJECT: Argument = { name: "subject", doc: "Subject name, such as orders-value" }

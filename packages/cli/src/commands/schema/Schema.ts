@@ -10,6 +10,7 @@ import type { Kind } from "@chronik-effect/plans/engine/Plan.ts"
 import { SCHEMA_KINDS } from "@chronik-effect/plans/kinds/SchemaKinds.ts"
 import { fileText } from "@chronik-effect/platform/input/FileText.ts"
 import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
+import { readChoice, readInt } from "@chronik-effect/platform/input/Values.ts"
 import { CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, type Text } from "@chronik-effect/platform/terminal/Output.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
@@ -19,7 +20,6 @@ import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withRegistry } from "../../connect/WithRegistry.ts"
 import { readVersion } from "../../records/ProduceEncoding.ts"
-import { readChoice, readInt } from "../../settings/Setting.ts"
 
 const GUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i
 /** The `error_code` of an incompatible schema, in older and newer registries. */

@@ -1,7 +1,7 @@
 /** `schema import`: copies another registry into the broker's. Neither registry gets the other's credentials. */
 
 import { httpTransport, parseRegistryUrls } from "@chronik-effect/client/registry/HttpTransport.ts"
-import { type Call, callsOver, RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
+import { type Call, callsOver, type RegistryError } from "@chronik-effect/client/registry/RegistryCalls.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { readText } from "@chronik-effect/platform/input/InputFiles.ts"
 import { type ClientTls, tlsProblem } from "@chronik-effect/platform/net/NetClient.ts"
@@ -12,9 +12,9 @@ import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
-import { authorizationOf, isOnHost } from "../../connect/RegistrySettings.ts"
+import { authorizationOf } from "../../connect/RegistrySettings.ts"
 import { timeoutOf } from "../../connect/WithClient.ts"
-import { explainWith, findRegistry, type Registry } from "../../connect/WithRegistry.ts"
+import { explainWith, findRegistry, isSameUrl, labeled } from "../../connect/WithRegistry.ts"
 
 const LINES_MAX = 20
 const FREEING = '"schema delete --permanent" frees an id or a version.'
@@ -32,18 +32,6 @@ function sourceTls(parsed: Parsed, urls: ReadonlyArray<URL>): ClientTls | undefi
   if (problem !== undefined) throw usage(`Cannot use the source's TLS files. ${problem}`)
   return tls
 }
-
-export const isSameUrl = (a: URL, b: URL): boolean =>
-  isOnHost(a, b.hostname) && a.port === b.port && a.pathname === b.pathname
-
-/** Makes the errors say which registry and which request have failed. */
-export const labeled =
-  (role: string, call: Call, explain: Registry["explain"]): Call =>
-  (method, url, ...rest) =>
-    Effect.mapError(call(method, url, ...rest), (error) => {
-      const message = `${method} ${url.split("?")[0]} failed at the ${role}. ${explain(error)}`
-      return new RegistryError({ kind: error.kind, code: error.code, message })
-    })
 
 const shortened = (lines: ReadonlyArray<string>): ReadonlyArray<string> =>
   lines.length <= LINES_MAX ? lines : [...lines.slice(0, LINES_MAX), `--json lists all ${lines.length}.`]

@@ -10,7 +10,7 @@ import {
 } from "@chronik-effect/admin/transport/LocalKey.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { removeFile, renameFile } from "@chronik-effect/platform/files/BusyFiles.ts"
-import type { GeneratedKeys } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { GeneratedKeys } from "@chronik-effect/server/config/NodeSettings.ts"
 
 const KEY_FILE = "admin.key"
 

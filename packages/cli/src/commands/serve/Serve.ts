@@ -12,7 +12,8 @@ import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { CliFailure, EXIT_FAILED, EXIT_USAGE, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, stderr, stdout } from "@chronik-effect/platform/terminal/Output.ts"
 import { shellWord } from "@chronik-effect/platform/terminal/ShellWord.ts"
-import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { DEFAULT_ADMIN } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeSettings.ts"
 import { explainStart } from "@chronik-effect/server/config/StartErrors.ts"
 import type { RunningNode, StartReport } from "@chronik-effect/server/config/StartReport.ts"
 import { isUrl } from "@chronik-effect/transfer/objects/Location.ts"
@@ -29,6 +30,7 @@ import { restrictsClients } from "../../settings/Protection.ts"
 import { type ResolvedSettings, resolveSettings } from "../../settings/Sources.ts"
 import { archiveWarnings, directoryFacts, directoryWarnings } from "./DirectoryWarnings.ts"
 import { generateKeys } from "./GeneratedKeys.ts"
+import type { Mode } from "./Mode.ts"
 import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
 
 /** A shutdown that takes longer is considered hung, and the process exits anyway. */
@@ -159,12 +161,6 @@ function listenToSignals(config: NodeConfigValues): Signals {
     logEvent(config, { message: "hangup", level: "INFO", sentence: message })
   })
   return signals
-}
-
-/** The kind of node to start, and its final settings. */
-export interface Mode {
-  readonly values: NodeConfigValues
-  readonly startNode: (config: NodeConfigValues) => Promise<RunningNode>
 }
 
 async function modeOf(parsed: Parsed, settings: ResolvedSettings): Promise<Mode> {

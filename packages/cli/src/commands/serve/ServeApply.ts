@@ -2,10 +2,10 @@
 import { setTimeout as pause } from "node:timers/promises"
 import { loadForStart } from "@chronik-effect/plans/apply/Startup.ts"
 import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
-import type { StartGate } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { StartGate } from "@chronik-effect/server/config/NodeSettings.ts"
 import type { RunningNode } from "@chronik-effect/server/config/StartReport.ts"
 import * as Effect from "effect/Effect"
-import type { Mode } from "./Serve.ts"
+import type { Mode } from "./Mode.ts"
 
 /** After this time, a cluster node serves the partitions that it has, although it is not ready. */
 const CLOSED_MS_MAX = 10_000

@@ -1,23 +1,7 @@
-/** Definitions of the flags of a test broker, and of the commands that control one. */
+/** Definitions of the `testing` commands. */
 import type { Argument, Command, Example, Flag, Parsed } from "../../args/Command.ts"
-import { ADMIN } from "../inspect/Definition.ts"
+import { ADMIN } from "../../connect/ClientFlags.ts"
 import type * as Testing from "./Testing.ts"
-
-/** The flags of `serve`. They have no variables and no keys in a file, so that no broker becomes a test broker by accident. */
-export const TESTING_FLAGS: ReadonlyArray<Flag> = [
-  {
-    name: "testing",
-    doc: 'Start an in-memory test broker, which the "testing" commands and the admin port can reset and inject faults into'
-  },
-  {
-    name: "topic",
-    value: "NAME[:PARTITIONS]",
-    doc: "With --testing: create this topic at the start and after each reset",
-    repeated: true
-  },
-  { name: "from", value: "DIR", doc: "With --testing: start from a copy of this data directory, which is only read" },
-  { name: "strict", doc: "With --testing: reject and wait as a default Kafka does" }
-]
 
 const NEEDS_TESTING = 'The broker must have been started with "serve --testing".'
 

@@ -4,13 +4,13 @@ import type { TestingApi } from "@chronik-effect/admin/client/TestingClient.ts"
 import { isAdminError } from "@chronik-effect/admin/NodeClient.ts"
 import type { ClientRequest, FaultState, StoredRecord } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { linesOf } from "@chronik-effect/core/base/Escapes.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, type Text } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { countOf, withAdmin } from "../../connect/WithAdmin.ts"
 import { renderTable } from "../../render/table.ts"
-import { readInt } from "../../settings/Setting.ts"
 
 /** Makes one call, and prints its result as JSON or as `render` words it. */
 const command =

@@ -1,9 +1,7 @@
-/** Definitions of `topic`, `produce` and `consume`. */
+/** Definitions of the `topic` commands. */
 import type { Argument, Command, Flag } from "../../args/Command.ts"
-import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "../../connect/ClientFlags.ts"
-import { ENCODING, REGISTRY } from "../schema/Definition.ts"
+import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS, TOPIC } from "../../connect/ClientFlags.ts"
 
-const TOPIC: Argument = { name: "topic", doc: "Topic name" }
 const TOPICS: Argument = {
   name: "topic",
   doc: "One or more topic names. The command stops at the first topic that fails",
@@ -132,114 +130,4 @@ export const topic: Command = {
       run: async (parsed) => (await import("./DeleteRecords.ts")).remove(parsed)
     }
   ]
-}
-
-export const produce: Command = {
-  name: "produce",
-  doc: "Write records to a topic from standard input or files",
-  notes: ["By default, each input line becomes the value of one record."],
-  arguments: [TOPIC],
-  flags: [
-    {
-      name: "file",
-      alias: "f",
-      value: "FILE",
-      doc: 'Read from this file instead of standard input. "--file -" reads standard input',
-      repeated: true
-    },
-    { name: "whole", doc: "Send each file as one record" },
-    { name: "key", alias: "k", value: "TEXT", doc: "Use this key for every record" },
-    {
-      name: "key-separator",
-      alias: "K",
-      value: "TEXT",
-      doc: "Split each line into key and value at this separator; \\t means a tab"
-    },
-    { name: "header", alias: "H", value: "NAME=VALUE", doc: "Add this header to every record", repeated: true },
-    { name: "json", doc: 'Read each line as a JSON record, such as {"key":"a","value":"b"}' },
-    { name: "tombstones", doc: "Send empty values as tombstones (null values)" },
-    {
-      name: "partition",
-      alias: "p",
-      value: "N",
-      doc: "Write to this partition",
-      fallback: "chosen by hashing the key, as in Kafka's Java client"
-    },
-    { name: "acks", value: "ACKS", doc: "Required acknowledgements: all, 1 or 0", fallback: "all" },
-    {
-      name: "compression",
-      value: "CODEC",
-      doc: "Compression codec: none, gzip, snappy, lz4 or zstd",
-      fallback: "none"
-    },
-    { name: "quiet", alias: "q", doc: "Do not print the number of records written" },
-    ...ENCODING,
-    ...CLUSTER,
-    ...REGISTRY
-  ],
-  examples: [
-    ["Write one record", "echo hello | chronik-effect produce orders"],
-    ["Write the key:value lines of a file", "chronik-effect produce orders -K : --file orders.txt"],
-    ["Encode JSON lines with a schema", "chronik-effect produce orders --schema orders-value --file orders.jsonl"]
-  ],
-  run: async (parsed) => (await import("../produce/Produce.ts")).produce(parsed)
-}
-
-export const consume: Command = {
-  name: "consume",
-  doc: "Print the records of a topic",
-  notes: [
-    "By default, the command prints one value per line and exits at the end of the topic.",
-    "If there is a schema registry, keys and values that name a schema are printed as JSON."
-  ],
-  arguments: [TOPIC],
-  flags: [
-    {
-      name: "from",
-      value: "POSITION",
-      doc:
-        "Where to start in each partition: earliest (or beginning), latest (or end), an offset, or a time. -N " +
-        "starts N records before the end. A time can be relative (-1h), ISO 8601, or epoch milliseconds (13 to 15 " +
-        "digits)",
-      fallback: "earliest"
-    },
-    { name: "follow", alias: "f", doc: "Keep waiting for new records" },
-    { name: "count", alias: "n", value: "N", doc: "Exit after N records" },
-    {
-      name: "group",
-      alias: "g",
-      value: "GROUP",
-      doc: "Join this consumer group and commit offsets. Committed offsets take precedence over --from"
-    },
-    { name: "share", doc: "Join --group as a share group, and accept each record once it is printed" },
-    { name: "partition", alias: "p", value: "N", doc: "Read only this partition" },
-    {
-      name: "isolation-level",
-      value: "LEVEL",
-      doc: "read_committed skips open and aborted transactions; read_uncommitted includes them",
-      fallback: "read_committed"
-    },
-    { name: "keys", doc: "Print the key and a tab before each value" },
-    { name: "key-separator", alias: "K", value: "TEXT", doc: "Print the key and this separator before each value" },
-    { name: "raw", doc: "Print the stored bytes, without a newline after each record" },
-    {
-      name: "format",
-      value: "FORMAT",
-      doc: "Print each record with this format string, as in kcat: %s value, %k key, %h headers, %t topic, %p partition, %o offset, %T timestamp, %% percent sign, \\n newline, \\t tab"
-    },
-    { name: "json", doc: 'Print one JSON line per record, in the format that "produce --json" reads' },
-    { name: "no-decode", doc: "Do not decode keys and values that name a schema" },
-    ...CLUSTER,
-    ...REGISTRY
-  ],
-  examples: [
-    ["Print all records", "chronik-effect consume orders"],
-    ["Take one job from a queue", "chronik-effect consume jobs --group workers --share --count 1"],
-    ["Print the last hour's records, then wait for more", "chronik-effect consume orders --from -1h --follow"],
-    [
-      "Print the last 5 records of each partition with their positions",
-      "chronik-effect consume orders --from -5 --format '%p:%o %s\\n'"
-    ]
-  ],
-  run: async (parsed) => (await import("../consume/Consume.ts")).consume(parsed)
 }

@@ -3,6 +3,7 @@ import { findTopic, LATEST, listOffset } from "@chronik-effect/client/admin/Topi
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { deleteRecords } from "@chronik-effect/plans/kinds/TopicKinds.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import * as Effect from "effect/Effect"
@@ -11,7 +12,6 @@ import { isGiven, isSet } from "../../args/Flags.ts"
 import { readTime } from "../../args/Time.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
-import { readInt } from "../../settings/Setting.ts"
 
 /** Returns the first offset to keep. */
 type Bound = (client: KafkaClient, topic: string, partition: number) => Effect.Effect<number, ClientError>

@@ -10,7 +10,6 @@ import { fewReplicasWarning, hasFewReplicas } from "@chronik-effect/client/healt
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
-import { toConfigUnit } from "@chronik-effect/core/config/Quantity.ts"
 import { unitWarnings } from "@chronik-effect/core/config/RetentionChange.ts"
 import { type EffectiveConfigs, TIERED, tierWarnings } from "@chronik-effect/core/config/TierConfigs.ts"
 import { IMPORT_SOURCE } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -29,31 +28,7 @@ import { confirm, planOf } from "../../connect/Confirm.ts"
 import { explainUnknownTopic } from "../../connect/UnknownTopic.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { type Column, renderTable } from "../../render/table.ts"
-import { readInt } from "../../settings/Setting.ts"
-
-export function optionalInt(parsed: Parsed, name: string, max: number, what: string): number | undefined {
-  const text = parsed.flags.get(name)?.[0]
-  return text === undefined ? undefined : readInt(text, `--${name}`, 1, max, what)
-}
-
-/** Returns the values as they were typed, with their units. */
-function typedPairs(parsed: Parsed, name: string): ReadonlyMap<string, string> {
-  const found = new Map<string, string>()
-  for (const text of parsed.flags.get(name) ?? []) {
-    const equals = text.indexOf("=")
-    if (equals <= 0) throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
-    const config = text.slice(0, equals).trim()
-    if (found.has(config)) warn(`--${name} sets ${config} more than once. The last value is used.`)
-    found.set(config, text.slice(equals + 1).trim())
-  }
-  return found
-}
-
-const inConfigUnits = (typed: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
-  new Map(Array.from(typed, ([config, text]) => [config, toConfigUnit(config, text)]))
-
-export const pairs = (parsed: Parsed, name: string): ReadonlyMap<string, string> =>
-  inConfigUnits(typedPairs(parsed, name))
+import { inConfigUnits, optionalInt, typedPairs } from "../../settings/ConfigFlags.ts"
 
 const effectiveOf = (configs: ReadonlyArray<Admin.CreatedConfig>): EffectiveConfigs => ({
   text: (key) => configs.find(({ name }) => name === key)?.value ?? "",

@@ -9,13 +9,13 @@
 import * as TransactionAdmin from "@chronik-effect/client/admin/TransactionAdmin.ts"
 import { plural } from "@chronik-effect/core/text/Plural.ts"
 import { abortTransaction } from "@chronik-effect/plans/kinds/AbortTransaction.ts"
+import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { print } from "@chronik-effect/platform/terminal/Output.ts"
 import type { Parsed } from "../../args/Command.ts"
 import { isSet } from "../../args/Flags.ts"
 import { runChange } from "../../connect/Confirm.ts"
 import { withClient } from "../../connect/WithClient.ts"
 import { renderTable } from "../../render/table.ts"
-import { readInt } from "../../settings/Setting.ts"
 
 const MINUTE_MS = 60_000
 const RIGHT = "right" as const

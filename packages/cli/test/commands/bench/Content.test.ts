@@ -4,8 +4,8 @@ import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { parse } from "../../../src/args/Command.ts"
 import { ROOT } from "../../../src/Commands.ts"
-import { BatchSource, type RecordHeader, readHeader, VALUE_BYTES_MIN } from "../../../src/commands/bench/Content.ts"
-import { type Plan, readPlan } from "../../../src/commands/bench/Plan.ts"
+import { BatchSource, type RecordHeader, readHeader } from "../../../src/commands/bench/Content.ts"
+import { type Plan, readPlan, VALUE_BYTES_MIN } from "../../../src/commands/bench/Plan.ts"
 
 const planOf = (...flags: ReadonlyArray<string>): Plan => readPlan(parse(ROOT, ["bench", ...flags]))
 

@@ -14,7 +14,8 @@
 import { assert } from "../../base/Assert.ts"
 import type { DeadlineHandle } from "../../base/DeadlineHeap.ts"
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
-import { type JoinedMember, type JoinProtocol, NO_BYTES } from "../model/Commands.ts"
+import { type JoinedMember, NO_BYTES } from "../model/Commands.ts"
+import type { JoinProtocol } from "../model/ConsumerRecord.ts"
 import type { GroupMetadata } from "../model/GroupRecord.ts"
 import { type Member, metadataFor } from "./Member.ts"
 

@@ -4,8 +4,8 @@
  * The group owns its members. The `metadata` and `assignment` bytes are copies that belong to the member.
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
-import type { JoinProtocol } from "../model/Commands.ts"
 import { NO_BYTES } from "../model/Commands.ts"
+import type { JoinProtocol } from "../model/ConsumerRecord.ts"
 
 export interface Member {
   readonly memberId: string

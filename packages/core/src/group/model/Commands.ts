@@ -8,14 +8,10 @@
 
 import type { ErrorCode } from "../../model/ErrorCode.ts"
 import type { Requester } from "../../security/Authorizer.ts"
+import type { JoinProtocol } from "./ConsumerRecord.ts"
 import type { ProducerIdentity } from "./GroupRecord.ts"
 import type { TopicPartitions } from "./PartitionSets.ts"
 import { type ShareCommand, type ShareResult, shareRejection } from "./ShareCommands.ts"
-
-export interface JoinProtocol {
-  readonly name: string
-  readonly metadata: Uint8Array
-}
 
 export interface JoinCommand {
   readonly _tag: "Join"

@@ -5,7 +5,11 @@
  * A `null` value is a tombstone. Values are immutable, because the group, the log and tests share them. A group's
  * records are its entire durable state, so the inverse of a record is the previous record with the same key.
  */
-import type { JoinProtocol } from "./Commands.ts"
+
+export interface JoinProtocol {
+  readonly name: string
+  readonly metadata: Uint8Array
+}
 
 /** topicId → partitions, ascending. */
 export type Partitions = ReadonlyMap<string, ReadonlyArray<number>>

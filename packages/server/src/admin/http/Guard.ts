@@ -11,7 +11,7 @@
 
 import { keyedHash, nonce, sameHash } from "@chronik-effect/platform/crypto/Secret.ts"
 import type { Headers } from "effect/http/Headers"
-import type { AdminSetting } from "../../config/NodeConfig.ts"
+import type { AdminSetting } from "../../config/NodeSettings.ts"
 import { isLoopback } from "../../network/AdminPort.ts"
 import { isForeignHost } from "../../network/HostCheck.ts"
 import { type Fault, fault } from "../calls/Responses.ts"

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { monotonicMicros } from "../../io/process/EventLoopTick.ts"
 import { PeerRpc } from "../../peer/PeerRpc.ts"
-import { makeOwnTraffic } from "../handlers/ThroughputHandlers.ts"
+import { makeOwnTraffic } from "./OwnTraffic.ts"
 import type { peerHandlers } from "./TraceHandlers.ts"
 
 export const serveTraces = Effect.gen(function* () {

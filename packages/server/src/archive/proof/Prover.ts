@@ -8,8 +8,8 @@ import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.t
 import { Effect, Latch } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
-import type { ArchiverParts } from "../rounds/Rounds.ts"
 import { proveChain } from "./Chain.ts"
 
 const STEP_EXTENTS = 4_096

@@ -15,9 +15,9 @@ import { skipsDamage } from "@chronik-effect/transfer/archive/DamageText.ts"
 import { getExisting, ifIntact } from "@chronik-effect/transfer/archive/Documents.ts"
 import { overlapping } from "@chronik-effect/transfer/archive/Examine.ts"
 import { Effect } from "effect"
+import type { ArchiverParts, Round } from "../journal/ArchiverParts.ts"
 import type { JournalWriter } from "../journal/JournalWriter.ts"
 import type { Nodes } from "../journal/Nodes.ts"
-import type { ArchiverParts, Round } from "../rounds/Rounds.ts"
 import { storeRescued } from "./Rescues.ts"
 
 const RETRY_MS = 600_000

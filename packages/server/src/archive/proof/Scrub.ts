@@ -16,9 +16,9 @@ import type { ObjectStore } from "@chronik-effect/transfer/objects/ObjectStore.t
 import { Effect, type Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
+import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { METADATA_TIMEOUT_MS, Unconfirmed } from "../journal/Ownership.ts"
-import type { ArchiverParts } from "../rounds/Rounds.ts"
 import { noteLostDocument } from "./Chain.ts"
 import { settle } from "./Suspects.ts"
 

@@ -10,6 +10,7 @@ import type { Behavior } from "../../actor/Actor.ts"
 import type { Alarm } from "../../actor/Alarm.ts"
 import { withBackoff } from "../../actor/Supervisor.ts"
 import type { Partitions } from "../../replication/Partitions.ts"
+import type { Round } from "../journal/ArchiverParts.ts"
 import type { JournalError, JournalWriter } from "../journal/JournalWriter.ts"
 import { type ArchiveCall, Nodes } from "../journal/Nodes.ts"
 import { ownershipsOf, Unconfirmed } from "../journal/Ownership.ts"
@@ -19,7 +20,7 @@ import { hasNothingToClaim, openAdopted } from "../timeline/AdoptedTimeline.ts"
 import { openJournal } from "../timeline/Opening.ts"
 import { CopyWatch, markReadOnly } from "./CopyWatch.ts"
 import type { OffloadParts } from "./Offload.ts"
-import { type Round, type RoundResult, Rounds } from "./Rounds.ts"
+import { type RoundResult, Rounds } from "./Rounds.ts"
 
 /** Every message starts a round. `reply` gets null once the archive is complete, or else the reason why it is not. */
 export interface ArchiverMessage {

@@ -7,9 +7,9 @@ import { Effect, Equal } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { Disk } from "../../io/disk/Disk.ts"
 import { NodeIdentity } from "../../storage/directory/NodeIdentity.ts"
+import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import { formatToWrite, type JournalError, type JournalParts, type JournalWriter } from "../journal/JournalWriter.ts"
 import { commitOwnership, inspectJournal, ownershipsOf } from "../journal/Ownership.ts"
-import type { ArchiverParts } from "./Rounds.ts"
 
 const LOOK_MS_MAX = 300_000
 

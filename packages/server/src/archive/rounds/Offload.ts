@@ -7,11 +7,11 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TierChange } from "@chronik-effect/core/metadata/Command.ts"
 import { Array as Arrays, Effect } from "effect"
 import { TIER_CHANGES_MAX } from "../../replication/TierStart.ts"
+import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import type { JournalError, JournalParts, JournalWriter } from "../journal/JournalWriter.ts"
 import type { Cut } from "../journal/Nodes.ts"
 import { METADATA_TIMEOUT_MS, Unconfirmed, variableOf } from "../journal/Ownership.ts"
 import type { Prove } from "../proof/Prover.ts"
-import type { ArchiverParts } from "./Rounds.ts"
 
 /** A proof must last until the next round can use it. A round that takes this many times its validity has stalled. */
 const SLOW_ROUND_FACTOR = 15

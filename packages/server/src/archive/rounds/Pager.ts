@@ -8,9 +8,9 @@ import { opening, type PageStep, planPages, STEPS_MAX } from "@chronik-effect/co
 import { forEachInSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { readPage, writePage } from "@chronik-effect/transfer/archive/PageStore.ts"
 import { Effect, Semaphore } from "effect"
+import type { ArchiverParts } from "../journal/ArchiverParts.ts"
 import type { JournalWriter } from "../journal/JournalWriter.ts"
 import { randomId } from "../service/RandomId.ts"
-import type { ArchiverParts } from "./Rounds.ts"
 
 const CONCURRENT_LOGS = 8
 const CONCURRENT_STEPS = 16

@@ -11,14 +11,14 @@ import { tiersOf } from "@chronik-effect/core/metadata/Tiers.ts"
 import { MEMORY } from "@chronik-effect/platform/memory/MemoryBudgets.ts"
 import { forEachInSlices, inSlices, pace } from "@chronik-effect/platform/runtime/Slices.ts"
 import { Effect } from "effect"
-import type { JournalError, JournalParts, JournalWriter, NewEntry } from "../journal/JournalWriter.ts"
+import type { ArchiverParts, Round } from "../journal/ArchiverParts.ts"
+import type { JournalError, JournalWriter, NewEntry } from "../journal/JournalWriter.ts"
 import type { Cut, Nodes } from "../journal/Nodes.ts"
 import { currentImage, isInImage, Unconfirmed } from "../journal/Ownership.ts"
 import { coversTier, forgottenByTiers } from "../journal/TierCoverage.ts"
 import { Repairs } from "../proof/Repairs.ts"
 import { verifyRewrites } from "../proof/Rewrites.ts"
 import { publishDamage } from "../proof/Verdicts.ts"
-import type { Tuning } from "../service/Tuning.ts"
 import { isAdopting } from "../timeline/AdoptedTimeline.ts"
 import { Offload, type OffloadParts } from "./Offload.ts"
 import { Pager } from "./Pager.ts"
@@ -32,27 +32,6 @@ const OBSTACLES: Record<Obstacle, string> = {
   unreadable: "cannot be read from its leader's disk",
   diverged: "has lost records, and is uploaded again",
   compacted: "was compacted before its upload, and is uploaded again"
-}
-
-export interface ArchiverParts extends JournalParts, Tuning {
-  readonly lagMaxMs: number
-  /** Infinity keeps all points. */
-  readonly retentionMs: number
-  /** The monotonic clock. */
-  readonly nowMs: () => number
-  readonly wallMs: () => number
-}
-
-export interface Round {
-  readonly nodes: Nodes
-  /** The result of the poll, and the wall clock before it. */
-  readonly fingerprint: string
-  readonly startedMs: number
-  /** Whether someone waits for the result, who must not get it from memory. */
-  readonly isAwaited: boolean
-  /** Whether that caller gives up after this round, and may then stop its node or delete a topic. */
-  readonly isLastAttempt: boolean
-  readonly onProgress: Effect.Effect<unknown>
 }
 
 export type RoundResult = Pick<RoundReport, "outcome" | "problem">

@@ -7,6 +7,7 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi, type ProduceRequest } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { HEADER_BYTES, isTransactional, MAGIC, magic } from "@chronik-effect/core/record/RecordBatch.ts"
 import { CLUSTER_NAME, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Effect } from "effect"
@@ -14,7 +15,6 @@ import { AccessControl } from "../../access/AccessControl.ts"
 import type { Audit } from "../../access/Audit.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import type { Connection } from "../../network/RequestHandler.ts"
-import { seemsTransactional } from "../produce/IncomingBatch.ts"
 
 interface NamedTopic {
   readonly topic: string
@@ -114,3 +114,9 @@ export const makeRecordAccess: Effect.Effect<RecordAccess | undefined, never, Me
   const { image } = yield* MetadataStore
   return authorizer === undefined ? undefined : { authorizer, audit, image }
 })
+
+/**
+ * Whether an unvalidated batch claims to be transactional. Kafka authorizes a request before it validates the records.
+ */
+export const seemsTransactional = (records: Uint8Array): boolean =>
+  records.length >= HEADER_BYTES && magic(records, 0) === MAGIC && isTransactional(records, 0)

@@ -13,13 +13,13 @@
 import type { CompressionType, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
+import type { BatchRules, RecordError } from "@chronik-effect/core/record/BatchRules.ts"
 import { CompressionFault, type Decompressor } from "@chronik-effect/core/record/Compression.ts"
 import { lz4IsPortable } from "@chronik-effect/core/record/Lz4.ts"
 import {
   Codec,
   codecId,
   HEADER_BYTES,
-  isTransactional,
   MAGIC,
   magic,
   recordsCount,
@@ -27,9 +27,7 @@ import {
   sizeInBytes
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import {
-  type BatchRules,
   makeRejection,
-  type RecordError,
   validateForLog,
   validateHeader,
   ZSTD_PRODUCE_VERSION_MIN
@@ -37,6 +35,7 @@ import {
 import { compress, decompressProduced, estimateContentBytes } from "@chronik-effect/platform/compression/Compression.ts"
 import type { AcceptJob, CodecResult } from "../../io/threads/CodecJobs.ts"
 import { CodecThreadFailed } from "../../io/threads/CodecThread.ts"
+import { seemsTransactional } from "../access/RecordAccess.ts"
 
 export interface RejectedBatch {
   /**
@@ -180,12 +179,6 @@ const applyLogAppendTime = (batch: Uint8Array, settings: TopicSettings, nowMilli
   if (settings.timestampType === "LogAppendTime") setLogAppendTime(batch, 0, nowMillis)
   return batch
 }
-
-/**
- * Whether an unvalidated batch claims to be transactional. Kafka authorizes a request before it validates the records.
- */
-export const seemsTransactional = (records: Uint8Array): boolean =>
-  records.length >= HEADER_BYTES && magic(records, 0) === MAGIC && isTransactional(records, 0)
 
 /** Builds a rejection from the shared `rejection` object, and replaces that object for the next call. */
 const rejected = (errorCode: ErrorCode, beforeLog = false): RejectedBatch => {

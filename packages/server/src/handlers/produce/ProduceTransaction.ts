@@ -3,7 +3,7 @@ import type { ProduceRequest } from "@chronik-effect/core/protocol/messages/00_P
 import { producerEpoch, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transaction.ts"
 import type { Partition } from "../../replication/Partition.ts"
-import { seemsTransactional } from "./IncomingBatch.ts"
+import { seemsTransactional } from "../access/RecordAccess.ts"
 
 export interface StartedTransaction {
   readonly producer: ProducerIdentity

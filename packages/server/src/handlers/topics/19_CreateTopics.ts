@@ -18,13 +18,9 @@
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
-import {
-  type Decision,
-  NEW_PARTITIONS_MAX,
-  type Rejection,
-  type TopicRequest
-} from "@chronik-effect/core/metadata/Decide.ts"
+import { type Decision, NEW_PARTITIONS_MAX, type Rejection } from "@chronik-effect/core/metadata/Decide.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { TopicRequest } from "@chronik-effect/core/metadata/TopicRequest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   CreateTopicsApi,

@@ -8,10 +8,11 @@
 
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
+import type { BatchRules, Rejection } from "@chronik-effect/core/record/BatchRules.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { importProblem } from "@chronik-effect/core/record/Import.ts"
 import { type Codec, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
-import { type BatchRules, makeRejection, type Rejection, rejectFault } from "@chronik-effect/core/record/Validation.ts"
+import { makeRejection, rejectFault } from "@chronik-effect/core/record/Validation.ts"
 import { compress, decompress, decompressProduced } from "@chronik-effect/platform/compression/Compression.ts"
 
 export type CodecJob =

@@ -1,5 +1,6 @@
 /** Decides whether a cutover may open its topics. It is a pure function of what was observed (docs/internals/mirror.md). */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import type { Fences } from "../fence/Fence.ts"
 import type { Group } from "../groups/GroupList.ts"
 import type { Activity } from "../records/Activity.ts"
 import type { Bounds, ByPartition } from "../source/Bounds.ts"
@@ -20,13 +21,6 @@ export interface ObservedTopic {
   readonly partitions: number
   readonly activity?: Activity | undefined
   readonly history?: History | undefined
-}
-
-export interface Fences {
-  /** The topics on which the source denies `write` to all users. */
-  readonly topics: ReadonlySet<string>
-  /** False only if the source is known to have none. */
-  readonly mayHaveSuperUsers: boolean
 }
 
 /** A topic whose producers may only be pausing until `untilMs`. */

@@ -15,9 +15,15 @@ import {
   WILDCARD_PRINCIPAL
 } from "@chronik-effect/core/security/Acl.ts"
 import * as Effect from "effect/Effect"
-import type { Fences } from "../cutover/Decision.ts"
 import { coveredBy } from "./Coverage.ts"
 import { isForTopics, isWide } from "./Revocations.ts"
+
+export interface Fences {
+  /** The topics on which the source denies `write` to all users. */
+  readonly topics: ReadonlySet<string>
+  /** False only if the source is known to have none. */
+  readonly mayHaveSuperUsers: boolean
+}
 
 export const OPEN = "allow.everyone.if.no.acl.found"
 export const APACHE_AUTHORIZER = /^(org\.apache\.)?kafka\..*\.(Standard|Acl|SimpleAcl)Authorizer$/

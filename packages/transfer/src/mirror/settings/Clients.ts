@@ -4,7 +4,7 @@ import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { apiName, apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import * as Effect from "effect/Effect"
-import type { Configs } from "../../backup/RestoreConfigs.ts"
+import type { Configs } from "../../import/TopicRequests.ts"
 import { naming } from "../state/Entries.ts"
 import type { Mirror } from "../state/Mirror.ts"
 import { brokerConfigs } from "../topics/TopicTarget.ts"

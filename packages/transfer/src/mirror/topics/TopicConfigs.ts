@@ -17,17 +17,7 @@ import {
   VALIDATION_CONFIGS
 } from "@chronik-effect/core/config/TopicConfig.ts"
 import { hasPolicy } from "../../backup/Manifest.ts"
-import type { Configs } from "../../backup/RestoreConfigs.ts"
-
-export interface TopicConfigs {
-  /** The effective values. */
-  readonly all: Configs
-  /** The values that are set on the topic. */
-  readonly own: Configs
-}
-
-/** Null removes a config. */
-export type ConfigChanges = ReadonlyArray<readonly [name: string, value: string | null]>
+import type { ConfigChanges, Configs, TopicConfigs } from "../../import/TopicRequests.ts"
 
 export interface TargetRules {
   readonly defaults: ReadonlyMap<string, string | null>

@@ -10,12 +10,19 @@ import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { chunksOf } from "effect/Array"
 import * as Effect from "effect/Effect"
-import { describeAt, type NewCopy, readConfigs, TOPICS_PER_REQUEST } from "../../import/TopicRequests.ts"
+import {
+  type ConfigChanges,
+  describeAt,
+  type NewCopy,
+  readConfigs,
+  TOPICS_PER_REQUEST,
+  type TopicConfigs
+} from "../../import/TopicRequests.ts"
 import { LOCKED_OUT } from "../fence/Fence.ts"
 import { type Bounds, pollBounds } from "../source/Bounds.ts"
 import type { Mirror, MirroredTopic, Topics } from "../state/Mirror.ts"
 import { movedId, STATE_TOPIC } from "../state/State.ts"
-import { BATCH_BYTES, type ConfigChanges, configChanges, type TopicConfigs, translateConfigs } from "./TopicConfigs.ts"
+import { BATCH_BYTES, configChanges, translateConfigs } from "./TopicConfigs.ts"
 import { describeTarget, hasRegistry, type Target, wrongSource } from "./TopicTarget.ts"
 import { mayBeCompacted, withStandIns } from "./UnknownConfigs.ts"
 

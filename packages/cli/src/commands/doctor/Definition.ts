@@ -1,0 +1,15 @@
+/** The definition of `doctor`. */
+import type { Command } from "../../args/Command.ts"
+import { CLUSTER, JSON_OUTPUT } from "../../connect/ClientFlags.ts"
+
+export const doctor: Command = {
+  name: "doctor",
+  doc: "Diagnose why clients cannot use a cluster",
+  notes: ["Checks advertised addresses, cluster health and disk space. Exits with 1 if it finds a problem."],
+  arguments: [
+    { name: "address", doc: "The HOST:PORT that your clients use (default: --bootstrap-server)", optional: true }
+  ],
+  flags: [{ name: "write", doc: "Also write and read a record in a temporary topic" }, JSON_OUTPUT, ...CLUSTER],
+  examples: [["Check a cluster, including a test write", "chronik-effect doctor kafka.example.com:9092 --write"]],
+  run: async (parsed) => (await import("./Doctor.ts")).doctor(parsed)
+}

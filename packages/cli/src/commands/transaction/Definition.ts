@@ -1,0 +1,68 @@
+/** Definitions of the `transaction` commands. */
+import type { Command } from "../../args/Command.ts"
+import { ANY_CLUSTER, CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "../../connect/ClientFlags.ts"
+
+export const transaction: Command = {
+  name: "transaction",
+  doc: "Inspect transactions and abort hanging transactions",
+  notes: [ANY_CLUSTER],
+  flags: [],
+  examples: [["Find transactions that block read_committed consumers", "chronik-effect transaction find-hanging"]],
+  subcommands: [
+    {
+      name: "list",
+      synonym: "ls",
+      doc: "List transactional IDs with their state",
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["List all transactional IDs", "chronik-effect transaction list"]],
+      run: async (parsed) => (await import("./Transaction.ts")).list(parsed)
+    },
+    {
+      name: "describe",
+      doc: "Show the state and partitions of a transaction",
+      arguments: [{ name: "id", doc: "Transactional ID" }],
+      flags: [JSON_OUTPUT, ...CLUSTER],
+      examples: [["Describe a producer's current transaction", "chronik-effect transaction describe payments-1"]],
+      run: async (parsed) => (await import("./Transaction.ts")).describe(parsed)
+    },
+    {
+      name: "find-hanging",
+      doc: "Find open transactions that no coordinator will complete",
+      flags: [
+        {
+          name: "older-than",
+          value: "MINUTES",
+          doc: "Check only transactions that have been idle for this long",
+          fallback: "15"
+        },
+        JSON_OUTPUT,
+        ...CLUSTER
+      ],
+      examples: [
+        [
+          "Check transactions that have been idle for an hour",
+          "chronik-effect transaction find-hanging --older-than 60"
+        ]
+      ],
+      run: async (parsed) => (await import("./Transaction.ts")).findHanging(parsed)
+    },
+    {
+      name: "abort",
+      doc: "Abort a hanging transaction in one partition",
+      notes: ['"transaction find-hanging" prints the arguments for this command.'],
+      arguments: [
+        { name: "topic", doc: "Topic name" },
+        { name: "partition", doc: "Partition number" },
+        { name: "offset", doc: "First offset of the transaction" }
+      ],
+      flags: [...PLAN_FLAGS, ...CLUSTER],
+      examples: [
+        [
+          "Abort the transaction that starts at offset 1200 of partition 0",
+          "chronik-effect transaction abort orders 0 1200"
+        ]
+      ],
+      run: async (parsed) => (await import("./Transaction.ts")).abort(parsed)
+    }
+  ]
+}

@@ -1,0 +1,37 @@
+/** The flags of the commands that start a node or a test broker. */
+import type { Flag } from "../args/Command.ts"
+import { SETTINGS } from "./Setting.ts"
+
+/** The flags that configure a node, shared by `serve` and `config print`. */
+export const NODE_FLAGS: ReadonlyArray<Flag> = [
+  {
+    name: "config",
+    alias: "c",
+    value: "FILE",
+    doc: "Read settings from a TOML file or from Kafka's server.properties",
+    variable: "CHRONIK_CONFIG"
+  },
+  {
+    name: "kafka-env",
+    doc: "Read KAFKA_* and KAFKA_CFG_* environment variables, as Kafka's container images do",
+    variable: "CHRONIK_KAFKA_ENV"
+  },
+  ...SETTINGS,
+  { name: "set", value: "NAME=VALUE", doc: "Set a Kafka broker config, such as log.retention.ms=7d", repeated: true }
+]
+
+/** The flags of `serve`. They have no variables and no keys in a file, so that no broker becomes a test broker by accident. */
+export const TESTING_FLAGS: ReadonlyArray<Flag> = [
+  {
+    name: "testing",
+    doc: 'Start an in-memory test broker, which the "testing" commands and the admin port can reset and inject faults into'
+  },
+  {
+    name: "topic",
+    value: "NAME[:PARTITIONS]",
+    doc: "With --testing: create this topic at the start and after each reset",
+    repeated: true
+  },
+  { name: "from", value: "DIR", doc: "With --testing: start from a copy of this data directory, which is only read" },
+  { name: "strict", doc: "With --testing: reject and wait as a default Kafka does" }
+]
