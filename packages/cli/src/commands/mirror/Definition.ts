@@ -1,7 +1,7 @@
 /** Definitions of `mirror` and `mirror cutover`. */
 import type { Command, Flag } from "../../args/Command.ts"
 import { JSON_OUTPUT } from "../../connect/ClientFlags.ts"
-import { BOTH_CLUSTERS, FOLLOWER_FLAGS } from "./FollowerFlags.ts"
+import { BOTH_CLUSTERS, FOLLOWER_FLAGS } from "./SharedFlags.ts"
 
 const flags = (allTopics: string, ...own: ReadonlyArray<Flag>): ReadonlyArray<Flag> => [
   ...BOTH_CLUSTERS,

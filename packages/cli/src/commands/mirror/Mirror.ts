@@ -24,7 +24,6 @@ import { isSet } from "../../args/Flags.ts"
 import { accessOf, clientConfigOf, passwordLogin } from "../../connect/ClientAccess.ts"
 import { CLUSTER } from "../../connect/ClientFlags.ts"
 import { bootstrapOf } from "../../connect/WithClient.ts"
-import { BOTH_CLUSTERS } from "./FollowerFlags.ts"
 import { withClusters } from "./MirrorClients.ts"
 import { followersOf } from "./MirrorFollowers.ts"
 import { makePlan, renderPlan, tryPlan } from "./MirrorPlan.ts"
@@ -39,6 +38,7 @@ import {
   unmatched,
   type Wants
 } from "./MirrorSelection.ts"
+import { BOTH_CLUSTERS } from "./SharedFlags.ts"
 
 const SOURCE_TOPIC = "topic that this user can see on the source"
 
