@@ -3,7 +3,7 @@
  * id, never by topic name (rule 30).
  */
 import type { Command } from "../metadata/Command.ts"
-import type { DiskProblem } from "../metadata/UnhealthyNodes.ts"
+import type { DiskProblem } from "../model/Registration.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 
 /**

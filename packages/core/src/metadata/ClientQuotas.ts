@@ -5,7 +5,6 @@
  * validates quota changes.
  */
 import { HashMap, Option } from "effect"
-import type { MetadataImage } from "./MetadataImage.ts"
 
 export type QuotaEntityType = "user" | "client-id" | "ip"
 
@@ -86,7 +85,7 @@ const pair = (user: string | null, clientId: string | null): QuotaEntity => [
  * `connection_creation_rate` is resolved by address: ip, then default ip.
  */
 export const quotaOf = (
-  image: Pick<MetadataImage, "clientQuotas">,
+  image: { readonly clientQuotas: HashMap.HashMap<string, ClientQuota> },
   client: QuotaClient,
   key: QuotaKey
 ): EffectiveQuota | undefined => {

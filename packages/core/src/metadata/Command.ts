@@ -6,10 +6,11 @@
  * after a controller change. Only its first application has an effect. The id is null for commands that are never
  * retried.
  */
+
+import type { EndpointImage } from "../model/Registration.ts"
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import type { QuotaEntity } from "./ClientQuotas.ts"
-import type { EndpointImage } from "./MetadataImage.ts"
 
 export interface NewPartition {
   readonly replicas: ReadonlyArray<number>

@@ -8,11 +8,13 @@
  * A registration lists the node's former directories as pseudo-endpoints, which older releases preserve and clients never
  * see. The controller writes that list.
  */
+
+import type { EndpointImage } from "../model/Registration.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { RegisterNode } from "./Command.ts"
 import { desiredMembershipOf } from "./DesiredMembership.ts"
 import { isOutdated, startsOf } from "./Incarnation.ts"
-import type { BrokerImage, EndpointImage, MetadataImage, PartitionImage } from "./MetadataImage.ts"
+import type { BrokerImage, MetadataImage, PartitionImage } from "./MetadataImage.ts"
 import { isLost } from "./PartitionReset.ts"
 import { isSetConfirmed } from "./ReassignmentState.ts"
 import { countedReplicas, isLive, majorityOf } from "./Replicas.ts"

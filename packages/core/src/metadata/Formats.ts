@@ -6,9 +6,10 @@
  * row to `FORMATS`, and write it only if the cluster has reached that row. A row never changes after its release.
  */
 import { assert } from "../base/Assert.ts"
+import type { EndpointImage } from "../model/Registration.ts"
 import type { Command, RaiseFormat, RegisterNode } from "./Command.ts"
 import { writtenVersion } from "./CommandCodec.ts"
-import { type EndpointImage, FORMAT_BASE, type MetadataImage } from "./MetadataImage.ts"
+import { FORMAT_BASE, type MetadataImage } from "./MetadataImage.ts"
 
 export interface Format {
   /** The number in `node.json`. */

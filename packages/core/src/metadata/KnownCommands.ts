@@ -6,8 +6,10 @@
  * the port of a pseudo-endpoint that is never given to clients. This works with older nodes because they preserve
  * endpoints with unknown names.
  */
+
+import type { EndpointImage } from "../model/Registration.ts"
 import type { SecurityCommand } from "./Command.ts"
-import type { EndpointImage, MetadataImage } from "./MetadataImage.ts"
+import type { MetadataImage } from "./MetadataImage.ts"
 
 const LISTENER = "chronik-commands"
 

@@ -7,10 +7,28 @@
  * is local to one node (connections). Two images of the same log prefix encode to the same bytes (`Snapshot`).
  */
 import { HashMap, Option } from "effect"
+import type { EndpointImage } from "../model/Registration.ts"
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import type { ClientQuota } from "./ClientQuotas.ts"
-import type { ReassignmentState } from "./ReassignmentState.ts"
+
+export interface ReassignmentState {
+  /**
+   * The replicas before the reassignment, in order. Empty if an earlier release wrote a snapshot during the
+   * reassignment.
+   */
+  readonly original: ReadonlyArray<number>
+  /**
+   * The counted replica to be removed next, or the learner to be counted next. While it is set, the leader commits with
+   * a joint quorum: a record also needs a majority of the set that results from this change (rule 36).
+   */
+  readonly pending: number
+  /**
+   * Whether a majority of the counted replicas has every committed record, and no leader can commit without such a
+   * majority.
+   */
+  readonly confirmed: boolean
+}
 
 /** The format of a cluster that has never raised it. Older data directories are converted to it at startup. */
 export const FORMAT_BASE = 14
@@ -78,14 +96,6 @@ export interface TopicImage {
   readonly partitions: ReadonlyArray<PartitionImage>
   /** Only the configs that were set explicitly for this topic. */
   readonly configs: ReadonlyMap<string, string>
-}
-
-export interface EndpointImage {
-  /** The listener name. A node with default settings has one listener, `PLAINTEXT`. */
-  readonly listener: string
-  readonly host: string
-  readonly port: number
-  readonly securityProtocol: string
 }
 
 export interface BrokerImage {

@@ -4,28 +4,10 @@
  * count yet.
  */
 import type { PartitionOp } from "./Command.ts"
-import type { PartitionImage } from "./MetadataImage.ts"
+import type { PartitionImage, ReassignmentState } from "./MetadataImage.ts"
 
 /** The value of `pending` when no change to the counted replicas is announced. */
 export const NO_NODE = -1
-
-export interface ReassignmentState {
-  /**
-   * The replicas before the reassignment, in order. Empty if an earlier release wrote a snapshot during the
-   * reassignment.
-   */
-  readonly original: ReadonlyArray<number>
-  /**
-   * The counted replica to be removed next, or the learner to be counted next. While it is set, the leader commits with
-   * a joint quorum: a record also needs a majority of the set that results from this change (rule 36).
-   */
-  readonly pending: number
-  /**
-   * Whether a majority of the counted replicas has every committed record, and no leader can commit without such a
-   * majority.
-   */
-  readonly confirmed: boolean
-}
 
 export const pendingOf = ({ move }: PartitionImage): number => move?.pending ?? NO_NODE
 

@@ -4,7 +4,8 @@
  */
 import { booleanOf } from "../config/ConfigDefinition.ts"
 import { VALIDATION_CONFIGS } from "../config/TopicConfig.ts"
-import type { BrokerImage, EndpointImage, MetadataImage } from "./MetadataImage.ts"
+import type { EndpointImage } from "../model/Registration.ts"
+import type { BrokerImage, MetadataImage } from "./MetadataImage.ts"
 
 export const SCHEMAS_TOPIC = "_schemas"
 

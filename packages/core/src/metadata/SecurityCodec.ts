@@ -6,7 +6,7 @@ import { unreachable } from "../base/Assert.ts"
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import type { AlterScramCredentials, SecurityCommand } from "./Command.ts"
-import type { Row } from "./CommandCodec.ts"
+import type { Row } from "./Row.ts"
 
 export const securityFields = (command: SecurityCommand): ReadonlyArray<unknown> => {
   switch (command._tag) {

@@ -18,7 +18,7 @@ import { atOnce, sorting, visiting, type Work } from "../base/Work.ts"
 import { aclKey } from "../security/Acl.ts"
 import type { ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import { type ClientQuota, entityKey } from "./ClientQuotas.ts"
-import { endpointOf, entityPartOf, MetadataFormatError, pack, packEndpoint, Row, unpack } from "./CommandCodec.ts"
+import { endpointOf, entityPartOf, packEndpoint } from "./CommandCodec.ts"
 import {
   type AppliedCommand,
   type BrokerImage,
@@ -28,10 +28,11 @@ import {
   MetadataImage,
   normalizedName,
   type PartitionImage,
+  type ReassignmentState,
   type TopicImage
 } from "./MetadataImage.ts"
-import type { ReassignmentState } from "./ReassignmentState.ts"
 import { NO_LEARNERS } from "./Replicas.ts"
+import { MetadataFormatError, pack, Row, unpack } from "./Row.ts"
 import { aclOf, packAcl, packScram, packToken, scramOf, tokenOf } from "./SecurityCodec.ts"
 
 const VERSION = 6

@@ -6,12 +6,11 @@
  * preserve unknown endpoints, so all nodes apply the change identically. After a restart, the node registers without
  * that endpoint.
  */
+
+import { DISK_PROBLEMS, type DiskProblem } from "../model/Registration.ts"
 import type { RegisterNode } from "./Command.ts"
 import type { BrokerImage, PartitionImage } from "./MetadataImage.ts"
 import { countedReplicas, isLive, majorityOf } from "./Replicas.ts"
-
-export const DISK_PROBLEMS = ["full", "stalled"] as const
-export type DiskProblem = (typeof DISK_PROBLEMS)[number]
 
 type Brokers = ReadonlyMap<number, BrokerImage>
 

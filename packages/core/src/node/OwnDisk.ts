@@ -12,7 +12,8 @@
 import type { PartitionReport } from "../controller/Messages.ts"
 import { isLeaving } from "../metadata/DesiredMembership.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
-import { type DiskProblem, isUnhealthy, isWritableWithout } from "../metadata/UnhealthyNodes.ts"
+import { isUnhealthy, isWritableWithout } from "../metadata/UnhealthyNodes.ts"
+import type { DiskProblem } from "../model/Registration.ts"
 
 export type Leadership = Omit<PartitionReport, "report">
 

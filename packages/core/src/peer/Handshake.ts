@@ -12,7 +12,7 @@
  * By design, this module has no encryption (put peers on a private network or in a tunnel), no sockets and no hash
  * implementation.
  */
-import { pack, unpack } from "../metadata/CommandCodec.ts"
+import { pack, unpack } from "../metadata/Row.ts"
 import { ProtocolError } from "../protocol/codec/ProtocolError.ts"
 import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
 

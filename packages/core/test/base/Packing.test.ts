@@ -1,7 +1,7 @@
 import { expect, it } from "vitest"
 import { joining, packing, rowsOf } from "../../src/base/Packing.ts"
 import { atOnce } from "../../src/base/Work.ts"
-import { pack } from "../../src/metadata/CommandCodec.ts"
+import { pack } from "../../src/metadata/Row.ts"
 
 it.each([0, 15, 16, 32, 33, 48, 65_535, 65_536])(
   "packs nested lists of %i rows in steps, to the usual bytes",

@@ -3,10 +3,11 @@ import { crc32 } from "node:zlib"
 import { expect, it } from "vitest"
 import { ARCHIVE_FORMAT } from "../../src/archive/Format.ts"
 import type { Command } from "../../src/metadata/Command.ts"
-import { encodeCommand, raisedFormat, unpack } from "../../src/metadata/CommandCodec.ts"
+import { encodeCommand, raisedFormat } from "../../src/metadata/CommandCodec.ts"
 import { commandProblem, FORMATS, newestOf } from "../../src/metadata/Formats.ts"
 import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
 import { emptyImage, FORMAT_BASE } from "../../src/metadata/MetadataImage.ts"
+import { unpack } from "../../src/metadata/Row.ts"
 import { decodeSnapshot, encodeSnapshot, formatOfSnapshot } from "../../src/metadata/Snapshot.ts"
 
 const imageOf = (format: number) => emptyImage("c").with({ format, variables: new Map([["a", "b"]]) })

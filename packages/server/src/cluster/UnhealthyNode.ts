@@ -3,7 +3,8 @@
  * of the controller actor.
  */
 import { majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
-import { type DiskProblem, isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import { isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import type { DiskProblem } from "@chronik-effect/core/model/Registration.ts"
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { Effect } from "effect"
 import { MetadataLog } from "../metadata/MetadataLog.ts"

@@ -5,7 +5,7 @@
  * A node with a full disk can still write metadata, so it campaigns as a last resort: if all disks are full, an
  * operator needs a controller to delete a topic.
  */
-import type { DiskProblem } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import type { DiskProblem } from "@chronik-effect/core/model/Registration.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
 
 /**

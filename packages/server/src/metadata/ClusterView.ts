@@ -6,13 +6,9 @@
  * appear leaderless. Fenced brokers are not live, and their replicas count as offline. A client sees only the
  * addresses of the listener that it connected through, so it does not see a broker that has no listener of that name.
  */
-import type {
-  BrokerImage,
-  EndpointImage,
-  MetadataImage,
-  PartitionImage
-} from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { BrokerImage, MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
 
 /** The `AclOperation` bits of all operations on the resource type. Without an authorizer, all are allowed. */
 export const TOPIC_OPERATIONS = bits(3, 4, 5, 6, 7, 8, 10, 11)

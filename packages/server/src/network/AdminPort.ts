@@ -6,7 +6,7 @@
  */
 
 import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
-import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
 import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
 import { Clock, Context, Effect, Layer, type Scope } from "effect"
 import { usesTls } from "../config/Listeners.ts"

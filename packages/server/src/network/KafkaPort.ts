@@ -5,7 +5,7 @@
  * A node has one or more named listeners. A client receives the advertised addresses (`endpoints`) of the listener that
  * it connected through, so clients inside and outside a container can reach the same broker at different addresses.
  */
-import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
 import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
 import { Context, Effect, Layer } from "effect"
 import { DEFAULT_LISTENER, type ListenerSetting, type SecurityProtocol, usesTls } from "../config/Listeners.ts"

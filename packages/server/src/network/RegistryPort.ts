@@ -5,9 +5,9 @@
  */
 
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
-import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { REGISTRY_ENDPOINT } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
 import type { RecordError } from "@chronik-effect/core/record/BatchRules.ts"
 import { Context, Effect } from "effect"
 

@@ -7,7 +7,7 @@
  * `node.json`, so an interrupted run cannot pass for a finished one.
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
-import { MetadataFormatError } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { MetadataFormatError } from "@chronik-effect/core/metadata/Row.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { soleSurvivorImage } from "@chronik-effect/core/metadata/SoleSurvivor.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"

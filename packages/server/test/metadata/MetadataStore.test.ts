@@ -1,4 +1,5 @@
-import { encodeCommand, pack } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { pack } from "@chronik-effect/core/metadata/Row.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"

@@ -1,4 +1,4 @@
-import { pack, unpack } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { pack, unpack } from "@chronik-effect/core/metadata/Row.ts"
 import { encodeHandshake, type HandshakeMessage } from "@chronik-effect/core/peer/Handshake.ts"
 import { expect, it } from "vitest"
 import { type Credentials, HandshakeAcceptor, HandshakeInitiator } from "../../src/peer/PeerAuthentication.ts"

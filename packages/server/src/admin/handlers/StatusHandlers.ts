@@ -1,5 +1,6 @@
 /** The admin handler for `Status`, which describes this node and lists the nodes of its cluster. */
-import type { BrokerImage, EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { BrokerImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"

@@ -9,8 +9,9 @@
  * A problem is cleared only after the disk has been healthy for a while. That time doubles with each relapse, so that a
  * marginal disk does not move leadership back and forth. No timer runs while the WAL is idle.
  */
-import type { DiskProblem } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+
 import type { Problem } from "@chronik-effect/core/model/Problem.ts"
+import type { DiskProblem } from "@chronik-effect/core/model/Registration.ts"
 import { Effect } from "effect"
 import type { ProblemList } from "../../observe/NodeHealth.ts"
 import { Signal } from "./WalSignal.ts"

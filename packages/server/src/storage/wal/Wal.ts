@@ -16,7 +16,7 @@
  * during recovery.
  * @see ../../../core/src/wal/Block.ts for the on-disk format
  */
-import type { DiskProblem } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import type { DiskProblem } from "@chronik-effect/core/model/Registration.ts"
 import { Context, Data, type Effect } from "effect"
 import type { DiskError } from "../../io/disk/Disk.ts"
 import type { Lease } from "../../io/net/Slabs.ts"
