@@ -85,6 +85,6 @@ export async function publicNames(checkout: string): Promise<ReadonlyArray<Group
       ({ entry, kind, name, members }): Group => [`chronik-effect${entry} ${kind} ${name}`, members]
     ),
     ["metrics", matches(sourceOf(/^packages\/server\//), /"((?:chronik|process)_[a-z\d_]+)"/g)],
-    ["variables", matches(sourceOf(/^packages\/(server|client|cli)\//), /[".]((?:CHRONIK|OTEL)_[A-Z_]*[A-Z])\b/g)]
+    ["variables", matches(sourceOf(/^packages\/(?!core|schemas|console)/), /[".]((?:CHRONIK|OTEL)_[A-Z_]*[A-Z])\b/g)]
   ]
 }

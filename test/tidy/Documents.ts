@@ -5,6 +5,7 @@ import { CliFailure } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { commandsOf, parse } from "../../packages/cli/src/args/Command.ts"
 import { ROOT as CLI } from "../../packages/cli/src/Commands.ts"
 import { BENCHMARKS } from "../benchmark/bench.ts"
+import { PACKAGES } from "./Layers.ts"
 import { listFiles } from "./Source.ts"
 
 export const REPOSITORY = resolve(import.meta.dirname, "../..")
@@ -42,7 +43,7 @@ export const brokenLinks = (page: string, text: string): ReadonlyArray<string> =
 const SOURCES = listFiles("packages", "test").map((path) => `/${path}`)
 const FULL_PATH = /^(?:packages|test|docs|deploy|monitoring|\.ci)\/[\w./-]*$/
 /** `core/raft` and `server/io/disk/Disk.ts` leave out `packages/` and `src/`. */
-const PACKAGE_PATH = /^(core|schemas|client|queue|server|cli|console)\/([\w./-]*)$/
+const PACKAGE_PATH = new RegExp(`^(${PACKAGES.join("|")})/([\\w./-]*)$`)
 /** `Wal.ts` and `wal/Wal.ts` give only the end of a path. */
 const PATH_END = /^(?:[\w-]+\/)*(?:\d\d_)?[A-Z][\w.]*\.tsx?$/
 

@@ -1,9 +1,15 @@
 /** No exception handler may hide a failed assertion. */
-import { type Problems, where, within } from "./checks.ts"
+import { type Problems, where, withinAny } from "./checks.ts"
+import { FRONT_ENDS, IO_FOLDERS, inSource } from "./Layers.ts"
 import type { Handler, Source } from "./Source.ts"
 
 /** Code that wraps the runtime or a library, or that shows its exceptions to the user. */
-const UNCHECKED = ["cli", "console", "client/src/io", "server/src/io", "server/src/testing", "schemas/src/protobuf"]
+const UNCHECKED = [
+  ...IO_FOLDERS,
+  ...FRONT_ENDS,
+  ...["queue/index.ts", "queue/effect.ts", "queue/sender", "queue/worker/Runner.ts"].map(inSource),
+  ...["console", "testkit/harness", "testkit/operations", "testkit/cluster", "schemas/protobuf"].map(inSource)
+]
 
 /** Calls into the runtime and libraries, which have none of our assertions. */
 const FOREIGN =
@@ -37,7 +43,7 @@ const hides = ({ parameter, text, calls }: Handler): boolean =>
 
 export const catchProblems = (sources: ReadonlyArray<Source>): Problems =>
   sources
-    .filter(({ path }) => !UNCHECKED.some((folder) => within(path, `packages/${folder}`)))
+    .filter(({ path }) => !withinAny(path, UNCHECKED))
     .flatMap((source) => {
       const hiding = source.handlers.filter(hides)
       const [allowed] = OTHER_HANDLERS.get(source.path.replace(/packages\/|src\//g, "")) ?? [0]

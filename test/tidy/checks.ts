@@ -5,25 +5,23 @@ import { builtinModules } from "node:module"
 import { posix } from "node:path"
 import {
   BANNED_WORDS,
+  BROKER_PACKAGES,
   CLI_MAY_IMPORT,
-  CLI_ROOT,
   CLI_SERVER_ENTRY,
-  CLIENT_ROOT,
+  CONSOLE_BUILD,
   CONTRACT_EFFECT_MODULES,
   CONTRACT_FOLDERS,
-  CORE_ROOT,
+  FRONT_ENDS,
   FUNCTION_LINES_MAX,
-  LAYER_EXCEPTIONS,
+  IO_FOLDERS,
+  inSource,
   LAYERS,
   LINES_MAX,
   LONG_FILES,
   LONG_FUNCTIONS,
-  NODE_FOLDERS,
   type Place,
   PURE_EFFECT_MODULES,
-  QUEUE_ROOT,
-  SCHEMAS_ROOT,
-  SERVER_ROOT,
+  PURE_FOLDERS,
   SLEEPERS
 } from "./Layers.ts"
 import type { Import, Source } from "./Source.ts"
@@ -35,21 +33,26 @@ export const where = (source: Source, line: number): string => `${source.path}:$
 
 export const placeOf = (path: string): Place | undefined => LAYERS.find((place) => within(path, place.path))
 
-const PACKAGES: ReadonlyMap<string, string> = new Map([
-  ["@chronik-effect/core/", `${CORE_ROOT}/`],
-  ["@chronik-effect/schemas/", `${SCHEMAS_ROOT}/`],
-  ["@chronik-effect/client/", `${CLIENT_ROOT}/`],
-  ["@chronik-effect/queue/", `${QUEUE_ROOT}/`],
-  ["@chronik-effect/server/", `${SERVER_ROOT}/`],
-  ["chronik-effect/", `${CLI_ROOT}/`]
-])
+export const withinAny = (path: string, folders: ReadonlyArray<string>): boolean =>
+  folders.some((folder) => within(path, folder))
+
+const SCOPE = "@chronik-effect/"
 
 /** Returns the repository file that a specifier refers to, or undefined for other packages. */
 export function resolve(from: string, specifier: string): string | undefined {
   if (specifier.startsWith(".")) return posix.join(posix.dirname(from), specifier)
-  for (const [prefix, root] of PACKAGES) if (specifier.startsWith(prefix)) return root + specifier.slice(prefix.length)
-  return undefined
+  if (specifier.startsWith(SCOPE)) return inSource(specifier.slice(SCOPE.length))
+  return within(specifier, "chronik-effect") ? inSource("cli/exports") : undefined
 }
+
+/** Returns the imports of repository files, each with its target. */
+export const importsOf = (source: Source): ReadonlyArray<Import & { readonly target: string }> =>
+  source.imports.flatMap((found) => {
+    const target = resolve(source.path, found.specifier)
+    return target === undefined || target === CONSOLE_BUILD || target.endsWith("package.json")
+      ? []
+      : [{ ...found, target }]
+  })
 
 /** A folder may import only from its own layer and lower layers. */
 export function layerProblems(sources: ReadonlyArray<Source>): Problems {
@@ -63,13 +66,13 @@ export function layerProblems(sources: ReadonlyArray<Source>): Problems {
     for (const found of source.imports) {
       if (found.kind === "dynamic" && found.specifier === "") {
         problems.push(`${where(source, found.line)} imports a computed name, which cannot be checked. Use a literal.`)
-        continue
       }
-      const target = resolve(source.path, found.specifier)
-      if (target === undefined || target.endsWith("package.json")) continue
+    }
+    for (const found of importsOf(source)) {
+      const { target } = found
       const place = placeOf(target)
       if (place === undefined) problems.push(`${where(source, found.line)} imports ${target}, which has no layer.`)
-      else if (place.layer > own.layer && !LAYER_EXCEPTIONS.has(`${source.path} → ${target}`)) {
+      else if (place.layer > own.layer) {
         problems.push(
           `${where(source, found.line)} (layer ${own.layer}) imports ${target} (layer ${place.layer}): to call a higher layer, define a port.`
         )
@@ -79,28 +82,19 @@ export function layerProblems(sources: ReadonlyArray<Source>): Problems {
   return problems
 }
 
-/** Two folders in the same layer must not import each other. */
-export function circleProblems(sources: ReadonlyArray<Source>): Problems {
-  const edges = new Map<string, Map<string, string>>()
-  for (const source of sources) {
-    const own = placeOf(source.path)
-    for (const found of source.imports) {
-      const target = resolve(source.path, found.specifier)
-      const place = target === undefined ? undefined : placeOf(target)
-      if (own === undefined || place === undefined || place.path === own.path || place.layer !== own.layer) continue
-      const out = edges.get(own.path) ?? new Map<string, string>()
-      if (!out.has(place.path)) out.set(place.path, where(source, found.line))
-      edges.set(own.path, out)
-    }
-  }
-  const problems: Array<string> = []
-  for (const [from, out] of edges) {
-    for (const [to, line] of out) {
-      const back = edges.get(to)?.get(from)
-      if (back !== undefined && from < to) problems.push(`${from} and ${to} import each other: ${line} and ${back}.`)
-    }
-  }
-  return problems
+/** The folder of a command is complete. What two commands share belongs in a lower layer. */
+export function commandProblems(sources: ReadonlyArray<Source>): Problems {
+  const paths = new Set(sources.map(({ path }) => path))
+  const commands = inSource("cli/commands")
+  return sources
+    .filter(({ path }) => within(path, commands))
+    .flatMap((source) => {
+      const folder = posix.dirname(source.path)
+      if (!paths.has(`${folder}/Definition.ts`)) return [`${source.path} has no Definition.ts beside it.`]
+      return importsOf(source)
+        .filter(({ target }) => within(target, commands) && !within(target, folder))
+        .map(({ target, line }) => `${where(source, line)} imports ${target}, which belongs to another command.`)
+    })
 }
 
 const IMPURE_MENTIONS =
@@ -120,7 +114,7 @@ function effectNames(found: Import): ReadonlyArray<string> {
 /** `packages/core` and `packages/schemas` are pure: no I/O, clock, randomness or effects. */
 export function purityProblems(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []
-  for (const source of sources.filter(({ path }) => within(path, CORE_ROOT) || within(path, SCHEMAS_ROOT))) {
+  for (const source of sources.filter(({ path }) => withinAny(path, PURE_FOLDERS))) {
     const contract = CONTRACT_FOLDERS.some((folder) => within(source.path, folder))
     for (const found of source.imports) {
       if (isBuiltin(found.specifier) || found.specifier.startsWith("@effect/platform")) {
@@ -142,14 +136,14 @@ export function purityProblems(sources: ReadonlyArray<Source>): Problems {
   return problems
 }
 
-/** Node's modules and platform-node are imported in io and in the command line only. */
+/** Node's modules and platform-node are imported in the io folders and in the front ends only. */
 export function nodeProblems(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []
-  for (const source of sources.filter((one) => !NODE_FOLDERS.some((folder) => within(one.path, folder)))) {
+  for (const source of sources.filter((one) => !withinAny(one.path, [...IO_FOLDERS, ...FRONT_ENDS]))) {
     for (const found of source.imports) {
       if (!isBuiltin(found.specifier) && !found.specifier.startsWith("@effect/platform-node")) continue
       problems.push(
-        `${where(source, found.line)} imports ${found.specifier}: only the io folders and the command line may.`
+        `${where(source, found.line)} imports ${found.specifier}: only the io folders and the front ends may.`
       )
     }
   }
@@ -159,14 +153,13 @@ export function nodeProblems(sources: ReadonlyArray<Source>): Problems {
 const RUNTIME_MENTIONS =
   /^(Date\.now|new Date|Math\.random|performance\.\w+|process\.(nextTick|hrtime)|setTimeout|setInterval|setImmediate|queueMicrotask|crypto\.\w+|globalThis\.crypto\.\w+)$/
 
+/** The queue's simulations run its state machines without these shells. */
+const REAL_TIME = ["console", "queue/index.ts", "queue/mover", "queue/sender", "queue/worker"].map(inSource)
+
 /** Time, randomness and scheduling come through ports, so that a simulation can control them. */
 export function runtimeProblems(sources: ReadonlyArray<Source>): Problems {
   return sources
-    .filter((one) =>
-      [CLIENT_ROOT, SERVER_ROOT, ...["topics", "mover", "letters"].map((name) => `${QUEUE_ROOT}/${name}`)].some(
-        (root) => within(one.path, root) && !within(one.path, `${root}/io`)
-      )
-    )
+    .filter(({ path }) => !withinAny(path, [...IO_FOLDERS, ...FRONT_ENDS, ...REAL_TIME]))
     .flatMap((source) =>
       source.mentions
         .filter(({ name }) => RUNTIME_MENTIONS.test(name))
@@ -177,11 +170,11 @@ export function runtimeProblems(sources: ReadonlyArray<Source>): Problems {
 /** The command line may import the client. Only `serve` and `testing` load the broker. */
 export function cliProblems(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []
-  for (const source of sources.filter((one) => within(one.path, CLI_ROOT))) {
+  for (const source of sources.filter((one) => within(one.path, inSource("cli")))) {
     for (const found of source.imports) {
       const target = resolve(source.path, found.specifier)
-      if (target === undefined || !within(target, SERVER_ROOT)) continue
-      if (CLI_MAY_IMPORT.some((allowed) => within(target, allowed))) continue
+      if (target === undefined || !withinAny(target, BROKER_PACKAGES)) continue
+      if (within(target, CLI_MAY_IMPORT) || (found.kind === "type" && within(target, inSource("testkit/api")))) continue
       const entry = [...CLI_SERVER_ENTRY].find(([path]) => within(source.path, path))?.[1]
       if (entry !== undefined && (entry === found.kind || found.kind === "type")) continue
       problems.push(`${where(source, found.line)} imports ${target}: only serve and testing may load the broker.`)
@@ -252,11 +245,8 @@ export function staleExceptions(sources: ReadonlyArray<Source>): Problems {
     if (!longFunctions.has(key)) problems.push(`LONG_FUNCTIONS: ${key} is not long.`)
   const longFiles = new Set(sources.filter((source) => source.lines > LINES_MAX).map((source) => source.path))
   for (const key of LONG_FILES.keys()) if (!longFiles.has(key)) problems.push(`LONG_FILES: ${key} is not long.`)
-  const crossings = new Set(
-    sources.flatMap((source) => source.imports.map((one) => `${source.path} → ${resolve(source.path, one.specifier)}`))
-  )
-  for (const key of LAYER_EXCEPTIONS.keys())
-    if (!crossings.has(key)) problems.push(`LAYER_EXCEPTIONS: ${key} does not exist.`)
+  const sleeping = new Set(sources.filter(sleeps).map(({ path }) => path))
+  for (const key of SLEEPERS.keys()) if (!sleeping.has(key)) problems.push(`SLEEPERS: ${key} does not sleep.`)
   return problems
 }
 
@@ -268,12 +258,11 @@ const SLEEP: ReadonlySet<string> = new Set([
   "socket.setTimeout"
 ])
 
+const sleeps = (source: Source): boolean => source.mentions.some(({ name }) => SLEEP.has(name))
+
 /** A sleep in the server is presumed to be polling, so each file that has one must be listed with its reason. */
 export function sleepProblems(sources: ReadonlyArray<Source>): Problems {
-  const server = sources.filter((source) =>
-    [CORE_ROOT, CLIENT_ROOT, QUEUE_ROOT, SERVER_ROOT].some((root) => within(source.path, root))
-  )
-  const sleeping = server.filter((source) => source.mentions.some(({ name }) => SLEEP.has(name)))
+  const sleeping = sources.filter(({ path }) => !withinAny(path, [...FRONT_ENDS, inSource("console")])).filter(sleeps)
   const unnamed = sleeping.filter((source) => !SLEEPERS.has(source.path))
   return unnamed.map(
     (source) => `${source.path} sleeps. Wait for an event, or list the file with its reason in test/tidy/Layers.ts.`

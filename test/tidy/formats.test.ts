@@ -6,17 +6,17 @@ import { expect, it } from "vitest"
 import { REPOSITORY, read } from "./Documents.ts"
 
 it("uses the newest format only to check what the release can read, and to decide an upgrade", () => {
-  const users = globSync("packages/{core,server}/src/**/*.ts", { cwd: REPOSITORY })
+  const users = globSync("packages/*/src/**/*.ts", { cwd: REPOSITORY })
     .map((path) => path.replaceAll("\\", "/"))
     .filter((path) => /^import \{[^}]*\b(FORMATS?|ARCHIVE_FORMAT|newestOf)\b/m.test(read(path)))
   expect(users.sort()).toEqual([
     "packages/core/src/archive/Format.ts",
-    "packages/transfer/src/archive/Documents.ts",
     "packages/server/src/cluster/Upgrade.ts",
     "packages/server/src/config/Release.ts",
     "packages/server/src/salvage/Identity.ts",
     "packages/server/src/storage/directory/DirectoryFormat.ts",
-    "packages/server/src/storage/directory/NodeFile.ts"
+    "packages/server/src/storage/directory/NodeFile.ts",
+    "packages/transfer/src/archive/Documents.ts"
   ])
   expect(FORMAT).toBe(newestOf(FORMATS).format)
 })

@@ -1,11 +1,12 @@
-/** Commands print only through `render/Output.ts`, which escapes text from clients. */
+/** Commands print only through `platform/terminal/Output.ts`, which escapes text from clients. */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
+import { inSource, PACKAGES } from "./Layers.ts"
 import { listFiles, REPOSITORY } from "./Source.ts"
 
-/** These folders run inside the user's program, and report to its console. */
-const LIBRARIES = /^packages\/cli\/src\/(testing|queue)\//
+/** A node writes a log, and the libraries report to the console of the user's program. */
+const LIBRARIES = /^packages\/(server|testkit|queue|console)\//
 const PRINTS = [
   /\bprocess\W+std(out|err)\b|\bstd(out|err)\b.*\} = process\b/,
   /\b[cC]onsole\.\w+[()]/,
@@ -16,7 +17,7 @@ const PRINTS = [
 const prints = (code: string): boolean => PRINTS.some((form) => form.test(code.replace(/^\s*(\/?\*|\/\/).*/gm, "")))
 
 it("prints in one module only", () => {
-  const files = listFiles("packages/cli/src", "packages/client/src").filter((path) => !LIBRARIES.test(path))
+  const files = listFiles(...PACKAGES.map(inSource)).filter((path) => !LIBRARIES.test(path))
   expect(files.filter((path) => prints(readFileSync(join(REPOSITORY, path), "utf8")))).toEqual([
     "packages/platform/src/terminal/Output.ts"
   ])

@@ -8,9 +8,14 @@ import { expect, it } from "vitest"
 import { UNSUPPORTED_APIS } from "../reference/kafkaApis.ts"
 import { REFERENCE_PAGES } from "../reference/pages.ts"
 import { read } from "./Documents.ts"
+import { inSource } from "./Layers.ts"
 import { listFiles } from "./Source.ts"
 
-const source = listFiles("packages/server/src", "packages/cli/src").map(read).join("\n")
+const source = listFiles(
+  ...["platform", "transfer", "plans", "server", "admin", "embedded", "testkit", "cli"].map(inSource)
+)
+  .map(read)
+  .join("\n")
 const namesIn = (text: string, pattern: RegExp) => Array.from(text.matchAll(pattern), ([, name]) => name!)
 
 function expectListed(page: string, names: ReadonlyArray<string>): void {

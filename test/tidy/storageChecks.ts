@@ -1,38 +1,11 @@
 /** The stricter conventions of `storage/`: its imports go in one direction, and each piece of state has one owner. */
-import { type Problems, resolve, where, within } from "./checks.ts"
+import { importsOf, type Problems, where, within } from "./checks.ts"
 import { STORAGE_FOLDERS, STORAGE_ROOT } from "./Layers.ts"
 import type { Source } from "./Source.ts"
 
 const LEGACY = `${STORAGE_ROOT}/legacy`
 
 const storageOf = (sources: ReadonlyArray<Source>) => sources.filter(({ path }) => within(path, STORAGE_ROOT))
-
-/** Returns the imports of repository files, each with its target. */
-const importsOf = (source: Source) =>
-  source.imports.flatMap((found) => {
-    const target = resolve(source.path, found.specifier)
-    return target === undefined ? [] : [{ ...found, target }]
-  })
-
-/** No file may import itself, directly or through others. Type imports and dynamic imports count. */
-export function cycleProblems(sources: ReadonlyArray<Source>): Problems {
-  const unvisited = new Map(storageOf(sources).map((source) => [source.path, source]))
-  const problems: Array<string> = []
-  const visit = (path: string, trail: ReadonlyArray<string>): void => {
-    if (trail.includes(path)) {
-      const cycle = [...trail.slice(trail.indexOf(path)), path].map((one) => one.slice(STORAGE_ROOT.length + 1))
-      problems.push(
-        `Import cycle in storage: ${cycle.join(" → ")}. Move what these files share into a file of its own.`
-      )
-    }
-    const source = unvisited.get(path)
-    if (source === undefined) return
-    unvisited.delete(path)
-    for (const target of new Set(importsOf(source).map((found) => found.target))) visit(target, [...trail, path])
-  }
-  for (const path of unvisited.keys()) visit(path, [])
-  return problems
-}
 
 export const mutableFieldProblems = (sources: ReadonlyArray<Source>): Problems =>
   storageOf(sources).flatMap((source) =>

@@ -1,14 +1,16 @@
 /**
  * Runs the code convention checks on the whole repository, and tests each check on a deliberate violation.
  */
+import { readdirSync, readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
 import { catchProblems } from "./catchChecks.ts"
 import * as Checks from "./checks.ts"
-import { listFiles, readSource, type Source, sourceOf } from "./Source.ts"
+import { fileCycleProblems, folderCycleProblems } from "./cycleChecks.ts"
+import { inSource, PACKAGES } from "./Layers.ts"
+import { listFiles, REPOSITORY, readSource, type Source, sourceOf } from "./Source.ts"
 import * as Storage from "./storageChecks.ts"
 
-const PRODUCT = ["core", "schemas", "client", "server", "cli", "console"].map((name) => `packages/${name}/src`)
-const product = listFiles(...PRODUCT).map(readSource)
+const product = listFiles(...PACKAGES.map(inSource)).map(readSource)
 const everything = listFiles("packages", "test").map(readSource)
 const paths = everything.map((source) => source.path)
 const handlers = listFiles("packages/server/src/handlers")
@@ -18,14 +20,15 @@ const fixture = (path: string, text: string): ReadonlyArray<Source> => [sourceOf
 
 describe("the repository", () => {
   it("respects its layers", () => expect(Checks.layerProblems(product)).toEqual([]))
-  it("has no import cycles within a layer", () => expect(Checks.circleProblems(product)).toEqual([]))
-  it("has no import cycles in storage", () => expect(Storage.cycleProblems(product)).toEqual([]))
+  it("has no import cycles between folders", () => expect(folderCycleProblems(product)).toEqual([]))
+  it("has no import cycles between files", () => expect(fileCycleProblems(product)).toEqual([]))
+  it("has one folder per command", () => expect(Checks.commandProblems(product)).toEqual([]))
   it("has no public mutable fields in storage", () => expect(Storage.mutableFieldProblems(product)).toEqual([]))
   it("respects the order of the storage folders", () => expect(Storage.folderOrderProblems(product)).toEqual([]))
   it("loads the code for old formats on demand", () => expect(Storage.legacyProblems(product)).toEqual([]))
   it("hides no failed assertion", () => expect(catchProblems(product)).toEqual([]))
   it("keeps core pure", () => expect(Checks.purityProblems(product)).toEqual([]))
-  it("imports Node in io and the command line only", () => expect(Checks.nodeProblems(product)).toEqual([]))
+  it("imports Node in io folders and front ends only", () => expect(Checks.nodeProblems(product)).toEqual([]))
   it("gets time and randomness through ports", () => expect(Checks.runtimeProblems(product)).toEqual([]))
   it("loads the broker on demand", () => expect(Checks.cliProblems(product)).toEqual([]))
   it("has no file that is too long", () => expect(Checks.sizeProblems(everything)).toEqual([]))
@@ -34,7 +37,18 @@ describe("the repository", () => {
   it("names files after their content", () => expect(Checks.nameProblems(paths)).toEqual([]))
   it("names handlers after their messages", () => expect(Checks.handlerProblems(handlers, messages)).toEqual([]))
   it("has no unused exceptions", () => expect(Checks.staleExceptions(everything)).toEqual([]))
+  it.each(PACKAGES.filter((name) => name !== "console"))("declares the packages that %s imports", (name) => {
+    const { dependencies } = JSON.parse(readFileSync(`${REPOSITORY}/packages/${name}/package.json`, "utf8"))
+    const imports = product.filter(({ path }) => Checks.within(path, inSource(name))).flatMap(Checks.importsOf)
+    const used = new Set(imports.map(({ target }) => target.split("/")[1]).filter((other) => other !== name))
+    expect(new Set(Object.keys(dependencies).flatMap((key) => key.split("@chronik-effect/")[1] ?? []))).toEqual(used)
+  })
   it("is actually scanned", () => {
+    expect(
+      readdirSync(`${REPOSITORY}/packages`)
+        .filter((name) => !name.startsWith("."))
+        .sort()
+    ).toEqual(PACKAGES.toSorted())
     expect(product.length).toBeGreaterThan(50)
     expect(product.flatMap((source) => source.imports).length).toBeGreaterThan(200)
   })
@@ -65,13 +79,35 @@ describe("layers, on a deliberate violation", () => {
     ).toEqual([])
   })
 
-  it("detects two folders in a layer that import each other", () => {
-    const pair = [
-      sourceOf("packages/core/src/record/A.ts", 'import { b } from "../wal/B.ts"'),
-      sourceOf("packages/core/src/wal/B.ts", 'import type { A } from "../record/A.ts"')
-    ]
-    expect(Checks.circleProblems(pair)).toHaveLength(1)
-    expect(Checks.circleProblems(pair.slice(0, 1))).toEqual([])
+  /** Each import is written as `from>to`. */
+  const importing = (imports: string, root = "cli") =>
+    imports.split(" ").map((one) => {
+      const [from, to] = one.split(">")
+      return sourceOf(inSource(`${root}/${from}.ts`), `import type { A } from "@chronik-effect/${root}/${to}.ts"`)
+    })
+
+  it.each([
+    ["two folders", "a/A>b/X b/B>a/X"],
+    ["five folders", "a/A>b/X b/B>c/X c/C>d/X d/D>e/X e/E>a/X"],
+    ["a folder and its subfolder", "a/A>a/b/X a/b/B>a/X"],
+    ["two folders, through different subfolders", "a/one/A>b/one/X b/two/B>a/two/X"]
+  ])("detects a cycle of %s", (_name, imports) => {
+    expect(folderCycleProblems(importing(imports))).toEqual([expect.stringContaining("Import cycle")])
+    expect(folderCycleProblems(importing(imports).slice(1))).toEqual([])
+    expect(fileCycleProblems(importing(imports))).toEqual([])
+  })
+
+  it("detects an import from a higher layer of the command line", () => {
+    expect(Checks.layerProblems(importing("settings/A>commands/topic/B"))).toEqual([
+      expect.stringContaining("higher layer")
+    ])
+  })
+
+  it("detects a command that imports another, and one without a definition", () => {
+    const problemsOf = (imports: string) => Checks.commandProblems(importing(imports, "cli/commands"))
+    expect(problemsOf("a/Definition>b/B")).toEqual([expect.stringContaining("belongs to another command")])
+    expect(problemsOf("a/A>a/B")).toEqual([expect.stringContaining("no Definition.ts")])
+    expect(problemsOf("a/Definition>a/B")).toEqual([])
   })
 })
 
@@ -86,9 +122,9 @@ describe("storage, on a deliberate violation", () => {
     'const load = () => import("./A.ts")'
   ])("detects a cycle that is closed by %s", (text) => {
     const chain = [stored("log/A.ts", 'import "./B.ts"\nimport "./C.ts"'), stored("log/B.ts", 'import "./C.ts"')]
-    expect(Storage.cycleProblems([...chain, stored("log/C.ts", "")])).toEqual([])
-    expect(Storage.cycleProblems([...chain, stored("log/C.ts", text)])).toEqual([
-      expect.stringContaining("log/A.ts → log/B.ts → log/C.ts → log/A.ts")
+    expect(fileCycleProblems([...chain, stored("log/C.ts", "")])).toEqual([])
+    expect(fileCycleProblems([...chain, stored("log/C.ts", text)])).toEqual([
+      expect.stringMatching(/A\.ts:1 imports .*B\.ts:1 imports .*C\.ts:1 imports .*A\.ts\./)
     ])
   })
 
@@ -179,7 +215,7 @@ describe("the other checks, on a deliberate violation", () => {
     expect(Checks.cliProblems(fixture("packages/cli/src/commands/topic/Topic.ts", broker))).toHaveLength(1)
     expect(Checks.cliProblems(fixture("packages/cli/src/commands/serve/Serve.ts", broker))).toHaveLength(1)
     expect(Checks.cliProblems(fixture("packages/cli/src/Cli.ts", storage))).toHaveLength(1)
-    expect(Checks.cliProblems(fixture("packages/testkit/src/index.ts", broker))).toEqual([])
+    expect(Checks.cliProblems(fixture("packages/cli/src/exports/testing.ts", broker))).toEqual([])
   })
 
   it("detects long files and long functions, generators and methods among them", () => {

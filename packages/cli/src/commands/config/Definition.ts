@@ -2,7 +2,6 @@
 import type { Argument, Command } from "../../args/Command.ts"
 import { CLUSTER, JSON_OUTPUT, PLAN_FLAGS } from "../../connect/ClientFlags.ts"
 import { NODE_FLAGS } from "../../settings/NodeFlags.ts"
-import { cluster } from "../cluster/Definition.ts"
 
 const RESOURCE_ARGUMENTS: ReadonlyArray<Argument> = [
   { name: "kind", doc: "Resource type: topic, broker or group" },
