@@ -1,8 +1,6 @@
 /** Converts the logs of Kafka 2.8 that `recordOldFormats.ts` has recorded. */
 import { crc32, gzipSync } from "node:zlib"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { fetchBatches } from "@chronik-effect/client/consume/FetchBatches.ts"
-import { toRecordBatches } from "@chronik-effect/client/consume/OldFormats.ts"
 import { concatBytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -13,6 +11,8 @@ import { decompress, decompressProduced } from "@chronik-effect/platform/compres
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { startFakeBroker } from "../../../client/test/FakeBroker.ts"
+import { fetchBatches } from "../../src/backup/FetchBatches.ts"
+import { toRecordBatches } from "../../src/backup/OldFormats.ts"
 import logs from "./oldFormats.json" with { type: "json" }
 
 function split(bytes: Uint8Array): ReadonlyArray<Uint8Array> {

@@ -5,7 +5,7 @@
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
-import { fetchBatches } from "@chronik-effect/client/consume/FetchBatches.ts"
+import { fetchBatches } from "@chronik-effect/transfer/backup/FetchBatches.ts"
 import * as Effect from "effect/Effect"
 import { type RecordHeader, readHeader } from "./Content.ts"
 import type { Ledger } from "./Ledger.ts"

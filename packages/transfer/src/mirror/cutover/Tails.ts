@@ -2,7 +2,6 @@
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { ifOffered, NOT_OFFERED } from "@chronik-effect/client/connection/Refusal.ts"
-import { toRecordBatches } from "@chronik-effect/client/consume/OldFormats.ts"
 import { hasMoved, type Range, type Read, readRound } from "@chronik-effect/client/consume/RangeReader.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeProducersApi } from "@chronik-effect/core/protocol/messages/61_DescribeProducers.ts"
@@ -15,6 +14,7 @@ import {
   producerId
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import * as Effect from "effect/Effect"
+import { toRecordBatches } from "../../backup/OldFormats.ts"
 import type { Bounds, ByPartition } from "../source/Bounds.ts"
 import type { Mirror, MirroredTopic } from "../state/Mirror.ts"
 import { type History, historyOf, LOOKBACK_MS, type Write } from "./Rhythm.ts"

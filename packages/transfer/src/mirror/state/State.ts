@@ -4,7 +4,6 @@ import { createTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/clien
 import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import { recordsOf } from "@chronik-effect/client/consume/Fetch.ts"
-import { fetchBatches } from "@chronik-effect/client/consume/FetchBatches.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -13,6 +12,7 @@ import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Schema from "effect/Schema"
 import * as Semaphore from "effect/Semaphore"
+import { fetchBatches } from "../../backup/FetchBatches.ts"
 
 export const STATE_TOPIC = "_mirror"
 

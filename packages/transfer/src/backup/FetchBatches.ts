@@ -1,12 +1,12 @@
 /** Reads the committed batches of one partition, in any message format. */
 
+import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
+import { type Read, type ReadOptions, readNext } from "@chronik-effect/client/consume/RangeReader.ts"
+import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
-import { brokerError, type ClientError } from "../connection/ClientError.ts"
-import type { KafkaClient } from "../connection/KafkaClient.ts"
-import type { ProduceTarget } from "../produce/Produce.ts"
 import { toRecordBatches } from "./OldFormats.ts"
-import { type Read, type ReadOptions, readNext } from "./RangeReader.ts"
 
 /**
  * The number of partitions copied concurrently. Together with the fetch size and the batch size, it bounds memory use.

@@ -8,13 +8,13 @@
  * timestamps, and its inner offsets are relative.
  */
 import { crc32 } from "node:zlib"
+import { type ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import { concatBytes, readInt32, readInt64, readUint32 } from "@chronik-effect/core/base/Bytes.ts"
 import { xxHash32 } from "@chronik-effect/core/base/XxHash32.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress, decompress } from "@chronik-effect/platform/compression/Compression.ts"
-import { type ClientError, clientError } from "../connection/ClientError.ts"
 
 const CRC_AT = 12
 const ATTRIBUTES_AT = 17
