@@ -1,6 +1,6 @@
 /** The group coordinator's share group APIs on a real node: their responses, their permissions and their feature. */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
-import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
@@ -153,7 +153,8 @@ it("turns share groups and their configs off while an older node is registered",
       nodeId: 7,
       incarnation: level,
       directoryId: "other",
-      endpoints: [{ ...KNOWN_COMMANDS, port: level }],
+      endpoints: [],
+      commandLevel: level,
       rack: null
     })
   const finalized = async () => {
@@ -186,7 +187,7 @@ it("turns share groups and their configs off while an older node is registered",
     ...(await peer.call(CreateTopicsApi, 7, { topics: [{ ...topics[0], ...importing }], timeoutMs })).topics
   ])
     expect(errorMessage).toContain("Node 7 runs a release that cannot restore")
-  await register(KNOWN_COMMANDS.port)
+  await register(COMMAND_LEVEL)
   expect(await finalized()).toBe(2)
   expect(await attempts()).toMatchObject(Array(6).fill(OK))
 })

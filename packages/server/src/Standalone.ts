@@ -7,8 +7,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { decideElectionsAfterRestart } from "@chronik-effect/core/metadata/Decide.ts"
 import { incarnationOf } from "@chronik-effect/core/metadata/Incarnation.ts"
-import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
-import { archiveEndpoints } from "@chronik-effect/core/metadata/TieredTopics.ts"
+import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { Cause, Context, Data, Effect, Exit, Layer, Random, Scope } from "effect"
 import { layerLogging } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
@@ -20,7 +19,7 @@ import { MetadataLog } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
-import { registryEndpoints } from "./network/RegistryPort.ts"
+import { RegistryPort } from "./network/RegistryPort.ts"
 import { loopWatch } from "./observe/LoopWatch.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import { Started } from "./Started.ts"
@@ -56,13 +55,11 @@ const Registration = Layer.effectDiscard(
       nodeId: config.nodeId,
       incarnation: incarnationOf(identity.incarnation, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))),
       directoryId: identity.directoryId,
-      endpoints: [
-        ...port.endpoints,
-        ...(yield* AdminPort).endpoints,
-        ...(yield* registryEndpoints),
-        ...archiveEndpoints(config.archive),
-        KNOWN_COMMANDS
-      ],
+      endpoints: port.endpoints,
+      adminAddress: (yield* AdminPort).advertised,
+      runsRegistry: (yield* RegistryPort) !== undefined,
+      hasArchive: config.archive !== undefined,
+      commandLevel: COMMAND_LEVEL,
       rack: config.broker.text("broker.rack") ?? null
     })
     if (registered._tag === "Rejected") return yield* new RegistrationRejected({ reason: registered.message })

@@ -5,7 +5,7 @@
 
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { ControllerOptions } from "../../../packages/core/src/controller/ControllerOptions.ts"
-import { KNOWN_COMMANDS } from "../../../packages/core/src/metadata/KnownCommands.ts"
+import { COMMAND_LEVEL } from "../../../packages/core/src/metadata/KnownCommands.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
 import {
   ControllerDriver,
@@ -100,7 +100,7 @@ export class Process {
       changeQuorum: (order, respond) => this.#changeLog(order, respond),
       replicas: this.replicas.hostedReplicas,
       onDiscoveryMessage: () => {},
-      registration: { endpoints: [KNOWN_COMMANDS], rack: null }
+      registration: { endpoints: [], commandLevel: COMMAND_LEVEL, rack: null }
     }
   }
 

@@ -19,7 +19,7 @@ import { SilenceTimer } from "../base/SilenceTimer.ts"
 import { isLeaving } from "../metadata/DesiredMembership.ts"
 import type { BrokerImage } from "../metadata/MetadataImage.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
-import { diskProblemOf, registrationWithDiskProblem } from "../metadata/UnhealthyNodes.ts"
+import { registrationWithDiskProblem } from "../metadata/UnhealthyNodes.ts"
 import type { DiskProblem } from "../model/Registration.ts"
 import type { ControllerContext } from "./ControllerContext.ts"
 import type { HeartbeatResponse, NodeHeartbeat } from "./Messages.ts"
@@ -118,7 +118,7 @@ export class Liveness {
     session.stopping = heartbeat.wantsToStop
     if (stoppingBefore !== session.stopping) this.#drainChanged(heartbeat.nodeId)
     const isCaughtUp = heartbeat.appliedOffset >= broker.registeredAt
-    if (!session.stopping && isCaughtUp && heartbeat.disk !== diskProblemOf(broker))
+    if (!session.stopping && isCaughtUp && heartbeat.disk !== broker.diskProblem)
       this.#recordDiskState(session, heartbeat.disk)
     if (broker.fenced && !session.stopping && isCaughtUp) this.#setFenced(session, false)
     return undefined

@@ -7,7 +7,7 @@
  * retried.
  */
 
-import type { EndpointImage } from "../model/Registration.ts"
+import type { Registration } from "../model/Registration.ts"
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import type { QuotaEntity } from "./ClientQuotas.ts"
@@ -88,13 +88,13 @@ interface Identified {
   readonly commandId?: string | null
 }
 
-export interface RegisterNode extends Identified {
+export interface RegisterNode extends Identified, Registration {
   readonly _tag: "RegisterNode"
-  readonly nodeId: number
-  readonly incarnation: number
-  readonly directoryId: string
-  readonly endpoints: ReadonlyArray<EndpointImage>
-  readonly rack: string | null
+  /**
+   * The cluster's format as far as the registering node knows, which selects the version in which the command is forwarded.
+   * It is not encoded: the leader stores the command in the format of its own image.
+   */
+  readonly knownFormat?: number
 }
 
 export interface FenceNode extends Identified {

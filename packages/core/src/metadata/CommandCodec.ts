@@ -6,7 +6,6 @@
  * library can read the log. Golden tests pin the bytes of each command.
  */
 import { unreachable } from "../base/Assert.ts"
-import type { EndpointImage } from "../model/Registration.ts"
 import type { QuotaEntity, QuotaEntityType } from "./ClientQuotas.ts"
 import {
   type AdvanceTiers,
@@ -20,6 +19,8 @@ import {
   type PartitionOp,
   type QuotaChange
 } from "./Command.ts"
+import { FORMAT_BASE } from "./MetadataImage.ts"
+import { registrationFields, registrationOf, registrationVersion } from "./RegistrationCodec.ts"
 import { MetadataFormatError, pack, Row, unpack } from "./Row.ts"
 import { aclOf, scramChangeOf, securityFields, tokenOf } from "./SecurityCodec.ts"
 
@@ -48,6 +49,8 @@ const TAG = {
 
 /** The readable versions by tag. Tags that are not listed have only version 1. */
 const READABLE_VERSIONS: Readonly<Record<number, readonly [first: number, last: number]>> = {
+  // Version 2 has a field for each of the node's details.
+  [TAG.RegisterNode]: [1, 2],
   // Version 1 of PartitionOps had no directory id, and it cannot be inferred. Version 3 adds `pending`.
   [TAG.PartitionOps]: [2, 3],
   // Version 2 is for groups and client metrics, which a version 1 reader would mistake for topics.
@@ -55,11 +58,18 @@ const READABLE_VERSIONS: Readonly<Record<number, readonly [first: number, last: 
 }
 const readVersions = (tag: number): readonly [first: number, last: number] => READABLE_VERSIONS[tag] ?? [1, 1]
 
-export const encodeCommand = (command: Command): Uint8Array =>
-  pack([TAG[command._tag], writtenVersion(command), command.commandId ?? null, ...fieldsOf(command)])
+/** Encodes a command for a cluster of the given data format. */
+export const encodeCommand = (command: Command, format: number = FORMAT_BASE): Uint8Array => {
+  const version = writtenVersion(command, format)
+  return pack([TAG[command._tag], version, command.commandId ?? null, ...fieldsOf(command, version)])
+}
 
-/** Returns the lowest version that holds the command. The cluster's format must allow it (`Formats.ts`). */
-export const writtenVersion = (command: Command): number => {
+/**
+ * Returns the lowest version that holds the command. The cluster's format must allow it (`Formats.ts`). A registration
+ * fits both of its versions, so the format chooses.
+ */
+export const writtenVersion = (command: Command, format: number): number => {
+  if (command._tag === "RegisterNode") return registrationVersion(format)
   if (command._tag === "AlterConfigs") return configsVersion(command)
   if (command._tag === "PartitionOps") return command.ops.some((op) => op.pending !== undefined) ? 3 : 2
   return readVersions(TAG[command._tag])[1]
@@ -68,16 +78,10 @@ export const writtenVersion = (command: Command): number => {
 const configsVersion = ({ resourceType }: AlterConfigs): number =>
   resourceType === ConfigResource.TOPIC || resourceType === ConfigResource.BROKER ? 1 : 2
 
-const fieldsOf = (command: Command): ReadonlyArray<unknown> => {
+const fieldsOf = (command: Command, version: number): ReadonlyArray<unknown> => {
   switch (command._tag) {
     case "RegisterNode":
-      return [
-        command.nodeId,
-        command.incarnation,
-        command.directoryId,
-        command.endpoints.map(packEndpoint),
-        command.rack
-      ]
+      return registrationFields(command, version)
     case "FenceNode":
       return [command.nodeId, command.incarnation, command.fenced]
     case "UnregisterNode":
@@ -136,13 +140,6 @@ export const raisedFormat = (bytes: Uint8Array): number | undefined => {
   return command?._tag === "RaiseFormat" ? command.format : undefined
 }
 
-export const packEndpoint = (endpoint: EndpointImage): ReadonlyArray<unknown> => [
-  endpoint.listener,
-  endpoint.host,
-  endpoint.port,
-  endpoint.securityProtocol
-]
-
 const packPartition = (partition: NewPartition): ReadonlyArray<unknown> => [
   partition.replicas,
   partition.isr,
@@ -184,7 +181,7 @@ export const decodeCommand = (bytes: Uint8Array): Command => {
   if (version > last) throw tooNew(`version ${version} of metadata command ${tag}`)
   if (version < first) throw tooOld(`version ${version} of metadata command ${tag}`)
   const commandId = row.nullable(() => row.string())
-  const command = commandOf(tag, row)
+  const command = commandOf(tag, version, row)
   return commandId === null ? command : { ...command, commandId }
 }
 
@@ -196,17 +193,10 @@ const tooNew = (what: string): MetadataFormatError =>
 const tooOld = (what: string): MetadataFormatError =>
   new MetadataFormatError(`The metadata log contains ${what}, which was never released and is no longer supported.`)
 
-const commandOf = (tag: number, row: Row): Command => {
+const commandOf = (tag: number, version: number, row: Row): Command => {
   switch (tag) {
     case TAG.RegisterNode:
-      return {
-        _tag: "RegisterNode",
-        nodeId: row.number(),
-        incarnation: row.number(),
-        directoryId: row.string(),
-        endpoints: row.array(endpointOf),
-        rack: row.nullable(() => row.string())
-      }
+      return { _tag: "RegisterNode", ...registrationOf(row, version) }
     case TAG.FenceNode:
       return { _tag: "FenceNode", nodeId: row.number(), incarnation: row.number(), fenced: row.boolean() }
     case TAG.UnregisterNode:
@@ -261,13 +251,6 @@ const commandOf = (tag: number, row: Row): Command => {
       throw tooNew(`command ${tag}`)
   }
 }
-
-export const endpointOf = (row: Row): EndpointImage => ({
-  listener: row.string(),
-  host: row.string(),
-  port: row.number(),
-  securityProtocol: row.string()
-})
 
 const partitionOf = (row: Row): NewPartition => ({ replicas: row.numbers(), isr: row.numbers(), leader: row.number() })
 

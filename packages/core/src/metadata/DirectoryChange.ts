@@ -5,11 +5,10 @@
  * The controller runs this review before the directory joins the metadata log, and again before it registers. The review
  * is not part of `replay`, so it changes nothing for stored logs or other releases.
  *
- * A registration lists the node's former directories as pseudo-endpoints, which older releases preserve and clients never
- * see. The controller writes that list.
+ * A registration lists the node's former directories. The controller writes that list.
  */
 
-import type { EndpointImage } from "../model/Registration.ts"
+import type { DirectoryKind, FormerDirectory, NodeDetails } from "../model/Registration.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { RegisterNode } from "./Command.ts"
 import { desiredMembershipOf } from "./DesiredMembership.ts"
@@ -45,41 +44,10 @@ export interface NamedPartition {
   readonly logId: number
 }
 
-interface FormerDirectory {
-  readonly directoryId: string
-  /** The last incarnation that ran on it. */
-  readonly incarnation: number
-  /** The end offset of that incarnation's registration. */
-  readonly registeredAt: number
-  /** The log ids of the partitions of which it had the last copy when it was replaced. */
-  readonly lastCopies: ReadonlyArray<number>
-}
-
-const FORMER_LISTENER = "chronik-former-directory"
-const LOSS_LISTENER = "chronik-accepted-loss"
-const KIND_LISTENER = "chronik-directory"
 /** A directory that is forgotten beyond this limit is still taken back while a partition counts its replica. */
 const FORMER_MAX = 8
 /** A message names more partitions than this by their topics. */
 const NAMED_MAX = 10
-
-const noteOf = (listener: string, words: ReadonlyArray<string | number>): EndpointImage => ({
-  listener,
-  host: words.join(" "),
-  port: 0,
-  securityProtocol: "PLAINTEXT"
-})
-
-const notesIn = (endpoints: ReadonlyArray<EndpointImage>, name: string): ReadonlyArray<ReadonlyArray<string>> =>
-  endpoints.filter(({ listener }) => listener === name).map(({ host }) => host.split(" "))
-
-const formerDirectoriesOf = ({ endpoints }: BrokerImage): ReadonlyArray<FormerDirectory> =>
-  notesIn(endpoints, FORMER_LISTENER).map(([directoryId = "", incarnation, registeredAt, ...logIds]) => ({
-    directoryId,
-    incarnation: Number(incarnation),
-    registeredAt: Number(registeredAt),
-    lastCopies: logIds.map(Number)
-  }))
 
 const partitionsWhere = (
   image: MetadataImage,
@@ -120,7 +88,7 @@ export const historyOf = (
   self: ReplicaId
 ): Pick<DirectoryClaim, "registeredAs" | "lastCopies"> => {
   const registered = image.brokers.get(self.node)
-  const known = registered === undefined ? [] : [registered, ...formerDirectoriesOf(registered)]
+  const known = registered === undefined ? [] : [registered, ...(registered.formerDirectories ?? [])]
   return {
     registeredAs: known.find(({ directoryId }) => directoryId === self.directoryId)?.incarnation ?? null,
     lastCopies: lastCopiesOn(image, self).map(({ logId }) => logId)
@@ -149,9 +117,9 @@ type Risk = readonly [ReadonlyArray<NamedPartition>, (names: string) => string]
 
 /** Returns what the node would lose by leaving the directory that it has registered. */
 const riskOfLeaving = (image: MetadataImage, registered: BrokerImage, claim: DirectoryClaim): Risk => {
-  const { nodeId: node, directoryId, endpoints } = registered
+  const { nodeId: node, directoryId, directoryKind } = registered
   // An earlier release does not register the kind of its directory.
-  const kind = notesIn(endpoints, KIND_LISTENER)[0]?.[0] ?? kindOf(claim)
+  const kind = directoryKind ?? kindOf(claim)
   return [
     kind === "ephemeral" ? [] : lastCopiesOn(image, { node, directoryId }),
     (names) =>
@@ -210,7 +178,7 @@ export const reviewDirectory = (
   // A node that has been removed is told so instead.
   if (registered === undefined && desiredMembershipOf(image, node) === "gone") return undefined
   const self = { node, directoryId }
-  const former = registered && formerDirectoriesOf(registered).find((one) => one.directoryId === directoryId)
+  const former = registered?.formerDirectories?.find((one) => one.directoryId === directoryId)
   const isUnknown = (registered !== undefined || replacesVoter) && registeredAs !== null && former === undefined
   // Two clusters can have the same configured id. The metadata of this one would overwrite the other's, and drop its logs.
   if (isUnknown && partitionsWhere(image, (one) => counts(one, self)).length === 0) {
@@ -246,31 +214,35 @@ export const reviewDirectory = (
   return isNewer ? undefined : { _tag: "Behind", starts: startsOf(registered.incarnation) }
 }
 
-const kindOf = ({ isEphemeral }: DirectoryClaim): string => (isEphemeral ? "ephemeral" : "durable")
+const kindOf = ({ isEphemeral }: DirectoryClaim): DirectoryKind => (isEphemeral ? "ephemeral" : "durable")
 
-/** Returns the pseudo-endpoints with which a registration carries its claim to the controller. */
-export const claimEndpoints = (claim: DirectoryClaim): ReadonlyArray<EndpointImage> => [
-  noteOf(KIND_LISTENER, [kindOf(claim)]),
-  ...(claim.acceptedLoss.length === 0 ? [] : [noteOf(LOSS_LISTENER, claim.acceptedLoss)])
-]
+/** Returns the details with which a registration carries its claim to the controller. */
+export const claimDetails = (claim: DirectoryClaim): NodeDetails => ({
+  directoryKind: kindOf(claim),
+  acceptedLoss: claim.acceptedLoss
+})
 
 /** Returns the claim of a registration. The directory's contents were reviewed before it joined the metadata log. */
-export const claimOf = ({ directoryId, incarnation, endpoints }: RegisterNode): DirectoryClaim => ({
+export const claimOf = ({
+  directoryId,
+  incarnation,
+  acceptedLoss = [],
+  directoryKind
+}: RegisterNode): DirectoryClaim => ({
   directoryId,
   incarnation,
   registeredAs: null,
   lastCopies: [],
-  acceptedLoss: notesIn(endpoints, LOSS_LISTENER).flat(),
-  isEphemeral: notesIn(endpoints, KIND_LISTENER)[0]?.[0] === "ephemeral"
+  acceptedLoss,
+  isEphemeral: directoryKind === "ephemeral"
 })
 
 /** Returns the registration as the controller proposes it, with the node's former directories. */
 export const withFormerDirectories = (image: MetadataImage, command: RegisterNode): RegisterNode => {
-  const endpoints = command.endpoints.filter(({ listener }) => ![FORMER_LISTENER, LOSS_LISTENER].includes(listener))
   const registered = image.brokers.get(command.nodeId)
-  if (registered === undefined) return { ...command, endpoints }
-  const { nodeId: node, directoryId, incarnation, registeredAt } = registered
-  const former = formerDirectoriesOf(registered).filter((one) => one.directoryId !== command.directoryId)
+  if (registered === undefined) return { ...command, acceptedLoss: [], formerDirectories: [] }
+  const { nodeId: node, directoryId, incarnation, registeredAt, formerDirectories = [] } = registered
+  const former = formerDirectories.filter((one) => one.directoryId !== command.directoryId)
   if (directoryId !== command.directoryId) {
     const lastCopies = lastCopiesOn(image, { node, directoryId }).map(({ logId }) => logId)
     former.push({ directoryId, incarnation, registeredAt, lastCopies })
@@ -281,8 +253,5 @@ export const withFormerDirectories = (image: MetadataImage, command: RegisterNod
     const candidates = spare.length > 2 ? spare : former
     former.splice(former.indexOf(candidates[candidates.length >> 1]!), 1)
   }
-  const notes = former.map((one) =>
-    noteOf(FORMER_LISTENER, [one.directoryId, one.incarnation, one.registeredAt, ...one.lastCopies])
-  )
-  return { ...command, endpoints: [...endpoints, ...notes] }
+  return { ...command, acceptedLoss: [], formerDirectories: former }
 }

@@ -6,7 +6,6 @@
  * row to `FORMATS`, and write it only if the cluster has reached that row. A row never changes after its release.
  */
 import { assert } from "../base/Assert.ts"
-import type { EndpointImage } from "../model/Registration.ts"
 import type { Command, RaiseFormat, RegisterNode } from "./Command.ts"
 import { writtenVersion } from "./CommandCodec.ts"
 import { FORMAT_BASE, type MetadataImage } from "./MetadataImage.ts"
@@ -54,7 +53,9 @@ export const FORMATS: Formats = [
   // The archive has pages, and its timelines share packs.
   { format: 16, archive: 3, commands: {} },
   // A node stores the jumps of its clock.
-  { format: 17, archive: 3, commands: {} }
+  { format: 17, archive: 3, commands: {} },
+  // A registration has a field for each of the node's details, also in version 7 of the snapshot.
+  { format: 18, archive: 3, commands: { RegisterNode: 2 } }
 ]
 
 export const newestOf = (formats: Formats): Format => formats.at(-1)!
@@ -69,7 +70,7 @@ export const formatInUse = (formats: Formats, image: MetadataImage): Format => {
 /** Returns why the cluster's format does not allow a command yet, or undefined if it does. */
 export const commandProblem = (formats: Formats, image: MetadataImage, command: Command): string | undefined => {
   if (command._tag === "RaiseFormat") return undefined
-  const version = writtenVersion(command)
+  const version = writtenVersion(command, image.format)
   const first = formats.find(({ commands }) => (commands[command._tag] ?? 0) >= version)
   assert(first !== undefined, "a new metadata command, or a new version of one, needs a new row in FORMATS")
   if (first.format <= image.format) return undefined
@@ -79,19 +80,9 @@ export const commandProblem = (formats: Formats, image: MetadataImage, command: 
   )
 }
 
-const LISTENER = "chronik-format"
-
-/** Returns the pseudo-endpoint with which a registration names its release's newest format. Older releases ignore it. */
-export const formatEndpoint = (formats: Formats): EndpointImage => ({
-  listener: LISTENER,
-  host: "",
-  port: newestOf(formats).format,
-  securityProtocol: "PLAINTEXT"
-})
-
 /** Returns why a node's release may not register, or undefined if it may. It could not serve the partitions that it got. */
-export const releaseProblem = (image: MetadataImage, { nodeId, endpoints }: RegisterNode): string | undefined =>
-  (endpoints.find(({ listener }) => listener === LISTENER)?.port ?? FORMAT_BASE) >= image.format
+export const releaseProblem = (image: MetadataImage, { nodeId, newestFormat }: RegisterNode): string | undefined =>
+  (newestFormat ?? FORMAT_BASE) >= image.format
     ? undefined
     : `Node ${nodeId} cannot join, because its release does not support the cluster's data format ${image.format}. ` +
       "Start it with the same release as the other nodes."

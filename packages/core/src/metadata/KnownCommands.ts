@@ -2,16 +2,11 @@
  * Tracks which metadata commands the releases before format 14 support. A node stops if it meets a command that is newer
  * than its release, so these commands are proposed only once all nodes have registered with a release that supports them.
  *
- * A node advertises its command level, a number that says which commands it supports, in its registration. The level is
- * the port of a pseudo-endpoint that is never given to clients. This works with older nodes because they preserve
- * endpoints with unknown names.
+ * A node advertises its command level, a number that says which commands it supports, in its registration.
  */
 
-import type { EndpointImage } from "../model/Registration.ts"
 import type { SecurityCommand } from "./Command.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
-
-const LISTENER = "chronik-commands"
 
 /**
  * A command, or a new field of a command. `JointQuorum` stands for `PartitionOp.pending`, and `ShareGroups` for the
@@ -46,12 +41,7 @@ const LEVEL_OF: Readonly<Record<GatedCommand, number>> = {
   Mirrors: 6
 }
 
-export const KNOWN_COMMANDS: EndpointImage = {
-  listener: LISTENER,
-  host: "",
-  port: Math.max(...Object.values(LEVEL_OF)),
-  securityProtocol: "PLAINTEXT"
-}
+export const COMMAND_LEVEL: number = Math.max(...Object.values(LEVEL_OF))
 
 /** Returns the sorted ids of the nodes that do not support the command, and would stop if it were proposed. */
 export const nodesWithoutSupport = (
@@ -59,9 +49,6 @@ export const nodesWithoutSupport = (
   { _tag }: { readonly _tag: GatedCommand }
 ): ReadonlyArray<number> =>
   [...image.brokers.values()]
-    .filter(({ endpoints }) => {
-      const known = endpoints.find(({ listener }) => listener === LISTENER)
-      return known === undefined || known.port < LEVEL_OF[_tag]
-    })
+    .filter(({ commandLevel = 0 }) => commandLevel < LEVEL_OF[_tag])
     .map(({ nodeId }) => nodeId)
     .sort((a, b) => a - b)

@@ -7,7 +7,7 @@
  * is local to one node (connections). Two images of the same log prefix encode to the same bytes (`Snapshot`).
  */
 import { HashMap, Option } from "effect"
-import type { EndpointImage } from "../model/Registration.ts"
+import type { Registration } from "../model/Registration.ts"
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import type { ClientQuota } from "./ClientQuotas.ts"
@@ -98,14 +98,7 @@ export interface TopicImage {
   readonly configs: ReadonlyMap<string, string>
 }
 
-export interface BrokerImage {
-  readonly nodeId: number
-  /** The id of the node's process run. It increases with each start of the node. */
-  readonly incarnation: number
-  /** Generated when the data directory is formatted, so a wiped disk is a different replica. */
-  readonly directoryId: string
-  readonly endpoints: ReadonlyArray<EndpointImage>
-  readonly rack: string | null
+export interface BrokerImage extends Registration {
   /** Whether the broker is fenced: still registered, but not eligible to lead and not advertised to clients. */
   readonly fenced: boolean
   /** The end offset of this incarnation's first registration (rule 19). */

@@ -1,23 +1,9 @@
-/**
- * Tracks which nodes run the schema registry. Such a node registers a pseudo-endpoint that is never given to clients,
- * and that older releases preserve.
- */
+/** Decides whether a topic may have schema validation, which needs the schema registry on every node. */
 import { booleanOf } from "../config/ConfigDefinition.ts"
 import { VALIDATION_CONFIGS } from "../config/TopicConfig.ts"
-import type { EndpointImage } from "../model/Registration.ts"
-import type { BrokerImage, MetadataImage } from "./MetadataImage.ts"
+import type { MetadataImage } from "./MetadataImage.ts"
 
 export const SCHEMAS_TOPIC = "_schemas"
-
-export const REGISTRY_ENDPOINT: EndpointImage = {
-  listener: "chronik-schema-registry",
-  host: "",
-  port: 0,
-  securityProtocol: "PLAINTEXT"
-}
-
-export const runsRegistry = (broker: BrokerImage | undefined): boolean =>
-  broker?.endpoints.some(({ listener }) => listener === REGISTRY_ENDPOINT.listener) === true
 
 /**
  * Returns a message if the topic configs add schema validation, but a node could not perform it. Even the value false is
@@ -32,7 +18,7 @@ export const validationProblem = (
     configs.has(name) &&
     (before?.has(name) !== true || (booleanOf(configs.get(name)!) && !booleanOf(before.get(name)!)))
   const name = VALIDATION_CONFIGS.find(isAdded)
-  const lacking = name === undefined ? undefined : [...image.brokers.values()].find((broker) => !runsRegistry(broker))
+  const lacking = name === undefined ? undefined : [...image.brokers.values()].find((broker) => !broker.runsRegistry)
   return (
     lacking &&
     `${name} needs the built-in schema registry on every node, but node ${lacking.nodeId} does not run it. Start ` +

@@ -16,7 +16,8 @@ import { applyNewDirectory, replicasOn, withoutInSync } from "./ReplayPartitions
  * the node led (rule 19).
  */
 export const registerNode = (image: MetadataImage, command: RegisterNode, endOffset: number): Outcome => {
-  const { nodeId, incarnation, directoryId, endpoints, rack } = command
+  const { _tag, commandId, knownFormat, ...registration } = command
+  const { nodeId, incarnation, directoryId } = registration
   const registered = image.brokers.get(nodeId)
   const isOlder = registered !== undefined && registered.incarnation > incarnation
   if (
@@ -43,7 +44,7 @@ export const registerNode = (image: MetadataImage, command: RegisterNode, endOff
   // A repeated registration comes from the same process, so its elections since the first registration stay valid.
   const registeredAt = isRepeated ? registered.registeredAt : endOffset
   const brokers = new Map(image.brokers)
-  brokers.set(nodeId, { nodeId, incarnation, directoryId, endpoints, rack, fenced: false, registeredAt })
+  brokers.set(nodeId, { ...registration, fenced: false, registeredAt })
   const partitionChanges =
     registered?.directoryId === directoryId
       ? { fields: {}, partitionsChanged: [] }

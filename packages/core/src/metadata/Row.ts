@@ -68,6 +68,15 @@ export class Row {
     return null
   }
 
+  optional<A>(read: () => A): A | undefined {
+    return this.nullable(read) ?? undefined
+  }
+
+  oneOf<A extends string>(words: ReadonlyArray<A>): A {
+    const value = this.#nextValue()
+    return words.find((word) => word === value) ?? this.#throwWrongType(words.join(" or "), value)
+  }
+
   struct<A>(read: (row: Row) => A): A {
     return read(new Row(this.#nextValue(), this.#what))
   }

@@ -6,6 +6,7 @@
  * Version 1 has no replica directories, version 2 ends after `commands`, version 3 after `clientQuotas`, and version 4 after
  * `delegationTokens`. The lowest version from 3 that holds the image is written, so that nodes of older releases can read it.
  * Only version 6 and later have `format`, and they are written only if it is above `FORMAT_BASE`.
+ * Version 7 has version 2 of the registrations (`RegistrationCodec`).
  * Older nodes ignore the optional trailing fields: a partition's `addedAt` and `move`, and a topic's list of `uncleanAt`.
  *
  * Everything is sorted by id or name, so equal images have equal bytes on every node. `server/metadata/SnapshotFile`
@@ -18,7 +19,7 @@ import { atOnce, sorting, visiting, type Work } from "../base/Work.ts"
 import { aclKey } from "../security/Acl.ts"
 import type { ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import { type ClientQuota, entityKey } from "./ClientQuotas.ts"
-import { endpointOf, entityPartOf, packEndpoint } from "./CommandCodec.ts"
+import { entityPartOf } from "./CommandCodec.ts"
 import {
   type AppliedCommand,
   type BrokerImage,
@@ -31,17 +32,20 @@ import {
   type ReassignmentState,
   type TopicImage
 } from "./MetadataImage.ts"
+import { registrationFields, registrationOf, registrationVersion } from "./RegistrationCodec.ts"
 import { NO_LEARNERS } from "./Replicas.ts"
 import { MetadataFormatError, pack, Row, unpack } from "./Row.ts"
 import { aclOf, packAcl, packScram, packToken, scramOf, tokenOf } from "./SecurityCodec.ts"
 
-const VERSION = 6
+const VERSION = 7
+const VERSION_WITHOUT_DETAILS = 6
 const VERSION_WITHOUT_FORMAT = 5
 const VERSION_WITHOUT_VARIABLES = 4
 const VERSION_WITHOUT_SECURITY = 3
 
 const versionOf = ({ format, acls, scramUsers, delegationTokens, variables }: MetadataImage): number => {
-  if (format > FORMAT_BASE) return VERSION
+  if (registrationVersion(format) > 1) return VERSION
+  if (format > FORMAT_BASE) return VERSION_WITHOUT_DETAILS
   if (variables.size > 0) return VERSION_WITHOUT_FORMAT
   const hasNoSecurity = HashMap.isEmpty(acls) && HashMap.isEmpty(scramUsers) && HashMap.isEmpty(delegationTokens)
   return hasNoSecurity ? VERSION_WITHOUT_SECURITY : VERSION_WITHOUT_VARIABLES
@@ -77,7 +81,7 @@ function* rowOf(image: MetadataImage, version: number): Work<Array<unknown>> {
     image.offset,
     image.nextLogId,
     image.nextProducerId,
-    [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map(packBroker),
+    [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map((broker) => packBroker(broker, image.format)),
     sorted(image.brokerConfigs).map(packConfigs),
     sorted(image.features),
     yield* sortedRows(image.topics(), (a, b) => (a.name < b.name ? -1 : 1), packTopic),
@@ -123,12 +127,8 @@ const packConfigs = ([resource, values]: [string, ReadonlyMap<string, string>]):
 const sorted = <V>(map: Iterable<readonly [string, V]>): Array<[string, V]> =>
   Array.from(map, ([key, value]): [string, V] => [key, value]).sort(byKey)
 
-const packBroker = (broker: BrokerImage): ReadonlyArray<unknown> => [
-  broker.nodeId,
-  broker.incarnation,
-  broker.directoryId,
-  broker.endpoints.map(packEndpoint),
-  broker.rack,
+const packBroker = (broker: BrokerImage, format: number): ReadonlyArray<unknown> => [
+  ...registrationFields(broker, registrationVersion(format)),
   broker.fenced,
   broker.registeredAt
 ]
@@ -189,7 +189,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   const offset = row.number()
   const nextLogId = row.number()
   const nextProducerId = row.number()
-  const brokers = row.array(brokerOf)
+  const brokers = row.array((r) => brokerOf(r, format))
   const brokerConfigs = row.array(configsOf)
   const features = row.array((r): [string, number] => [r.string(), r.number()])
   // Version 1 has no replica directories, so assume the directory that each node has registered.
@@ -247,12 +247,8 @@ const scramUserOf = (row: Row): [string, ReadonlyMap<ScramMechanism, ScramCreden
 
 const pairOf = (row: Row): [string, string] => [row.string(), row.string()]
 
-const brokerOf = (row: Row): BrokerImage => ({
-  nodeId: row.number(),
-  incarnation: row.number(),
-  directoryId: row.string(),
-  endpoints: row.array(endpointOf),
-  rack: row.nullable(() => row.string()),
+const brokerOf = (row: Row, format: number): BrokerImage => ({
+  ...registrationOf(row, registrationVersion(format)),
   fenced: row.boolean(),
   registeredAt: row.number()
 })

@@ -1,7 +1,4 @@
-/**
- * Decides which topics may be tiered. Any node may come to lead one, so every node needs the archive. Such a node
- * registers a pseudo-endpoint that is never given to clients.
- */
+/** Decides which topics may be tiered. Any node may come to lead one, so every node needs the archive. */
 
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { booleanOf } from "../config/ConfigDefinition.ts"
@@ -9,7 +6,6 @@ import { newlyDeleted } from "../config/RetentionChange.ts"
 import { compactsTier, DELETE_ON_DISABLE, type EffectiveConfigs, TIERED, tierConflicts } from "../config/TierConfigs.ts"
 import { topicConfigValue } from "../config/TopicConfig.ts"
 import { settingsAfterImport } from "../config/TopicSettings.ts"
-import type { EndpointImage } from "../model/Registration.ts"
 import { nodesWithoutSupport } from "./KnownCommands.ts"
 import type { MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "./RegistryNodes.ts"
@@ -18,11 +14,7 @@ import { isTiered } from "./Tiers.ts"
 type Configured = Pick<TopicImage, "configs">
 type Topic = Pick<TopicImage, "name" | "internal" | "configs">
 
-const LISTENER = "chronik-archive"
 const DISABLED = "Tiered Storage functionality is disabled in the broker."
-
-export const archiveEndpoints = (archive: string | undefined): ReadonlyArray<EndpointImage> =>
-  archive === undefined ? [] : [{ listener: LISTENER, host: "", port: 0, securityProtocol: "PLAINTEXT" }]
 
 export const configsOn = (broker: BrokerConfig, { configs }: Configured): EffectiveConfigs => ({
   text: (name) => topicConfigValue(configs, broker, name) ?? "",
@@ -40,8 +32,8 @@ export const disablingProblem = (before: Configured, after: Configured): string 
 const enablingProblem = ({ name, internal }: Topic, image: MetadataImage): string | undefined => {
   const [older] = nodesWithoutSupport(image, { _tag: "AdvanceTiers" })
   if (older !== undefined) return `${DISABLED} Node ${older} runs an older release. Upgrade or remove that node first.`
-  for (const { nodeId, endpoints } of image.brokers.values())
-    if (!endpoints.some(({ listener }) => listener === LISTENER))
+  for (const { nodeId, hasArchive } of image.brokers.values())
+    if (!hasArchive)
       return `${DISABLED} Node ${nodeId} has no archive. Start all nodes with --archive, or leave out ${TIERED}.`
   return internal || name === SCHEMAS_TOPIC
     ? `${name} cannot be tiered, because the nodes must read it while the archive is unavailable. Leave out ${TIERED}.`

@@ -2,40 +2,28 @@
  * Unhealthy nodes: nodes that are up but cannot store records, because their disk is full or stalled.
  *
  * An unhealthy node is not fenced, so it keeps serving reads for partitions that no other node can lead. The controller
- * records the problem in the node's registration, as a pseudo-endpoint that is never given to clients. Older releases
- * preserve unknown endpoints, so all nodes apply the change identically. After a restart, the node registers without
- * that endpoint.
+ * records the problem in the node's registration. After a restart, the node registers without it.
  */
 
-import { DISK_PROBLEMS, type DiskProblem } from "../model/Registration.ts"
+import type { DiskProblem } from "../model/Registration.ts"
 import type { RegisterNode } from "./Command.ts"
 import type { BrokerImage, PartitionImage } from "./MetadataImage.ts"
 import { countedReplicas, isLive, majorityOf } from "./Replicas.ts"
 
 type Brokers = ReadonlyMap<number, BrokerImage>
 
-const LISTENER = "chronik-disk"
-
-export const diskProblemOf = (broker: BrokerImage | undefined): DiskProblem | undefined => {
-  const note = broker?.endpoints.find(({ listener }) => listener === LISTENER)
-  return note && DISK_PROBLEMS.find((problem) => problem === note.host)
-}
-
-export const isUnhealthy = (brokers: Brokers, node: number): boolean => diskProblemOf(brokers.get(node)) !== undefined
+export const isUnhealthy = (brokers: Brokers, node: number): boolean => brokers.get(node)?.diskProblem !== undefined
 
 /** Returns whether the broker is neither fenced nor unhealthy. */
-export const storesRecords = (broker: BrokerImage): boolean => !broker.fenced && diskProblemOf(broker) === undefined
+export const storesRecords = (broker: BrokerImage): boolean => !broker.fenced && broker.diskProblem === undefined
 
 /**
  * Builds a new registration for the node, with or without the disk problem. Like any registration, it also unfences the
  * node.
  */
 export const registrationWithDiskProblem = (broker: BrokerImage, problem: DiskProblem | undefined): RegisterNode => {
-  const { nodeId, incarnation, directoryId, rack } = broker
-  const endpoints = broker.endpoints.filter(({ listener }) => listener !== LISTENER)
-  if (problem !== undefined)
-    endpoints.push({ listener: LISTENER, host: problem, port: 0, securityProtocol: "PLAINTEXT" })
-  return { _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints, rack }
+  const { fenced, registeredAt, ...registration } = broker
+  return { _tag: "RegisterNode", ...registration, diskProblem: problem }
 }
 
 /**

@@ -23,7 +23,7 @@ import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "../metadata/MetadataImage.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import type { DiskProblem } from "../model/Registration.ts"
+import type { DiskProblem, NodeDescription } from "../model/Registration.ts"
 import type { AdminRequest, ControllerMessage } from "../peer/PeerMessage.ts"
 import { type AdminCallback, type AdminRequestPorts, AdminRequests } from "./AdminRequests.ts"
 import { ControllerContact } from "./ControllerContact.ts"
@@ -65,8 +65,8 @@ export interface DriverPorts extends AdminRequestPorts {
   }
   /** Passes a message to peer discovery (`PeerDiscovery`). */
   readonly onDiscoveryMessage: (from: number, message: DiscoveryMessage) => void
-  /** The endpoints and rack that this node advertises to clients. */
-  readonly registration: Pick<RegisterNode, "endpoints" | "rack">
+  /** What this node registers about itself. */
+  readonly registration: NodeDescription
 }
 
 export interface DriverOptions {
@@ -440,8 +440,8 @@ export class ControllerDriver {
     if (desiredMembershipOf(image, node) === "gone" && replicasOn(image, node) === 0) return false
     if (!this.#mayRegisterNow()) return false
     this.#registering = true
-    const { endpoints, rack } = this.#ports.registration
-    const command = { _tag: "RegisterNode", nodeId: node, incarnation, directoryId, endpoints, rack } as const
+    const registration = { ...this.#ports.registration, nodeId: node, incarnation, directoryId }
+    const command: RegisterNode = { _tag: "RegisterNode", ...registration, knownFormat: image.format }
     this.#ports.propose(command, (errorCode, result) => {
       this.#registering = false
       // An objection to the directory is not final. `PeerDiscovery` learns what it is.

@@ -19,9 +19,6 @@ import type { MetadataImage } from "../metadata/MetadataImage.ts"
 import type { ControllerMessage, PeerAddress } from "../peer/PeerMessage.ts"
 import type { NodeHost } from "./NodeHost.ts"
 
-/** The listener name under which a node registers its peer address. Clients use the first listener instead. */
-export const PEER_LISTENER = "PEER"
-
 export type DiscoveryMessage = Extract<ControllerMessage, { readonly _tag: "Knock" | "Acquainted" }>
 
 export interface DiscoveryPorts {
@@ -99,9 +96,8 @@ export class PeerDiscovery {
     const found = new Map<number, PeerAddress>()
     for (const address of this.#learned) found.set(address.node, address)
     for (const { address } of this.#callers.values()) found.set(address.node, address)
-    for (const { nodeId: node, endpoints } of this.#ports.image().brokers.values()) {
-      const endpoint = endpoints.find(({ listener }) => listener === PEER_LISTENER)
-      if (endpoint !== undefined) found.set(node, { node, host: endpoint.host, port: endpoint.port })
+    for (const { nodeId: node, peerAddress } of this.#ports.image().brokers.values()) {
+      if (peerAddress !== undefined) found.set(node, { node, ...peerAddress })
     }
     const image = this.#ports.image()
     for (const address of this.#configured) {

@@ -147,7 +147,8 @@ const MetadataCommand = Bytes.pipe(
     Schema.declare(isCommand),
     SchemaTransformation.transform({
       decode: (bytes: Uint8Array): Command => decodeCommand(bytes),
-      encode: (command: Command): Uint8Array => encodeCommand(command)
+      encode: (command: Command): Uint8Array =>
+        encodeCommand(command, command._tag === "RegisterNode" ? command.knownFormat : undefined)
     })
   )
 )

@@ -12,7 +12,7 @@ import { Prng } from "../../src/base/Prng.ts"
 import { Controller, defaultControllerOptions } from "../../src/controller/Controller.ts"
 import type { PartitionReport, PromiseRequest, PromiseResponse, Report } from "../../src/controller/Messages.ts"
 import type { Command } from "../../src/metadata/Command.ts"
-import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
+import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import { emptyImage, type MetadataImage, type PartitionImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { countedReplicas, learners, majorityOf } from "../../src/metadata/Replicas.ts"
@@ -151,7 +151,15 @@ export class ModelCluster {
 
   #register(node: ModelNode): void {
     const { id: nodeId, incarnation, directoryId } = node
-    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [KNOWN_COMMANDS], rack: null })
+    this.#apply({
+      _tag: "RegisterNode",
+      nodeId,
+      incarnation,
+      directoryId,
+      endpoints: [],
+      commandLevel: COMMAND_LEVEL,
+      rack: null
+    })
   }
 
   // --- one step of everything

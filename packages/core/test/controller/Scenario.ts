@@ -20,7 +20,7 @@ import type {
 } from "../../src/controller/Messages.ts"
 import { type Command, ConfigOp, ConfigResource, type PartitionOp } from "../../src/metadata/Command.ts"
 import { isLeaving, membershipCommand } from "../../src/metadata/DesiredMembership.ts"
-import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
+import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import {
   type CommandResult,
   emptyImage,
@@ -204,8 +204,8 @@ export class Scenario {
     const node = this.#nodes.get(nodeId) ?? { directoryId: `d${nodeId}`, incarnation: 1, wipes: 0 }
     this.#nodes.set(nodeId, node)
     const { directoryId, incarnation } = node
-    const endpoints = this.#old.has(nodeId) ? [] : [KNOWN_COMMANDS]
-    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints, rack: null })
+    const commandLevel = this.#old.has(nodeId) ? undefined : COMMAND_LEVEL
+    this.#apply({ _tag: "RegisterNode", nodeId, incarnation, directoryId, endpoints: [], commandLevel, rack: null })
   }
 
   #restart(nodeId: number, wiped: boolean): void {

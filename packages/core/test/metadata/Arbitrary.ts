@@ -4,6 +4,7 @@ import type { QuotaEntity } from "../../src/metadata/ClientQuotas.ts"
 import type { Command } from "../../src/metadata/Command.ts"
 import { emptyImage, type MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
+import { DIRECTORY_KINDS, DISK_PROBLEMS } from "../../src/model/Registration.ts"
 
 export const topicIdOf = (n: number): string => `${"topic".padEnd(20, "A")}${String.fromCharCode(65 + (n % 26))}A`
 
@@ -71,6 +72,30 @@ export const acl = fc.record({
   permission: fc.constantFrom(2, 3)
 })
 
+const optional = <A>(value: fc.Arbitrary<A>): fc.Arbitrary<A | undefined> => fc.option(value, { nil: undefined })
+const address = fc.record({ host: fc.constantFrom("h", "::1", ""), port: fc.nat(65_535) })
+
+/** The fields of `NodeDetails`. */
+export const details = {
+  adminAddress: optional(address),
+  peerAddress: optional(address),
+  runsRegistry: fc.boolean(),
+  hasArchive: fc.boolean(),
+  commandLevel: optional(fc.nat(6)),
+  newestFormat: optional(fc.nat(20)),
+  directoryKind: optional(fc.constantFrom(...DIRECTORY_KINDS)),
+  acceptedLoss: fc.array(fc.constantFrom("t", "a.b-c:12")),
+  formerDirectories: fc.array(
+    fc.record({
+      directoryId: fc.constantFrom("dirC", "-_0"),
+      incarnation: fc.maxSafeNat(),
+      registeredAt: fc.maxSafeNat(),
+      lastCopies: fc.array(fc.nat())
+    })
+  ),
+  diskProblem: optional(fc.constantFrom(...DISK_PROBLEMS))
+}
+
 export const command: fc.Arbitrary<Command> = fc.oneof(
   fc.record({
     _tag: fc.constant("RegisterNode" as const),
@@ -79,7 +104,8 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     incarnation: fc.integer({ min: 1, max: 3 }),
     directoryId: fc.constantFrom("dirA", "dirB"),
     endpoints: fc.constant([{ listener: "PLAINTEXT", host: "h", port: 9092, securityProtocol: "PLAINTEXT" }]),
-    rack: fc.option(fc.constantFrom("r1", "r2"), { nil: null })
+    rack: fc.option(fc.constantFrom("r1", "r2"), { nil: null }),
+    ...details
   }),
   fc.record({
     _tag: fc.constant("FenceNode" as const),

@@ -1,11 +1,7 @@
 import { checkAdmission } from "@chronik-effect/core/metadata/Admission.ts"
 import type { Command, RegisterNode } from "@chronik-effect/core/metadata/Command.ts"
 import { membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
-import {
-  claimEndpoints,
-  reviewDirectory,
-  withFormerDirectories
-} from "@chronik-effect/core/metadata/DirectoryChange.ts"
+import { claimDetails, reviewDirectory, withFormerDirectories } from "@chronik-effect/core/metadata/DirectoryChange.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { rebuildState } from "@chronik-effect/core/metadata/Rebuild.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
@@ -116,7 +112,7 @@ it("remembers a former directory across restarts and snapshots", () => {
 
 it("protects no ephemeral directory, and lets none replace a durable one", () => {
   const on = (isEphemeral: boolean) =>
-    after(NODES, topic("t", [1]), { ...registration(1, "d1", 6), endpoints: claimEndpoints({ ...CLAIM, isEphemeral }) })
+    after(NODES, topic("t", [1]), { ...registration(1, "d1", 6), ...claimDetails({ ...CLAIM, isEphemeral }) })
   expect(review(on(true))).toBeUndefined()
   expect(review(on(false), { isEphemeral: true })).toEqual(lastCopy("t:0"))
   const ofEarlierRelease = after(NODES, topic("t", [1]))
@@ -126,7 +122,7 @@ it("protects no ephemeral directory, and lets none replace a durable one", () =>
 it("takes back the original and the latest directory after many empty ones", () => {
   const later = Array.from({ length: 20 }, (_, i) => registration(1, `empty${i}`, 6 + i))
   const image = after(NODES, ...later)
-  expect(image.brokers.get(1)!.endpoints).toHaveLength(8)
+  expect(image.brokers.get(1)!.formerDirectories).toHaveLength(8)
   expect(review(image, ORIGINAL)).toBeUndefined()
   expect(review(image, { directoryId: "empty18", registeredAs: start(24) })).toBeUndefined()
   const withLastCopy = after(NODES, ...later.slice(0, 10), topic("t", [1]), ...later.slice(10))
@@ -150,7 +146,7 @@ it("reviews a registration again, and does not store the accepted loss", () => {
   const image = after(NODES, topic("t", [1]))
   const command = registration(1, "new", 6)
   expect(checkAdmission(image, command)).toMatchObject({ errorCode: ErrorCode.INVALID_REGISTRATION })
-  const accepting = { ...command, endpoints: claimEndpoints({ ...CLAIM, acceptedLoss: ["other", "t"] }) }
+  const accepting = { ...command, ...claimDetails({ ...CLAIM, acceptedLoss: ["other", "t"] }) }
   expect(checkAdmission(image, accepting)).toBeUndefined()
   expect(JSON.stringify(withFormerDirectories(image, accepting))).not.toContain("other")
 })

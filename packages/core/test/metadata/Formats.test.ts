@@ -5,7 +5,7 @@ import { ARCHIVE_FORMAT } from "../../src/archive/Format.ts"
 import type { Command } from "../../src/metadata/Command.ts"
 import { encodeCommand, raisedFormat } from "../../src/metadata/CommandCodec.ts"
 import { commandProblem, FORMATS, newestOf } from "../../src/metadata/Formats.ts"
-import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
+import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import { emptyImage, FORMAT_BASE } from "../../src/metadata/MetadataImage.ts"
 import { unpack } from "../../src/metadata/Row.ts"
 import { decodeSnapshot, encodeSnapshot, formatOfSnapshot } from "../../src/metadata/Snapshot.ts"
@@ -21,13 +21,14 @@ it("never changes what a format allows, so anything new needs a row of its own",
     "14: archive 2, snapshot 5, commands 2898690",
     "15: archive 2, snapshot 6, commands 2745614147",
     "16: archive 3, snapshot 6, commands 2745614147",
-    "17: archive 3, snapshot 6, commands 2745614147"
+    "17: archive 3, snapshot 6, commands 2745614147",
+    "18: archive 3, snapshot 7, commands 1625569493"
   ])
   expect(FORMATS.map(({ format }) => format)).toEqual(FORMATS.map((_, i) => FORMAT_BASE + i))
 })
 
 it("has no number that rises outside the table", () => {
-  expect(KNOWN_COMMANDS.port).toBe(6)
+  expect(COMMAND_LEVEL).toBe(6)
   expect(ARCHIVE_FORMAT).toBe(newestOf(FORMATS).archive)
 })
 

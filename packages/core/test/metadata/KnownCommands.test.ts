@@ -1,4 +1,4 @@
-import { KNOWN_COMMANDS, nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import { COMMAND_LEVEL, nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { expect, it } from "vitest"
@@ -11,10 +11,8 @@ const registered = (image = emptyImage("c"), nodeId = 1, incarnation = 1, knows 
       nodeId,
       incarnation,
       directoryId: `d${nodeId}`,
-      endpoints: [
-        { listener: "PLAINTEXT", host: "h", port: 9092, securityProtocol: "PLAINTEXT" },
-        ...(knows ? [KNOWN_COMMANDS] : [])
-      ],
+      endpoints: [{ listener: "PLAINTEXT", host: "h", port: 9092, securityProtocol: "PLAINTEXT" }],
+      commandLevel: knows ? COMMAND_LEVEL : undefined,
       rack: null
     },
     image.offset

@@ -68,7 +68,7 @@ describe("snapshots", () => {
   it("replay of the encoded log gives the state of the applied one", () => {
     fc.assert(
       fc.property(commands, (list) => {
-        const logged = list.map(encodeCommand).map((bytes) => decodeCommand(bytes))
+        const logged = list.map((one) => decodeCommand(encodeCommand(one)))
         expect(encodeSnapshot(replayAll(logged))).toEqual(encodeSnapshot(replayAll(list)))
       })
     )
@@ -139,7 +139,7 @@ describe("snapshots", () => {
   it("are rejected when damaged or of another version", () => {
     const bytes = encodeSnapshot(emptyImage("c"))
     expect(() => decodeSnapshot(bytes.slice(0, 5))).toThrow(MetadataFormatError)
-    expect(() => decodeSnapshot(pack([7, "c"]))).toThrow(/version 7/)
+    expect(() => decodeSnapshot(pack([8, "c"]))).toThrow(/version 8/)
     expect(() => decodeSnapshot(pack([0, "c"]))).toThrow(/version 0/)
     expect(() => decodeSnapshot(pack(["x"]))).toThrow(MetadataFormatError)
   })

@@ -12,12 +12,13 @@ import {
 } from "../../src/metadata/Command.ts"
 import { type Decision, decideCreateTopic } from "../../src/metadata/Decide.ts"
 import { decideAlterConfigs, decideReplaceConfigs } from "../../src/metadata/DecideConfigs.ts"
-import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
+import { COMMAND_LEVEL } from "../../src/metadata/KnownCommands.ts"
 import type { MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { decodeSnapshot, encodeSnapshot } from "../../src/metadata/Snapshot.ts"
-import { archiveEndpoints, configsOn } from "../../src/metadata/TieredTopics.ts"
+import { configsOn } from "../../src/metadata/TieredTopics.ts"
 import { tierOf, tiersOf } from "../../src/metadata/Tiers.ts"
+import type { NodeDetails } from "../../src/model/Registration.ts"
 import { replayAll, topicIdOf } from "./Arbitrary.ts"
 
 type Configs = Record<string, string | null>
@@ -25,12 +26,13 @@ type Configs = Record<string, string | null>
 const ON = { [TIERED]: "true" }
 const topicId = topicIdOf(0)
 const broker = new BrokerConfig("standalone", new Map([["node.id", "1"]]))
-const node = (nodeId: number, endpoints = [KNOWN_COMMANDS, ...archiveEndpoints("/a")]): Command => ({
+const node = (nodeId: number, details: NodeDetails = { commandLevel: COMMAND_LEVEL, hasArchive: true }): Command => ({
   _tag: "RegisterNode",
   nodeId,
   incarnation: 1,
   directoryId: `d${nodeId}`,
-  endpoints,
+  endpoints: [],
+  ...details,
   rack: null
 })
 const empty = replayAll([node(1)])
@@ -91,11 +93,11 @@ describe("a tier", () => {
 
 describe("turning tiered storage on", () => {
   it.each([
-    [[KNOWN_COMMANDS], "has no archive"],
-    [[{ ...KNOWN_COMMANDS, port: 4 }], "runs an older release"]
-  ])("needs every node: %#", (endpoints, text) => {
+    [{ commandLevel: COMMAND_LEVEL }, "has no archive"],
+    [{ commandLevel: 4 }, "runs an older release"]
+  ])("needs every node: %#", (details, text) => {
     const expected = new RegExp(`^Tiered Storage functionality is disabled in the broker. Node 2 ${text}`)
-    const joined = (image: MetadataImage) => replayAll([node(2, endpoints)], image)
+    const joined = (image: MetadataImage) => replayAll([node(2, details)], image)
     expect(reason(create(ON, joined(empty)))).toMatch(expected)
     expect(reason(alter(joined(plain), { [TIERED]: " TRUE " }))).toMatch(expected)
     expect(reason(alter(joined(tiered), { "retention.ms": "-1" }))).toBe("accepted")

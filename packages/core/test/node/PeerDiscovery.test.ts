@@ -3,7 +3,7 @@ import type { Command } from "../../src/metadata/Command.ts"
 import { membershipCommand } from "../../src/metadata/DesiredMembership.ts"
 import { emptyImage, type MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
-import { PEER_LISTENER, PeerDiscovery } from "../../src/node/PeerDiscovery.ts"
+import { PeerDiscovery } from "../../src/node/PeerDiscovery.ts"
 import type { ControlMessage, PeerAddress } from "../../src/peer/PeerMessage.ts"
 
 const address = (node: number): PeerAddress => ({ node, host: `host-${node}`, port: 9_093 })
@@ -12,10 +12,8 @@ const registration = (node: number): Command => ({
   nodeId: node,
   incarnation: 1,
   directoryId: `disk-${node}`,
-  endpoints: [
-    { listener: "PLAINTEXT", host: `host-${node}`, port: 9_092, securityProtocol: "PLAINTEXT" },
-    { listener: PEER_LISTENER, host: `host-${node}`, port: 9_093, securityProtocol: "PLAINTEXT" }
-  ],
+  endpoints: [{ listener: "PLAINTEXT", host: `host-${node}`, port: 9_092, securityProtocol: "PLAINTEXT" }],
+  peerAddress: { host: `host-${node}`, port: 9_093 },
   rack: null
 })
 

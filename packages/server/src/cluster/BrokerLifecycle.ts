@@ -8,13 +8,12 @@
  */
 
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { claimEndpoints, type DirectoryClaim, type Objection } from "@chronik-effect/core/metadata/DirectoryChange.ts"
-import { formatEndpoint } from "@chronik-effect/core/metadata/Formats.ts"
-import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
-import { archiveEndpoints } from "@chronik-effect/core/metadata/TieredTopics.ts"
+import { claimDetails, type DirectoryClaim, type Objection } from "@chronik-effect/core/metadata/DirectoryChange.ts"
+import { newestOf } from "@chronik-effect/core/metadata/Formats.ts"
+import { COMMAND_LEVEL } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { WRITE_PROBLEMS } from "@chronik-effect/core/model/Problem.ts"
-import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"
+import type { NodeDescription } from "@chronik-effect/core/model/Registration.ts"
 import type { AdminRequest, PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Deferred, Effect, Layer, Random } from "effect"
 import { Actor } from "../actor/Actor.ts"
@@ -25,7 +24,7 @@ import { MetadataLog, type QuorumState } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { AdminPort } from "../network/AdminPort.ts"
 import { KafkaPort } from "../network/KafkaPort.ts"
-import { registryEndpoints } from "../network/RegistryPort.ts"
+import { RegistryPort } from "../network/RegistryPort.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
@@ -140,14 +139,19 @@ const heldBy = <A>(actor: Controller["actor"], call: Effect.Effect<A>): Effect.E
     )
   })
 
-const endpointsOf = Effect.fnUntraced(function* (own: PeerAddress | undefined, claim: DirectoryClaim) {
-  const ports = [...(yield* KafkaPort).endpoints, ...(yield* AdminPort).endpoints, ...(yield* registryEndpoints)]
-  const peer =
-    own === undefined
-      ? []
-      : [{ listener: PEER_LISTENER, host: own.host, port: own.port, securityProtocol: "PLAINTEXT" }]
-  const release = [KNOWN_COMMANDS, formatEndpoint((yield* Release).formats)]
-  return [...ports, ...peer, ...archiveEndpoints((yield* NodeConfig).archive), ...release, ...claimEndpoints(claim)]
+const describeNode = Effect.fnUntraced(function* (own: PeerAddress | undefined, claim: DirectoryClaim) {
+  const { archive, broker } = yield* NodeConfig
+  return {
+    endpoints: (yield* KafkaPort).endpoints,
+    rack: broker.text("broker.rack") ?? null,
+    adminAddress: (yield* AdminPort).advertised,
+    peerAddress: own && { host: own.host, port: own.port },
+    runsRegistry: (yield* RegistryPort) !== undefined,
+    hasArchive: archive !== undefined,
+    commandLevel: COMMAND_LEVEL,
+    newestFormat: newestOf((yield* Release).formats).format,
+    ...claimDetails(claim)
+  } satisfies NodeDescription
 })
 
 /** Adds a listener to those that the controller calls after each round. */
@@ -172,10 +176,7 @@ const make = Effect.fnUntraced(function* () {
   const random = new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))
   const claim = yield* makeClaim(shared)
   const participants = yield* makeParticipants(shared, claim)
-  const registration = {
-    endpoints: yield* endpointsOf(participants.discovery.own, claim),
-    rack: broker.text("broker.rack") ?? null
-  }
+  const registration = yield* describeNode(participants.discovery.own, claim)
   const parts: ControllerParts = {
     host,
     broker,

@@ -8,7 +8,6 @@
  */
 
 import { planRebuild } from "@chronik-effect/core/metadata/Rebuild.ts"
-import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"
 import type { SuccessOf } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -31,10 +30,8 @@ export const serveRebuildPlans = Effect.gen(function* () {
     const names = new Set(failed.map(({ topic, partition }) => `${partition}/${topic}`))
     const hasFailed = (source: number, topic: string, partition: number) =>
       source === host.node && (health.isUnavailable || names.has(`${partition}/${topic}`))
-    const peers = [...image.brokers.values()].flatMap(({ nodeId, endpoints }) =>
-      endpoints
-        .filter(({ listener }) => listener === PEER_LISTENER)
-        .map(({ host, port }) => ({ node: nodeId, host, port }))
+    const peers = [...image.brokers.values()].flatMap(({ nodeId, peerAddress }) =>
+      peerAddress === undefined ? [] : [{ node: nodeId, ...peerAddress }]
     )
     const nowMs = host.nowMs()
     // Clamp the time, because it may be infinite.

@@ -6,6 +6,8 @@
  * Kafka's configs `listeners`, `advertised.listeners` and `listener.security.protocol.map`. Controller listeners do not
  * serve clients and are omitted.
  */
+
+import { isReservedListener } from "@chronik-effect/core/compatibility/PseudoEndpoints.ts"
 import * as Result from "effect/Result"
 
 export const SECURITY_PROTOCOLS = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] as const
@@ -34,9 +36,6 @@ export const usesSasl = (protocol: SecurityProtocol): boolean =>
 
 /** The name of the listener of a node that has no listeners configured. */
 export const DEFAULT_LISTENER = "PLAINTEXT"
-
-/** Reserved names, under which nodes publish ports that are not for clients. */
-const RESERVED_NAMES: ReadonlySet<string> = new Set(["ADMIN", "PEER"])
 
 export const isSecurityProtocol = (text: string): text is SecurityProtocol =>
   (SECURITY_PROTOCOLS as ReadonlyArray<string>).includes(text)
@@ -176,7 +175,7 @@ const validateListeners = (
   if (listeners.length === 0)
     return Result.fail("There is no listener for clients. Add one, such as PLAINTEXT://0.0.0.0:9092.")
   for (const [i, { name, host, port }] of listeners.entries()) {
-    if (RESERVED_NAMES.has(name)) return Result.fail(`The listener name ${name} is reserved. Choose another name.`)
+    if (isReservedListener(name)) return Result.fail(`The listener name ${name} is reserved. Choose another name.`)
     const others = listeners.slice(0, i)
     if (others.some((other) => other.name === name)) {
       return Result.fail(`Two listeners are named ${name}. Give each a unique name.`)

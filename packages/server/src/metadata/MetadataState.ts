@@ -134,7 +134,7 @@ export class State {
         )
       return undefined
     }
-    const waiter = this.#register(command._tag, encodeCommand(command), origin, end)
+    const waiter = this.#register(command._tag, encodeCommand(command, this.image.format), origin, end)
     if (waiter !== undefined) this.#log.propose(waiter.payload, waiter.ticket, acks)
     return waiter?.ticket
   }

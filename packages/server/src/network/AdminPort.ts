@@ -1,12 +1,12 @@
 /**
- * Binds the admin port at startup and describes its endpoint to the cluster.
+ * Binds the admin port at startup and describes its address to the cluster.
  *
  * The admin server (`admin/`) is loaded on the first connection, so an unused admin port costs only an open socket. The
  * port is bound early so that operators can ask a starting node what it is waiting for.
  */
 
 import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
-import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
+import type { NodeAddress } from "@chronik-effect/core/model/Registration.ts"
 import { routableAddress } from "@chronik-effect/platform/runtime/Host.ts"
 import { Clock, Context, Effect, Layer, type Scope } from "effect"
 import { usesTls } from "../config/Listeners.ts"
@@ -18,19 +18,13 @@ import type { ListenError } from "../io/net/Net.ts"
 import type { CertificateRejected, TlsServer } from "../io/tls/TlsServer.ts"
 import { type Certificates, hasCertificate, makeCertificates, monitored } from "./Certificates.ts"
 
-/**
- * The listener's name in the metadata. It is listed after the client listeners, because clients use the first endpoint
- * by default.
- */
-export const ADMIN_LISTENER = "ADMIN"
-
 export class AdminPort extends Context.Service<
   AdminPort,
   {
     /** Undefined if the admin port is disabled. */
     readonly bound: AdminAddress | undefined
-    /** The endpoints to register with the cluster. Empty if the admin port is disabled. */
-    readonly endpoints: ReadonlyArray<EndpointImage>
+    /** The address to register with the cluster. Undefined if the admin port is disabled. */
+    readonly advertised: NodeAddress | undefined
     readonly startedAtMs: number
     /** The TLS setup, which has the stores and rules of the first listener with TLS. */
     readonly certificates?: Certificates | undefined
@@ -44,7 +38,7 @@ export class AdminPort extends Context.Service<
         const startedAtMs = yield* Clock.currentTimeMillis
         const { admin } = config
         if (admin === undefined || admin === "off")
-          return AdminPort.of({ bound: undefined, endpoints: [], startedAtMs })
+          return AdminPort.of({ bound: undefined, advertised: undefined, startedAtMs })
         const listener = config.listeners.find(({ protocol }) => usesTls(protocol))
         const clients = listener && clientAuthOf(config.broker, listener) !== "none" ? "optional" : "none"
         const certificates = hasCertificate(config)
@@ -55,8 +49,7 @@ export class AdminPort extends Context.Service<
         const advertised = config.advertised === undefined ? undefined : { host: config.advertised.host }
         const address = advertisedAddress({ host: admin.host, advertised }, bound.port, routableAddress())
         const host = isLoopback(admin.host) ? admin.host : address.host
-        const endpoint = { listener: ADMIN_LISTENER, host, port: bound.port, securityProtocol: "PLAINTEXT" }
-        return AdminPort.of({ bound, endpoints: [endpoint], startedAtMs, certificates })
+        return AdminPort.of({ bound, advertised: { host, port: bound.port }, startedAtMs, certificates })
       })
     )
 }

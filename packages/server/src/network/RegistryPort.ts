@@ -5,11 +5,9 @@
  */
 
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
-import { REGISTRY_ENDPOINT } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
 import type { RecordError } from "@chronik-effect/core/record/BatchRules.ts"
-import { Context, Effect } from "effect"
+import { Context, type Effect } from "effect"
 
 export interface SchemaRejection {
   readonly errorCode: ErrorCode
@@ -55,8 +53,3 @@ export interface RegistryPort {
 export const RegistryPort = Context.Reference<RegistryPort | undefined>("chronik/RegistryPort", {
   defaultValue: () => undefined
 })
-
-/** The endpoints to register with the cluster. */
-export const registryEndpoints: Effect.Effect<ReadonlyArray<EndpointImage>> = Effect.map(RegistryPort, (port) =>
-  port === undefined ? [] : [REGISTRY_ENDPOINT]
-)

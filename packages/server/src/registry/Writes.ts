@@ -1,7 +1,7 @@
 /** Takes a write to the node that leads `_schemas`, and tries again while the leadership is changing. */
 
 import type { RegistryRequest, RegistryResponse } from "@chronik-effect/client/registry/RegistryTransport.ts"
-import { runsRegistry, SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RequestRpcs.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
@@ -38,7 +38,7 @@ export const makeWrites = Effect.fnUntraced(function* (log: SchemaLog, write: Wr
     if (placement === undefined || placement.leader < 0) return yield* Effect.fail(writeFailed("it has no leader"))
     const { leader } = placement
     if (leader === nodeId || forward === undefined) return { status: 200, body: yield* write(run) }
-    if (!runsRegistry(store.image().brokers.get(leader))) {
+    if (!store.image().brokers.get(leader)?.runsRegistry) {
       const message = `Node ${leader} leads ${SCHEMAS_TOPIC}, but runs no schema registry. Start every node with --schema-registry.`
       return yield* Effect.fail(new RegistryError(Code.FORWARDING_FAILED, message))
     }

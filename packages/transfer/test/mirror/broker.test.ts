@@ -5,7 +5,6 @@ import { alterConfigs } from "@chronik-effect/client/admin/ConfigAdmin.ts"
 import * as Admin from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
-import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { AlterConfigsApi } from "@chronik-effect/core/protocol/messages/33_AlterConfigs.ts"
 import { BatchBuilder, type BatchOptions } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -192,8 +191,15 @@ it("restores a mirrored topic as a writable one, and never into one", async () =
 
 it("rejects mirrored topics and swaps while a node of an older release is registered", async () => {
   const topic = await createTopic(peer, "older", MARK)
-  const endpoints = [{ ...KNOWN_COMMANDS, port: 5 }]
-  await propose({ _tag: "RegisterNode", nodeId: 7, incarnation: 1, directoryId: "other", endpoints, rack: null })
+  await propose({
+    _tag: "RegisterNode",
+    nodeId: 7,
+    incarnation: 1,
+    directoryId: "other",
+    endpoints: [],
+    commandLevel: 5,
+    rack: null
+  })
   const reason = "Node 7 runs a release that cannot serve mirrored topics"
   await expect(swap(topic, MIRROR, "")).rejects.toThrow(reason)
   await expect(run(Admin.createTopic(client, { name: "new", configs: new Map(Object.entries(MARK)) }))).rejects.toThrow(

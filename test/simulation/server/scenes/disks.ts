@@ -7,7 +7,7 @@ import { makeKafkaClient } from "@chronik-effect/client/connection/KafkaClient.t
 import { readPartition } from "@chronik-effect/client/consume/Fetch.ts"
 import { makeProducer } from "@chronik-effect/client/produce/Produce.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
-import { diskProblemOf, isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import { isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import type { ControllerMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import type { ControllerInput } from "@chronik-effect/server/cluster/Controller.ts"
@@ -242,7 +242,7 @@ const downgradeController = (scene: Scene): void => {
       if (message._tag !== "Heartbeat") return message
       const { disk: _, ...heartbeat } = message.heartbeat
       // That release neither writes nor removes a note, so the heartbeat must agree with the note that exists.
-      const disk = diskProblemOf(imageAt(node)!.brokers.get(from))
+      const disk = imageAt(node)!.brokers.get(from)?.diskProblem
       return { ...message, heartbeat: disk === undefined ? heartbeat : { ...heartbeat, disk } }
     })
   }

@@ -5,7 +5,7 @@ import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { mayRegister, raisedFormat } from "@chronik-effect/core/metadata/CommandCodec.ts"
-import { FORMATS, type Format, formatEndpoint } from "@chronik-effect/core/metadata/Formats.ts"
+import { FORMATS, type Format } from "@chronik-effect/core/metadata/Formats.ts"
 import type { UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
 import { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
@@ -41,6 +41,7 @@ const releaseWith = (newest: number): Release => ({
 })
 
 const FINISH = Upgrade.use(({ finish }) => finish)
+const SNAPSHOT = MetadataStore.use((store) => store.releaseSegment({ endAddress: Number.MAX_SAFE_INTEGER }))
 
 interface Install {
   readonly holds?: boolean
@@ -257,10 +258,7 @@ const returnsDuringCommit = (rollout: Rollout, learnsFrom: "entry" | "snapshot")
   volumes.write()
   // After a start, the nodes have none of the entries that their snapshots cover.
   for (const id of learnsFrom === "snapshot" ? others : []) {
-    rollout.run(
-      id,
-      MetadataStore.use((store) => store.releaseSegment({ endAddress: Number.MAX_SAFE_INTEGER }))
-    )
+    rollout.run(id, SNAPSHOT)
     rollout.start(id, NEW)
     volumes.mustServe(id)
   }
@@ -294,11 +292,7 @@ const joinsDuringCommit = (rollout: Rollout): void => {
   rollout.begin(controller, FINISH)
   const next = (): Uint8Array => shared!.log.entryAt(image().offset)?.payload ?? new Uint8Array(0)
   scene.until("the end of the upgrade is in the log", () => raisedFormat(next()) === NEW)
-  const older = {
-    ...before,
-    incarnation: 2 * before.incarnation,
-    endpoints: [formatEndpoint(releaseWith(OLD).formats)]
-  }
+  const older = { ...before, incarnation: 2 * before.incarnation, newestFormat: OLD }
   scene.ended("the registration", rollout.begin(controller, propose({ _tag: "RegisterNode", ...older }, 1_000)))
   scene.must("the old release has not registered", image().brokers.get(late)!.incarnation === before.incarnation)
   rollout.mustReach(NEW)
@@ -388,14 +382,47 @@ const newArchive = (scene: Scene): void => {
   scene.must(`all documents are new: ${formatsIn(store)}`, Math.min(...formatsIn(store)) === ARCHIVE_FORMAT)
 }
 
-/** Unlike the other scenarios, this one uses the real table of formats. */
+/** Unlike `releaseWith`, this uses the real table of formats. */
+const realRelease = (newest: number): Release => ({
+  version: `${newest}.0.0`,
+  formats: FORMATS.filter((row) => row.format <= newest)
+})
+
+/** Node 3 leaves its last copy under version 1 of the registration, and returns to it under version 2. */
+const formerDirectory = (scene: Scene): void => {
+  const rollout = new Rollout(scene, 17, realRelease)
+  const { volumes, all } = rollout
+  const mustBeStoredIn = (version: number): void => {
+    const { shared, image } = Context.get(scene.cluster.node(3).services!, MetadataStore)
+    const { payload } = shared!.log.entryAt(image().brokers.get(3)!.registeredAt - 1)!
+    scene.must(`the registration has version ${version}`, mayRegister(payload) && payload[2] === version)
+  }
+  volumes.create([3], "first")
+  rollout.install(all, FORMAT, { holds: true })
+  const original = volumes.swap(3, "empty", ["first"])
+  volumes.mustCatchUp(3)
+  volumes.create([3], "second")
+  mustBeStoredIn(1)
+  rollout.run(1, FINISH)
+  rollout.mustReach(FORMAT)
+  for (const id of [1, 2]) {
+    rollout.run(id, SNAPSHOT)
+    rollout.install([id], FORMAT)
+  }
+  const formerOf3 = () => imageAt(scene.cluster.node(scene.controller))!.brokers.get(3)!.formerDirectories!
+  scene.must("the new snapshot has the last copy", formerOf3()[0]?.lastCopies.length === 1)
+  volumes.swap(3, original)
+  volumes.mustExit(3, "may hold the last copy of second:0.")
+  volumes.swap(3, volumes.stop(3), ["second"])
+  volumes.mustCatchUp(3)
+  rollout.install([3], FORMAT)
+  mustBeStoredIn(2)
+  volumes.mustHaveAllRecords()
+}
+
 const fromEarlierFormat = (scene: Scene, { format, archive }: Format): void => {
   const store = withArchive(scene)
-  const releaseOf = (newest: number): Release => ({
-    version: `${newest}.0.0`,
-    formats: FORMATS.filter((row) => row.format <= newest)
-  })
-  const rollout = new Rollout(scene, format, releaseOf)
+  const rollout = new Rollout(scene, format, realRelease)
   const mustWrite = (expected: number): void => {
     rollout.volumes.write()
     rollout.run(
@@ -495,6 +522,7 @@ export const UPGRADE_SCENES: ReadonlyArray<Play> = [
     startsNodes: true,
     play: gated
   },
+  { name: "an upgrade keeps the former directories of a node", nodes: 3, startsNodes: true, play: formerDirectory },
   ...[1, 3].map((nodes) => ({
     name: `an upgrade of a new cluster of ${nodes} ends before its archive begins`,
     nodes,

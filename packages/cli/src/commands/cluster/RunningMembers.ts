@@ -1,19 +1,17 @@
 /** Warns if `cluster recover` is used on a member of a cluster whose other nodes are not lost. */
 
 import type { BrokerImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"
 import { nodeList } from "@chronik-effect/core/text/Plural.ts"
 import { connectSocket } from "@chronik-effect/platform/net/NetClient.ts"
 import * as Effect from "effect/Effect"
 
 const CONNECT_TIMEOUT_MS = 1_000
 
-type Member = Pick<BrokerImage, "nodeId" | "endpoints">
+type Member = Pick<BrokerImage, "nodeId" | "peerAddress">
 
-const acceptsConnections = ({ endpoints }: Member): Effect.Effect<boolean> => {
-  const peer = endpoints.find(({ listener }) => listener === PEER_LISTENER)
-  if (peer === undefined) return Effect.succeed(false)
-  const target = { host: peer.host, port: peer.port, timeoutMs: CONNECT_TIMEOUT_MS }
+const acceptsConnections = ({ peerAddress }: Member): Effect.Effect<boolean> => {
+  if (peerAddress === undefined) return Effect.succeed(false)
+  const target = { ...peerAddress, timeoutMs: CONNECT_TIMEOUT_MS }
   return connectSocket(target, { data: () => {}, closed: () => {} }).pipe(
     Effect.tap((socket) => Effect.sync(() => socket.close())),
     Effect.isSuccess

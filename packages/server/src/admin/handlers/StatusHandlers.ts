@@ -1,25 +1,22 @@
 /** The admin handler for `Status`, which describes this node and lists the nodes of its cluster. */
 import type { BrokerImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import type { EndpointImage } from "@chronik-effect/core/model/Registration.ts"
+import type { NodeAddress } from "@chronik-effect/core/model/Registration.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { VERSION } from "../../config/Version.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { ADMIN_LISTENER, AdminPort } from "../../network/AdminPort.ts"
+import { AdminPort } from "../../network/AdminPort.ts"
 
-const addressOf = ({ host, port }: EndpointImage): string => `${host.includes(":") ? `[${host}]` : host}:${port}`
+const addressOf = ({ host, port }: NodeAddress): string => `${host.includes(":") ? `[${host}]` : host}:${port}`
 
-const nodeOf = ({ nodeId, endpoints, fenced }: BrokerImage) => {
-  const admin = endpoints.find(({ listener }) => listener === ADMIN_LISTENER)
-  return {
-    node: nodeId,
-    kafka: endpoints[0] === undefined ? "" : addressOf(endpoints[0]),
-    ...(admin === undefined ? {} : { admin: addressOf(admin) }),
-    fenced
-  }
-}
+const nodeOf = ({ nodeId, endpoints, adminAddress, fenced }: BrokerImage) => ({
+  node: nodeId,
+  kafka: endpoints[0] === undefined ? "" : addressOf(endpoints[0]),
+  ...(adminAddress === undefined ? {} : { admin: addressOf(adminAddress) }),
+  fenced
+})
 
 export const statusHandlers = Effect.fnUntraced(function* (user: Requester | undefined) {
   const { nodeId, durability } = yield* NodeConfig

@@ -11,7 +11,7 @@
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { runsRegistry, SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DeleteTopicsApi,
@@ -56,7 +56,7 @@ export const make = Effect.gen(function* () {
     topic.name === SCHEMAS_TOPIC &&
     topic.partitions.length === 1 &&
     !topicSettings(topic, store.brokerConfig()).deletes &&
-    [...store.image().brokers.values()].some(runsRegistry)
+    [...store.image().brokers.values()].some((broker) => broker.runsRegistry)
 
   const remove = (topic: TopicImage, timeoutMs: number, quota: MutationQuota): Effect.Effect<TopicResponse> => {
     if (holdsSchemas(topic)) return Effect.succeed(respond(topic, ErrorCode.POLICY_VIOLATION, HOLDS_SCHEMAS))
