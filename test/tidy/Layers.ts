@@ -68,6 +68,17 @@ const CLI = inSource("cli")
 /** A node in a checkout runs this script to get the console's files. The bundle contains the files instead. */
 export const CONSOLE_BUILD = "packages/console/build.ts"
 
+/** Classes that create parts which call them back. Only an import of such a type may close a cycle between files. */
+export const OWNERS: ReadonlySet<string> = new Set(
+  [
+    "client/connection/Connection.ts",
+    "server/replication/Replication.ts",
+    "testkit/harness/Harness.ts",
+    "testkit/harness/TestNode.ts",
+    "testkit/cluster/Topology.ts"
+  ].map(inSource)
+)
+
 export const STORAGE_ROOT = `${SERVER}/storage`
 /** The folders of storage. Each may import only those before it. */
 export const STORAGE_FOLDERS: ReadonlyArray<string> = [

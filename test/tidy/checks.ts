@@ -45,8 +45,10 @@ export function resolve(from: string, specifier: string): string | undefined {
   return within(specifier, "chronik-effect") ? inSource("cli/exports") : undefined
 }
 
+export type FileImport = Import & { readonly target: string }
+
 /** Returns the imports of repository files, each with its target. */
-export const importsOf = (source: Source): ReadonlyArray<Import & { readonly target: string }> =>
+export const importsOf = (source: Source): ReadonlyArray<FileImport> =>
   source.imports.flatMap((found) => {
     const target = resolve(source.path, found.specifier)
     return target === undefined || target === CONSOLE_BUILD || target.endsWith("package.json")

@@ -1,13 +1,19 @@
 /** Finds import cycles of any length. Type imports and dynamic imports count. */
 import { posix } from "node:path"
-import { importsOf, type Problems, where } from "./checks.ts"
+import { type FileImport, importsOf, type Problems, where } from "./checks.ts"
+import { OWNERS } from "./Layers.ts"
 import type { Source } from "./Source.ts"
 
 type Edge = readonly [from: string, to: string, where: string]
 
-const edgesOf = (sources: ReadonlyArray<Source>): ReadonlyArray<Edge> =>
+const edgesOf = (
+  sources: ReadonlyArray<Source>,
+  counts: (found: FileImport) => boolean = () => true
+): ReadonlyArray<Edge> =>
   sources.flatMap((source) =>
-    importsOf(source).map(({ target, line }): Edge => [source.path, target, where(source, line)])
+    importsOf(source)
+      .filter(counts)
+      .map(({ target, line }): Edge => [source.path, target, where(source, line)])
   )
 
 /** Describes at least one cycle of each group of nodes that reach each other. */
@@ -45,4 +51,5 @@ export function folderCycleProblems(sources: ReadonlyArray<Source>): Problems {
   return alone.length > 0 ? alone : cyclesOf(edges.map(betweenSiblings))
 }
 
-export const fileCycleProblems = (sources: ReadonlyArray<Source>): Problems => cyclesOf(edgesOf(sources))
+export const fileCycleProblems = (sources: ReadonlyArray<Source>): Problems =>
+  cyclesOf(edgesOf(sources, ({ kind, target }) => kind !== "type" || !OWNERS.has(target)))

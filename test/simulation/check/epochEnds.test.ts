@@ -1,6 +1,6 @@
 import { expect, it } from "vitest"
 import { Replica } from "../../../packages/core/src/replication/Replica.ts"
-import { drawOptions } from "../kernel/Options.ts"
+import { drawOptions } from "../kernel/DrawOptions.ts"
 import { DurablePartition } from "../node/DurableState.ts"
 import { machineOptions } from "../node/Machines.ts"
 import { PAST } from "../node/Past.ts"

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { drawOptions } from "../kernel/Options.ts"
+import { drawOptions } from "../kernel/DrawOptions.ts"
 import type { RunResult } from "../kernel/RunResult.ts"
 import { shrink } from "../shrink/Shrink.ts"
 import { type FuzzOptions, fuzz } from "./Fuzz.ts"

@@ -5,7 +5,8 @@
 import { readFileSync } from "node:fs"
 import { pathToFileURL } from "node:url"
 import { AssertionError } from "../../../packages/core/src/base/Assert.ts"
-import { drawOptions, type Options, overrideOptions } from "../kernel/Options.ts"
+import { drawOptions } from "../kernel/DrawOptions.ts"
+import { type Options, overrideOptions } from "../kernel/Options.ts"
 import type { RunResult, RunSimulation } from "../kernel/RunResult.ts"
 import type { Trace } from "../kernel/Trace.ts"
 

@@ -3,9 +3,10 @@ import type { PartitionOp } from "../../../packages/core/src/metadata/Command.ts
 import { encodeCommand } from "../../../packages/core/src/metadata/CommandCodec.ts"
 import { EntryKind } from "../../../packages/core/src/raft/Entry.ts"
 import type { Observation } from "../Observation.ts"
+import { drawOptions } from "./DrawOptions.ts"
 import { type FaultPort, Faults } from "./Faults.ts"
 import { Kernel } from "./Kernel.ts"
-import { type Bias, drawOptions, overrideOptions } from "./Options.ts"
+import { type Bias, overrideOptions } from "./Options.ts"
 
 const WEIGHTS = [
   "crashWeight",

@@ -1,8 +1,9 @@
 import { describe, expect, it } from "vitest"
+import { drawOptions } from "./DrawOptions.ts"
 import { EventHeap } from "./EventHeap.ts"
 import { Kernel } from "./Kernel.ts"
 import { NodeClock } from "./NodeClock.ts"
-import { BIASES, differences, drawOptions, overrideOptions, renderOptions } from "./Options.ts"
+import { BIASES, differences, overrideOptions, renderOptions } from "./Options.ts"
 import { runSimulation } from "./TinyWorld.ts"
 import { Trace } from "./Trace.ts"
 

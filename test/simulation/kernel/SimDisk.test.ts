@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest"
 import type { DiskRecord } from "../World.ts"
+import { drawOptions } from "./DrawOptions.ts"
 import { Kernel } from "./Kernel.ts"
-import { drawOptions, overrideOptions } from "./Options.ts"
+import { overrideOptions } from "./Options.ts"
 
 const record = (term: number): DiskRecord => ({ _tag: "HardState", hardState: { term, vote: null } })
 const entries = (count: number): DiskRecord => ({

@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest"
+import { drawOptions } from "./DrawOptions.ts"
 import { Kernel } from "./Kernel.ts"
 import { between, isolating, ring } from "./Links.ts"
-import { drawOptions, overrideOptions } from "./Options.ts"
+import { overrideOptions } from "./Options.ts"
 
 const QUIET = [
   "lossChance=0",

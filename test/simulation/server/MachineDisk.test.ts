@@ -1,8 +1,8 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { describe, expect, it } from "vitest"
 import { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
+import { drawOptions } from "../kernel/DrawOptions.ts"
 import { Kernel } from "../kernel/Kernel.ts"
-import { drawOptions } from "../kernel/Options.ts"
 import { MachineDisk } from "./MachineDisk.ts"
 import { SimProcess } from "./SimProcess.ts"
 

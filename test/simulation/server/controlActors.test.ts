@@ -13,7 +13,7 @@ import type { Applied, ControllerInput } from "@chronik-effect/server/cluster/Co
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { RaftMessage, RaftSignal } from "@chronik-effect/server/metadata/RaftNode.ts"
-import type { Reply, StoreMessage } from "@chronik-effect/server/metadata/StoreActor.ts"
+import type { Reply, StoreMessage } from "@chronik-effect/server/metadata/StoreMessage.ts"
 import { RequestStages, Stages } from "@chronik-effect/server/observe/RequestStages.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Deferred, Effect, Exit, Option, Tracer } from "effect"

@@ -4,7 +4,8 @@
  * itself or try other seeds.
  */
 import type { Job } from "../hunt/Jobs.ts"
-import { drawOptions, type OptionKey, type Options, overrideOptions } from "../kernel/Options.ts"
+import { drawOptions } from "../kernel/DrawOptions.ts"
+import { type OptionKey, type Options, overrideOptions } from "../kernel/Options.ts"
 import type { RunResult } from "../kernel/RunResult.ts"
 
 /** Adds an override, replacing any earlier one for the same key. */

@@ -34,12 +34,12 @@ export const matchingState = (
   checkErrors(history, model, store, contents)
   // The replica has reported this, and gives the state up for good once the unreadable records are deleted.
   const mayLack = model.isUnverified || (store.failure !== undefined && model.damage.length > 0)
-  if (store.hasPartialProducers || mayLack) for (const log of alike) model.excuses.snapshotLost(log)
+  if (store.storedProducers.isPartial || mayLack) for (const log of alike) model.excuses.snapshotLost(log)
   const found: Finding = {
     store,
     seen: seenIn(store, contents.bytes),
     unreadable: new Set(contents.errors.keys()),
-    hasProducers: !(store.hasPartialProducers && store.failure !== undefined)
+    hasProducers: !(store.storedProducers.isPartial && store.failure !== undefined)
   }
   const differences = new Set<string>()
   // Unreadable records match anything, including the later records that never replaced them.

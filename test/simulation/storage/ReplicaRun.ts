@@ -228,7 +228,7 @@ export class ReplicaRun {
     const { committed } = this.model
     if (committed <= this.log.start) return
     const start = random.chance(0.3) ? committed : random.between(this.log.start + 1, committed)
-    if (this.#store.hasPartialProducers) this.model.excuses.snapshotLost(this.log)
+    if (this.#store.storedProducers.isPartial) this.model.excuses.snapshotLost(this.log)
     this.#edit(`start at ${start}`, { ...this.log, start }, () => this.#store.startAt(start))
   }
 

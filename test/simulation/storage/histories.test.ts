@@ -144,11 +144,11 @@ describe("the producer state that a leader sends to a reset log", () => {
       const replica = Replica.on()
       replica.reset(5, 8)
       replica.put(record("a", by(7)))
-      replica.process.fork(replica.store.writeProducers())
+      replica.process.fork(replica.store.storedProducers.write())
       replica.turns(seed % 5)
       const next = replica.crashed("killed")
       next.put(record("b", by(6)))
-      next.process.fork(next.store.writeProducers())
+      next.process.fork(next.store.storedProducers.write())
       next.turns(seed >> 2)
       expect(next.crashed("some", seed).producers).toEqual([6, 7, 8])
     }
@@ -178,7 +178,7 @@ describe("aborted transactions", () => {
     const replica = Replica.on()
     replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b"))
     replica.store.startAt(2)
-    replica.store.saveProducers()
+    replica.store.storedProducers.save()
     expect(replica.crashed("killed").names()).toEqual(["b"])
   })
 

@@ -9,7 +9,7 @@ import * as Result from "effect/Result"
 import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "./BrokerConfigDefinitions.ts"
 import { brokerRulesProblem } from "./BrokerRules.ts"
 import { booleanOf, integerOf, invalidReason, listElements } from "./ConfigDefinition.ts"
-import { definitionOf } from "./ListenerConfig.ts"
+import { definitionOf, listenerKey } from "./ListenerConfig.ts"
 
 /**
  * Selects the set of defaults. A standalone development broker starts a group's first rebalance without delay, and its
@@ -159,3 +159,19 @@ export const makeBrokerConfig = (
 /** Returns a configuration with only default values. */
 export const defaultBrokerConfig = (profile: BrokerProfile = "standalone"): BrokerConfig =>
   new BrokerConfig(profile, NONE)
+
+/**
+ * Returns the effective configuration for a listener, or for one of its SASL mechanisms.
+ *
+ * A key with a listener prefix applies only if it was set statically. Dynamic prefixed keys are ignored here, because
+ * earlier releases stored them without validation.
+ */
+export const listenerView = (broker: BrokerConfig, listener: string, mechanism?: string): BrokerConfig => {
+  const own = new Map(broker.dynamicOwn)
+  for (const prefix of [listenerKey(listener, ""), listenerKey(listener, "", mechanism)]) {
+    for (const [name, value] of broker.staticValues) {
+      if (name.startsWith(prefix)) own.set(name.slice(prefix.length), value)
+    }
+  }
+  return broker.withDynamic(broker.dynamicDefault, own)
+}

@@ -3,9 +3,14 @@
  * every dynamic change, so topics and groups never inherit contradictory values.
  */
 
-import type { BrokerConfig } from "./BrokerConfig.ts"
 import { BOUNDED_SHARE_SETTINGS } from "./BrokerShareConfigs.ts"
 import { integerOf } from "./ConfigDefinition.ts"
+
+/** The part of `BrokerConfig` that the rules read. */
+interface Values
+  extends Readonly<Record<"staticValues" | "dynamicDefault" | "dynamicOwn", ReadonlyMap<string, string>>> {
+  readonly text: (name: string) => string | null | undefined
+}
 
 /** Pairs of keys. The value of the first key must not exceed the value of the second. */
 const AT_MOST: ReadonlyArray<readonly [smaller: string, greater: string]> = [
@@ -32,7 +37,7 @@ const SHARE_AT_MOST: typeof AT_MOST = [
  * Returns whether to check a pair of share group keys. Unlike in Kafka, a static value may contradict a default, because
  * releases without share groups start with such a file.
  */
-const isChecked = (broker: BrokerConfig, pair: ReadonlyArray<string>): boolean =>
+const isChecked = (broker: Values, pair: ReadonlyArray<string>): boolean =>
   pair.every((name) => broker.staticValues.has(name)) ||
   pair.some((name) => broker.dynamicDefault.has(name) || broker.dynamicOwn.has(name))
 
@@ -40,7 +45,7 @@ const isChecked = (broker: BrokerConfig, pair: ReadonlyArray<string>): boolean =
  * Returns a message for the first violated constraint, or undefined if all hold. Each value must already be valid on
  * its own.
  */
-export const brokerRulesProblem = (broker: BrokerConfig): string | undefined => {
+export const brokerRulesProblem = (broker: Values): string | undefined => {
   const value = (name: string): number => integerOf(broker.text(name) ?? "0")
   for (const [smaller, greater] of [...AT_MOST, ...SHARE_AT_MOST.filter((pair) => isChecked(broker, pair))]) {
     if (value(smaller) > value(greater)) {

@@ -2,7 +2,6 @@
  * Per-listener settings, with Kafka's fallback order: `listener.name.<listener>.<mechanism>.<key>`, then
  * `listener.name.<listener>.<key>`, then `<key>`.
  */
-import type { BrokerConfig } from "./BrokerConfig.ts"
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
 import type { ConfigDefinition } from "./ConfigDefinition.ts"
 
@@ -43,22 +42,6 @@ export const listenerKey = (listener: string, key: string, mechanism?: string): 
 export const definitionOf = (name: string): ConfigDefinition | undefined => {
   const definition = BROKER_CONFIGS.get(parseListenerKey(name)?.key ?? name)
   return definition === undefined || definition.name === name ? definition : { ...definition, name }
-}
-
-/**
- * Returns the effective configuration for a listener, or for one of its SASL mechanisms.
- *
- * A key with a listener prefix applies only if it was set statically. Dynamic prefixed keys are ignored here, because
- * earlier releases stored them without validation.
- */
-export const listenerView = (broker: BrokerConfig, listener: string, mechanism?: string): BrokerConfig => {
-  const own = new Map(broker.dynamicOwn)
-  for (const prefix of [listenerKey(listener, ""), listenerKey(listener, "", mechanism)]) {
-    for (const [name, value] of broker.staticValues) {
-      if (name.startsWith(prefix)) own.set(name.slice(prefix.length), value)
-    }
-  }
-  return broker.withDynamic(broker.dynamicDefault, own)
 }
 
 export type ClientAuth = "none" | "requested" | "required"

@@ -7,20 +7,13 @@
  */
 
 import * as Result from "effect/Result"
-import { BrokerConfig } from "./BrokerConfig.ts"
+import { BrokerConfig, listenerView } from "./BrokerConfig.ts"
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
 import { checkRegistry } from "./BrokerRegistryConfigs.ts"
 import { booleanOf, invalidReason, listElements } from "./ConfigDefinition.ts"
 import { type ConfigEnvironment, resolvePlaceholders } from "./ConfigProviders.ts"
 import { jaasText, jaasUsers, type LoginModule, parseJaas, parseJaasFile } from "./Jaas.ts"
-import {
-  clientAuthOf,
-  definitionOf,
-  type Listener,
-  listenerKey,
-  listenerView,
-  parseListenerKey
-} from "./ListenerConfig.ts"
+import { clientAuthOf, definitionOf, type Listener, listenerKey, parseListenerKey } from "./ListenerConfig.ts"
 import { ALLOW_PLAINTEXT, peersUseTls, plaintextWarnings } from "./PeerTls.ts"
 import { heartbeatWarnings } from "./SessionTimeout.ts"
 import { JAAS_FILE, KERBEROS_KEY, verdictOf } from "./SettingRule.ts"

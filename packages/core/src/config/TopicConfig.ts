@@ -5,7 +5,6 @@
  * `topicConfigValue` resolves a value: the topic's override first, then the broker's synonyms, then the default.
  * Partitions use the parsed form, `TopicSettings`.
  */
-import type { BrokerConfig } from "./BrokerConfig.ts"
 import {
   CLUSTER_ONLY,
   type ConfigDefinition,
@@ -13,8 +12,6 @@ import {
   type DefinitionOptions,
   define,
   definitionTable,
-  displayText,
-  invalidReason,
   LONG_MAX,
   listElements,
   NO_EFFECT
@@ -428,54 +425,3 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTa
     "Whether share groups can use this topic as their dead-letter topic."
   )
 ])
-
-/** Returns the effective value of a topic key: the override, else the broker's synonyms, else the default. */
-export const topicConfigValue = (
-  overrides: ReadonlyMap<string, string>,
-  broker: BrokerConfig,
-  name: string
-): string | undefined => {
-  const definition = TOPIC_CONFIGS.get(name)
-  if (definition === undefined) return undefined
-  return overrides.get(name) ?? brokerValueOf(definition, broker)
-}
-
-/** Returns the value that a topic without an override inherits from this broker. */
-export const brokerValueOf = (definition: ConfigDefinition, broker: BrokerConfig): string => {
-  for (const synonym of definition.synonyms) {
-    const text = broker.text(synonym.name)
-    if (text === null || text === undefined) continue
-    // An earlier release stores any text under a key that it does not know.
-    if (synonym.name === DECOMPRESSED_BYTES && invalidReason(definition, text) !== undefined) continue
-    return applyFactor(text, synonym.factor)
-  }
-  return definition.default ?? ""
-}
-
-const applyFactor = (text: string, factor: number): string => {
-  if (factor === 1) return text
-  const value = BigInt(text)
-  return String(value < 0n ? -1n : value * BigInt(factor))
-}
-
-/**
- * Returns a message for the first problem with these topic overrides, or undefined if they are valid. Besides each
- * value, it checks for unknown names and for a minimum compaction lag that exceeds the maximum.
- */
-export const topicConfigsProblem = (
-  overrides: ReadonlyMap<string, string>,
-  broker: BrokerConfig
-): string | undefined => {
-  for (const [name, text] of overrides) {
-    const definition = TOPIC_CONFIGS.get(name)
-    if (definition === undefined) return `Unknown topic config name: ${displayText(name)}`
-    const reason = invalidReason(definition, text)
-    if (reason !== undefined) return reason
-  }
-  const long = (name: string) => BigInt((topicConfigValue(overrides, broker, name) ?? "0").trim())
-  const [min, max] = [long("min.compaction.lag.ms"), long("max.compaction.lag.ms")]
-  if (min > max) {
-    return `conflict topic config setting min.compaction.lag.ms (${min}) > max.compaction.lag.ms (${max})`
-  }
-  return undefined
-}

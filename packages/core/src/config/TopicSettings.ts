@@ -8,7 +8,7 @@
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { booleanOf, integerOf, listElements } from "./ConfigDefinition.ts"
 import { isRestoreSource } from "./MirrorSource.ts"
-import { topicConfigValue } from "./TopicConfig.ts"
+import { topicConfigValue } from "./TopicValues.ts"
 
 export type CompressionType = "uncompressed" | "zstd" | "lz4" | "snappy" | "gzip" | "producer"
 export type TimestampType = "CreateTime" | "LogAppendTime"

@@ -40,6 +40,7 @@ import { ControllerContext } from "./ControllerContext.ts"
 import type { ControllerOptions } from "./ControllerOptions.ts"
 import { Decommission } from "./Decommission.ts"
 import { Elections } from "./Elections.ts"
+import { Electorate } from "./Electorate.ts"
 import { reviewInSync } from "./InSync.ts"
 import { LeaderBalancer } from "./LeaderBalancer.ts"
 import { Liveness } from "./Liveness.ts"
@@ -69,6 +70,7 @@ const rejected = (errorCode: number, message: string): OperatorResponse => ({ _t
 export class Controller {
   readonly #work: ControllerContext
   readonly #liveness: Liveness
+  readonly #electorate: Electorate
   readonly #elections: Elections
   readonly #reassignment: Reassignment
   readonly #balance: LeaderBalancer
@@ -88,7 +90,8 @@ export class Controller {
     const isDraining = (nodeId: number) => this.#liveness.isDraining(nodeId) || this.#decommission.isLeaving(nodeId)
     const isLeaving = (nodeId: number) => this.#decommission.isLeaving(nodeId)
     const isGivenUp = (replica: ReplicaId) => this.#isGivenUp(replica)
-    this.#elections = new Elections(this.#work, isDraining, isGivenUp)
+    this.#electorate = new Electorate(this.#work, isDraining, isGivenUp)
+    this.#elections = new Elections(this.#work, this.#electorate)
     this.#reassignment = new Reassignment(this.#work, isGivenUp)
     this.#replicationIncrease = new ReplicationIncrease(this.#work, isLeaving)
     this.#balance = new LeaderBalancer(this.#work, {
@@ -333,7 +336,7 @@ export class Controller {
     if (tracked.image.leader === tracked.image.replicas[0]) {
       return rejected(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
     }
-    if (this.#elections.leaderIsLost(tracked) || !this.#balance.requestPreferred(tracked)) {
+    if (this.#electorate.leaderIsLost(tracked) || !this.#balance.requestPreferred(tracked)) {
       return rejected(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, "The preferred replica cannot take over now.")
     }
     return STARTED
@@ -438,7 +441,7 @@ export class Controller {
     assert(!tracked.deleted, "a deleted partition must not be reviewed")
     this.#decommission.detectUnregistered(tracked)
     this.#elections.review(tracked)
-    const healthy = tracked.election === undefined && !this.#elections.leaderIsLost(tracked)
+    const healthy = tracked.election === undefined && !this.#electorate.leaderIsLost(tracked)
     this.#decommission.review(tracked)
     this.#replicationIncrease.review(tracked)
     this.#reassignment.review(tracked, healthy)

@@ -11,11 +11,11 @@
  * | 13 used-up epochs are skipped; decisions use only the committed image | `#open`, `#onRejected` |
  * | 14 a candidate must be as up to date as a majority; a transfer's target goes first | `LeaderSelection` |
  * | 15 a leader without a quorum is replaced, with backoff | `#mustReplaceLeader` |
- * | 18 a replica takes part only with the disk that the image records for it | `#liveReplicas`, `#isValidResponse`, `#candidates` |
- * | 19 a leader that has registered again must be re-elected | `leaderIsLost` |
+ * | 18 a replica takes part only with the disk that the image records for it | `Electorate.liveReplicas`, `#isValidResponse`, `Electorate.candidates` |
+ * | 19 a leader that has registered again must be re-elected | `Electorate.leaderIsLost` |
  * | 21 unclean elections: by config after a wait, or on request | `#decideUnclean`, `requestUnclean` |
- * | a failed replica leads only as a last resort | `#mustReplaceLeader`, `#candidates` |
- * | a stopped replica counts as a lost disk | `#isLost` |
+ * | a failed replica leads only as a last resort | `#mustReplaceLeader`, `Electorate.candidates` |
+ * | a stopped replica counts as a lost disk | `Electorate.isLost` |
  * | 26 a majority of the counted replicas is required | `LeaderSelection` |
  *
  * Elections that start in the same tick share a round and its deadlines, so hundreds of partitions need only two
@@ -25,10 +25,10 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
-import { countedReplicas, leaderReplica, majorityOf } from "../metadata/Replicas.ts"
-import { isUnhealthy, isWritableWithout } from "../metadata/UnhealthyNodes.ts"
+import { countedReplicas, majorityOf } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { ControllerContext } from "./ControllerContext.ts"
+import type { Electorate } from "./Electorate.ts"
 import { failureOf } from "./Failures.ts"
 import { choose, chooseAmongAll, chooseUnclean, type Promised } from "./LeaderSelection.ts"
 import type { PromiseResponse } from "./Messages.ts"
@@ -46,8 +46,7 @@ const SLOW_TARGET_ATTEMPTS = 6
 
 export class Elections {
   readonly #work: ControllerContext
-  readonly #isDraining: (nodeId: number) => boolean
-  readonly #isGivenUp: (replica: ReplicaId) => boolean
+  readonly #electorate: Electorate
   readonly #clock: RoundClock
   /** The round shared by the elections that open in this tick. */
   #currentRound: Round | undefined
@@ -64,15 +63,9 @@ export class Elections {
   /** The target of each partition's last transfer, if its promise came too late for the election. */
   readonly #slowTargets = new WeakMap<TrackedPartition, number>()
 
-  constructor(
-    work: ControllerContext,
-    isDraining: (nodeId: number) => boolean,
-    /** Returns whether the replica's disk is considered lost for good. */
-    isGivenUp: (replica: ReplicaId) => boolean
-  ) {
+  constructor(work: ControllerContext, electorate: Electorate) {
     this.#work = work
-    this.#isGivenUp = isGivenUp
-    this.#isDraining = isDraining
+    this.#electorate = electorate
     this.#clock = new RoundClock(work.options)
     this.#retry = new Revisit(work.options.retryMs)
     this.#awaitingBackoff = new Revisit(work.options.quorumBackoffMs)
@@ -105,10 +98,10 @@ export class Elections {
       // The image has changed: the election was decided, or its replica set is out of date.
       this.#close(tracked)
     }
-    const lost = this.leaderIsLost(tracked)
+    const lost = this.#electorate.leaderIsLost(tracked)
     if (!lost) tracked.leaderlessSinceMs = undefined
     else tracked.leaderlessSinceMs ??= this.#work.nowMs
-    if (this.#hasRestarted(tracked)) {
+    if (this.#electorate.hasRestarted(tracked)) {
       // Reports from the leader's previous process do not apply to the new process.
       tracked.lacking = false
       tracked.offline = false
@@ -118,25 +111,9 @@ export class Elections {
       this.#queued.add(tracked)
       return
     }
-    const live = this.#liveReplicas(tracked)
+    const live = this.#electorate.liveReplicas(tracked)
     if (this.#hasEnoughReplicas(tracked, live, lost)) this.#open(tracked, live)
     else if (lost && tracked.image.leader !== -1) this.#offline.add(this.#work.nowMs, tracked)
-  }
-
-  /**
-   * Returns whether the partition has no valid leader. A leader is invalid if it is unregistered, fenced or on another
-   * disk (rule 18). A leader that has restarted since its election is also invalid, because it may have sent records to
-   * followers and then lost them (rule 19).
-   */
-  leaderIsLost(tracked: TrackedPartition): boolean {
-    const leader = leaderReplica(tracked.image)
-    return leader === null || !this.#isLive(tracked, leader) || this.#hasRestarted(tracked)
-  }
-
-  #hasRestarted(tracked: TrackedPartition): boolean {
-    const { leader, electedAt } = tracked.image
-    const registeredAt = this.#work.image.brokers.get(leader)?.registeredAt
-    return registeredAt !== undefined && electedAt <= registeredAt
   }
 
   /**
@@ -149,20 +126,7 @@ export class Elections {
     // resolves that.
     if (tracked.promised > tracked.image.leaderEpoch) return true
     if (tracked.transfer?.ready === true) return true
-    return this.#isSkipped(tracked, tracked.image.leader) || this.#mustReplaceLeader(tracked)
-  }
-
-  /**
-   * Returns whether to skip a node with a full or stalled disk. Such a node leads only if there is no healthy majority,
-   * to keep the partition readable.
-   */
-  #isSkipped(tracked: TrackedPartition, node: number): boolean {
-    return isUnhealthy(this.#work.image.brokers, node) && this.#hasHealthyMajorityWithout(tracked, node)
-  }
-
-  #hasHealthyMajorityWithout(tracked: TrackedPartition, without: number): boolean {
-    const isHealthy = (node: number) => failureOf(this.#work, tracked, node) === undefined
-    return isWritableWithout(this.#work.image.brokers, tracked.image, (node) => node === without || !isHealthy(node))
+    return this.#electorate.isSkipped(tracked, tracked.image.leader) || this.#mustReplaceLeader(tracked)
   }
 
   /**
@@ -174,7 +138,7 @@ export class Elections {
     const { leader } = tracked.image
     const hasFailed = tracked.offline || failureOf(this.#work, tracked, leader) !== undefined
     if (!tracked.lacking && !hasFailed) return false
-    if (!this.#hasHealthyMajorityWithout(tracked, leader)) return false
+    if (!this.#electorate.hasHealthyMajorityWithout(tracked, leader)) return false
     const { nowMs, options } = this.#work
     const pauseMs = Math.min(options.quorumBackoffMs * 2 ** Math.min(tracked.forced, 16), options.quorumBackoffMsMax)
     if (nowMs - tracked.forcedAtMs > 2 * options.quorumBackoffMsMax) tracked.forced = 0
@@ -188,30 +152,15 @@ export class Elections {
     return true
   }
 
-  /**
-   * Returns how many promises an election needs: normally a majority (rule 26). If too many replicas are lost for good,
-   * fewer promises are enough, provided that they overlap every majority. With two replicas, one promise is enough: the
-   * survivor has every committed record, and the other replica cannot commit alone. This exception does not apply while
-   * a leader may have committed records under the previous replica set (rule 17).
-   */
-  #promisesNeeded(tracked: TrackedPartition): number {
-    const { image, confirmedVersion } = tracked
-    const counted = countedReplicas(image)
-    const majority = majorityOf(counted.length)
-    const remaining = counted.filter((replica) => !this.#isLost(tracked, replica)).length
-    if (remaining >= majority || confirmedVersion !== image.configVersion) return majority
-    return Math.max(remaining, counted.length - majority + 1)
-  }
-
   /** Returns whether enough replicas are up for an election to succeed. An unclean election needs only one. */
   #hasEnoughReplicas(tracked: TrackedPartition, live: ReadonlyArray<ReplicaId>, lost: boolean): boolean {
-    if (live.length >= this.#promisesNeeded(tracked)) return true
+    if (live.length >= this.#electorate.promisesNeeded(tracked)) return true
     return lost && live.length > 0 && (this.#isUncleanWanted(tracked) || this.#mayBeUnclean(tracked))
   }
 
   /** Allows one unclean election. Returns false if no replica is up. */
   requestUnclean(tracked: TrackedPartition): boolean {
-    if (this.#liveReplicas(tracked).length === 0) return false
+    if (this.#electorate.liveReplicas(tracked).length === 0) return false
     tracked.wantsUncleanUntilMs = this.#work.nowMs + UNCLEAN_REQUEST_MS
     this.#work.urgent.add(tracked)
     return true
@@ -224,20 +173,6 @@ export class Elections {
   #mayBeUnclean(tracked: TrackedPartition): boolean {
     const topic = this.#work.image.topicById(tracked.topicId)
     return topic !== undefined && this.#work.options.uncleanElection(topic)
-  }
-
-  /** Returns the counted replicas that can vote: their node is up and has the disk that the image records for them. */
-  #liveReplicas(tracked: TrackedPartition): ReadonlyArray<ReplicaId> {
-    return countedReplicas(tracked.image).filter((replica) => this.#isLive(tracked, replica))
-  }
-
-  #isLive(tracked: TrackedPartition, replica: ReplicaId): boolean {
-    return this.#work.isLive(replica) && failureOf(this.#work, tracked, replica.node) !== "stopped"
-  }
-
-  /** Returns whether the replica will never respond again. */
-  #isLost(tracked: TrackedPartition, replica: ReplicaId): boolean {
-    return this.#isGivenUp(replica) || failureOf(this.#work, tracked, replica.node) === "stopped"
   }
 
   #open(tracked: TrackedPartition, live: ReadonlyArray<ReplicaId>): void {
@@ -342,19 +277,21 @@ export class Elections {
 
   #advance(tracked: TrackedPartition, election: Election, round: Round): void {
     const counted = countedReplicas(tracked.image)
-    const live = this.#liveReplicas(tracked)
+    const live = this.#electorate.liveReplicas(tracked)
     this.#requestPromises(
       tracked,
       election,
       live.filter(({ node }) => !election.asked.has(node))
     )
-    const allResponded = live.every(({ node }) => election.positions.has(node) || this.#isSkipped(tracked, node))
-    const needed = this.#promisesNeeded(tracked)
+    const allResponded = live.every(
+      ({ node }) => election.positions.has(node) || this.#electorate.isSkipped(tracked, node)
+    )
+    const needed = this.#electorate.promisesNeeded(tracked)
     const needsMajority = needed === majorityOf(counted.length)
     // Ignore replicas that were declared lost after they responded. Uncommitted records may put them ahead of all
     // remaining replicas.
-    const considered = needsMajority ? counted : counted.filter((replica) => !this.#isLost(tracked, replica))
-    const promised = this.#candidates(tracked, election, considered)
+    const considered = needsMajority ? counted : counted.filter((replica) => !this.#electorate.isLost(tracked, replica))
+    const promised = this.#electorate.candidates(tracked, election, considered)
     if (promised.length < needed) {
       if (allResponded) this.#decideUnclean(tracked, election, promised)
       return
@@ -377,35 +314,9 @@ export class Elections {
    */
   #awaitsTarget(tracked: TrackedPartition, { target, positions }: Election, round: Round): boolean {
     if (target === undefined || positions.has(target) || this.#slowTargets.get(tracked) !== target) return false
-    return round.attempt < SLOW_TARGET_ATTEMPTS && this.#liveReplicas(tracked).some(({ node }) => node === target)
-  }
-
-  #candidates(
-    tracked: TrackedPartition,
-    election: Election,
-    counted: ReadonlyArray<ReplicaId>
-  ): ReadonlyArray<Promised> {
-    const found: Array<Promised> = []
-    for (const replica of counted) {
-      const position = election.positions.get(replica.node)
-      const { node } = replica
-      const failure = failureOf(this.#work, tracked, node)
-      // Ignore a replica that stopped after it responded, because it may have reported too low a position.
-      if (position === undefined || failure === "stopped") continue
-      if (this.#isSkipped(tracked, node)) continue
-      found.push({
-        ...replica,
-        position,
-        electable: this.#work.isLive(replica) && !(tracked.offline && node === tracked.image.leader),
-        avoided:
-          (tracked.lacking && node === tracked.image.leader) ||
-          this.#isDraining(node) ||
-          failure !== undefined ||
-          isUnhealthy(this.#work.image.brokers, node),
-        inSync: tracked.image.isr.includes(node)
-      })
-    }
-    return found
+    return (
+      round.attempt < SLOW_TARGET_ATTEMPTS && this.#electorate.liveReplicas(tracked).some(({ node }) => node === target)
+    )
   }
 
   /**
@@ -423,7 +334,7 @@ export class Elections {
   }
 
   #elect(tracked: TrackedPartition, election: Election, chosen: Promised, unclean: boolean): void {
-    const needed = this.#promisesNeeded(tracked)
+    const needed = this.#electorate.promisesNeeded(tracked)
     assert(
       unclean || election.positions.size >= needed,
       "the replicas that promised must overlap every majority (rule 26)"
@@ -501,7 +412,8 @@ export class Elections {
       else this.#onGraceEnded(expired.round)
     }
     for (const tracked of this.#offline.takeDue(nowMs)) {
-      if (tracked.election !== undefined || !this.leaderIsLost(tracked) || tracked.image.leader === -1) continue
+      if (tracked.election !== undefined || !this.#electorate.leaderIsLost(tracked) || tracked.image.leader === -1)
+        continue
       if (!this.#retry.has(tracked)) this.#markOffline(tracked)
     }
     for (const revisit of [this.#retry, this.#awaitingBackoff]) {
@@ -530,14 +442,14 @@ export class Elections {
       const { election } = tracked
       if (election?.round !== round) continue
       const counted = countedReplicas(tracked.image)
-      this.#decideUnclean(tracked, election, this.#candidates(tracked, election, counted))
+      this.#decideUnclean(tracked, election, this.#electorate.candidates(tracked, election, counted))
       if (election.round === undefined) continue
-      const lost = this.leaderIsLost(tracked)
+      const lost = this.#electorate.leaderIsLost(tracked)
       if (lost && tracked.image.leader !== -1 && round.attempt + 1 >= options.offlineAttempts) {
         this.#markOffline(tracked)
         continue
       }
-      const live = this.#liveReplicas(tracked)
+      const live = this.#electorate.liveReplicas(tracked)
       if (!this.#hasEnoughReplicas(tracked, live, lost)) {
         // The election reopens when a node comes back. Until then it costs nothing.
         this.#close(tracked)

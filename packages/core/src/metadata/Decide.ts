@@ -10,7 +10,7 @@
 import { Result } from "effect"
 import { type BrokerConfig, DEFAULT_FACTOR } from "../config/BrokerConfig.ts"
 import { withinSizeLimit } from "../config/SizeLimits.ts"
-import { topicConfigsProblem, topicConfigValue } from "../config/TopicConfig.ts"
+import { topicConfigsProblem, topicConfigValue } from "../config/TopicValues.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { CreatePartitions, CreateTopic, NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
 import { configFormatProblem, isTooNew } from "./ConfigFormats.ts"

@@ -4,13 +4,9 @@ import { failureOf } from "../../../../test/support/Reasons.ts"
 import { ConfigSource, defaultBrokerConfig, makeBrokerConfig } from "../../src/config/BrokerConfig.ts"
 import { BROKER_CONFIGS } from "../../src/config/BrokerConfigDefinitions.ts"
 import { invalidReason, LONG_MAX } from "../../src/config/ConfigDefinition.ts"
-import {
-  MAX_MESSAGE_BYTES_LIMIT,
-  TOPIC_CONFIGS,
-  topicConfigsProblem,
-  topicConfigValue
-} from "../../src/config/TopicConfig.ts"
+import { MAX_MESSAGE_BYTES_LIMIT, TOPIC_CONFIGS } from "../../src/config/TopicConfig.ts"
 import { topicSettings } from "../../src/config/TopicSettings.ts"
+import { topicConfigsProblem, topicConfigValue } from "../../src/config/TopicValues.ts"
 
 /** Kafka 4.4's topic configs and their defaults, from its documentation. */
 const KAFKA_TOPIC_DEFAULTS: Record<string, string> = {

@@ -17,13 +17,12 @@ import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import {
-  brokerValueOf,
   IMPORT_SOURCE,
   SKIP_DAMAGED,
   TOPIC_CONFIGS,
-  topicConfigValue,
   VALIDATION_CONFIGS
 } from "@chronik-effect/core/config/TopicConfig.ts"
+import { brokerValueOf, topicConfigValue } from "@chronik-effect/core/config/TopicValues.ts"
 import { visibleConfigs } from "@chronik-effect/core/metadata/WantedReplicas.ts"
 
 export interface ConfigEntry {

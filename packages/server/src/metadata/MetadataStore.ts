@@ -37,6 +37,7 @@ import { SALVAGE_ADVICE } from "../storage/directory/SalvageAdvice.ts"
 import type { WalFailed } from "../storage/wal/Wal.ts"
 import { type ListenerAddress, staticBrokerConfig } from "./BrokerSettings.ts"
 import { Creations } from "./Creations.ts"
+import type { StoreHost } from "./Forwarder.ts"
 import { MetadataLog } from "./MetadataLog.ts"
 import {
   applyEntry,
@@ -47,7 +48,7 @@ import {
   State
 } from "./MetadataState.ts"
 import { MetadataUnreadable } from "./RaftRecovery.ts"
-import { type SharedStore, type StoreHost, sharedStoreOf } from "./SharedStore.ts"
+import { type SharedStore, sharedStoreOf } from "./SharedStore.ts"
 import { StoreActor } from "./StoreActor.ts"
 
 export { MetadataError, type MetadataListener, PROPOSE_TIMEOUT_MS } from "./MetadataState.ts"

@@ -16,14 +16,13 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
-import { Cause, Deferred, Effect, Queue, type Tracer } from "effect"
+import { Cause, Deferred, Effect, Queue } from "effect"
 import type { Actor, Behavior, Recipient, Rejection, Spawn } from "../actor/Actor.ts"
 import { atMost } from "../actor/Supervisor.ts"
 import { monotonicMicros } from "../io/process/EventLoopTick.ts"
 import type { Holder } from "../observe/RequestStages.ts"
 import { currentParent } from "../observe/Spans.ts"
-import type { PeerEvents } from "../peer/PeerSwitch.ts"
+import { Forwarder, type StoreHost } from "./Forwarder.ts"
 import type { LogOutput } from "./LogOutlet.ts"
 import type { MetadataLog } from "./MetadataLog.ts"
 import {
@@ -35,33 +34,7 @@ import {
   stoppedError,
   timedOut
 } from "./MetadataState.ts"
-import { Forwarder, type StoreHost } from "./SharedStore.ts"
-
-export type Reply = Deferred.Deferred<CommandResult, MetadataError>
-
-export type LeaderChanged = Extract<LogOutput, { readonly _tag: "LeaderChanged" }>
-
-interface Request {
-  readonly command: Command
-  readonly parent: Tracer.AnySpan | undefined
-  readonly reply: Reply
-}
-
-export type StoreMessage =
-  /** Appends a command to this node's log. */
-  | ({ readonly _tag: "Propose" } & Request)
-  /** The caller of a `Propose` has stopped waiting. */
-  | { readonly _tag: "Withdraw"; readonly reply: Reply }
-  /** Sends a command to the leader, whichever node that is. */
-  | ({ readonly _tag: "Write"; readonly timeoutMs: number; readonly expiresMs: number } & Request)
-  | { readonly _tag: "ChangeMembership"; readonly change: MembershipChange; readonly reply: Reply }
-  | { readonly _tag: "Read"; readonly expiresMs: number; readonly reply: Deferred.Deferred<boolean> }
-  | { readonly _tag: "SendReads" }
-  | { readonly _tag: "Tick" }
-  /** The state has new committed entries. */
-  | { readonly _tag: "Apply" }
-  | PeerEvents["forward"]
-  | Exclude<LogOutput, { readonly _tag: "Committed" | "Restored" | "Failed" }>
+import type { LeaderChanged, Reply, Request, StoreMessage } from "./StoreMessage.ts"
 
 const CAPACITY = 32_768
 const RESTARTS_PER_MINUTE_MAX = 3

@@ -3,8 +3,9 @@
  * own setup.
  */
 
+import { listenerView } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
-import { clientAuthOf, type Listener, listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { clientAuthOf, type Listener, listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { type SubjectMapping, subjectMapping } from "@chronik-effect/core/security/SubjectMapping.ts"
 import type { ClientTls } from "@chronik-effect/platform/net/NetClient.ts"

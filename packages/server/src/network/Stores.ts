@@ -2,14 +2,14 @@
  * Converts the `ssl.*` settings of one listener into options for Node's TLS. The files are read again when they change.
  */
 
-import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { BrokerConfig, listenerView } from "@chronik-effect/core/config/BrokerConfig.ts"
 import {
   jksConversionHint,
   pkcs12ConversionHint,
   storeFormat,
   trustStoreConversionHint
 } from "@chronik-effect/core/config/KeyStores.ts"
-import { listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { lenientText } from "@chronik-effect/core/config/TextFile.ts"
 import { reasonOf } from "@chronik-effect/platform/runtime/Thrown.ts"
 import type { StoreValues } from "../config/LiveStores.ts"

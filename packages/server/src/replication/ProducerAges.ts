@@ -120,7 +120,7 @@ export const startProducerAges = Effect.fnUntraced(function* (find: FindPartitio
     for (const { log, endOffset } of copies.values()) {
       const { store } = log
       const isDone = doubted.has(log) && store.producers.estimates === 0 && store.logEndOffset >= endOffset
-      if (isDone && store.hasUnsavedAges) store.saveProducers()
+      if (isDone && store.storedProducers.hasUnsavedAges) store.storedProducers.save()
       if (isDone || log.leads || store.deleted || store.failure !== undefined) copies.delete(log)
     }
     return more.includes(true)

@@ -5,8 +5,7 @@
  * responses are sent. The client gets an error when it next authenticates.
  */
 
-import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { type BrokerConfig, listenerView } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { SCRAM_MECHANISMS } from "@chronik-effect/platform/crypto/ScramKeys.ts"
 import { runtime } from "@chronik-effect/platform/runtime/Runtime.ts"

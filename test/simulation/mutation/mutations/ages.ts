@@ -30,7 +30,7 @@ export const AGE_MUTATIONS: ReadonlyArray<Mutation> = [
   inScene("producers keep their ages across a crash")(
     "a crash resets a producer's age",
     "server/src/storage/cleaning/Retention.ts",
-    "else store.saveAges(nowMillis)",
+    "else store.storedProducers.saveAges(nowMillis)",
     ""
   ),
   inScene("producers keep their ages across a truncation")(

@@ -122,8 +122,8 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "controller: a restarted leader is not replaced",
     rule: "rule 19",
     what: "A leader that restarted unnoticed is mistaken for the incarnation that was elected.",
-    file: `${CONTROLLER}/Elections.ts`,
-    find: "return leader === null || !this.#isLive(tracked, leader) || this.#hasRestarted(tracked)",
+    file: `${CONTROLLER}/Electorate.ts`,
+    find: "return leader === null || !this.#isLive(tracked, leader) || this.hasRestarted(tracked)",
     replace: "return leader === null || !this.#isLive(tracked, leader)",
     seedsMax: 30,
     sets: [...QUICK, "voters=3", "observers=2", "bias=restartNewLeader", "biasPartitionsOnly=true", "biasChance=0.5"]
@@ -183,7 +183,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "controller: a fenced node is elected",
     rule: "rule 13",
     what: "Any replica that has promised can be elected, and the command does not check that it is still alive.",
-    file: `${CONTROLLER}/Elections.ts`,
+    file: `${CONTROLLER}/Electorate.ts`,
     find: "electable: this.#work.isLive(replica) && !(tracked.offline && node === tracked.image.leader)",
     replace: "electable: !(tracked.offline && node === tracked.image.leader)",
     also: [
@@ -223,7 +223,7 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     what:
       "If the other disk is lost, one replica decides the election, even if records may have been committed " +
       "without it.",
-    file: `${CONTROLLER}/Elections.ts`,
+    file: `${CONTROLLER}/Electorate.ts`,
     find: "remaining >= majority || confirmedVersion !== image.configVersion",
     replace: "remaining >= majority || confirmedVersion < 0",
     // Because of rule 36, an even set is unconfirmed only while a node of an earlier release is registered.

@@ -63,7 +63,7 @@ export const DEFAULT_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   ofDefaults(
     "a controller that has not replayed its log takes the cluster for a new one",
-    "server/src/metadata/SharedStore.ts",
+    "server/src/metadata/Forwarder.ts",
     "!this.#log.leadsAndCommittedBelow(image.offset) || ",
     "",
     OLD_CLUSTER

@@ -12,15 +12,15 @@ const mutation = mutationsOf("unhealthy disks")
 export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "an unhealthy node keeps its leaderships",
-    "core/src/controller/Elections.ts",
+    "core/src/controller/Electorate.ts",
     "return isUnhealthy(this.#work.image.brokers, node) &&",
     "return false &&",
     FULL
   ),
   mutation(
     "an unhealthy node gives up partitions that no other node can lead",
-    "core/src/controller/Elections.ts",
-    " && this.#hasHealthyMajorityWithout(tracked, node)",
+    "core/src/controller/Electorate.ts",
+    " && this.hasHealthyMajorityWithout(tracked, node)",
     "",
     STALLED
   ),

@@ -104,7 +104,7 @@ export const SERVER_REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "a topic is placed with stale metadata",
     rule: "24",
     what: "The controller accepts a decision from any image.",
-    file: "packages/server/src/metadata/SharedStore.ts",
+    file: "packages/server/src/metadata/Forwarder.ts",
     find: " && this.#log.leadsAndCommittedBelow(offset)",
     replace: "",
     scene: "a topic's creation waits for current metadata and for its leaders"

@@ -299,7 +299,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "partition: responses from another disk count",
     rule: "rule 18",
     what: "Replicas are compared by node, and a node hosts a replica regardless of the disk that it was counted on.",
-    file: `${REPLICATION}/ReplicaContext.ts`,
+    file: `${REPLICATION}/Assignment.ts`,
     find: "a.node === b.node && a.directoryId === b.directoryId",
     replace: "a.node === b.node",
     also: [

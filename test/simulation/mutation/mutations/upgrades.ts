@@ -29,19 +29,19 @@ export const UPGRADE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   foundBy("an upgrade does not end behind the registration of an older release")(
     "an upgrade ignores a registration in flight",
-    "server/src/metadata/SharedStore.ts",
+    "server/src/metadata/Forwarder.ts",
     "this.#registrations > 0",
     "false"
   ),
   foundBy("an upgrade that has ended keeps an older release from joining")(
     "an upgrade admits an older release afterward",
-    "server/src/metadata/SharedStore.ts",
+    "server/src/metadata/Forwarder.ts",
     "!this.#admitsRelease(command)",
     "false"
   ),
   foundBy("an upgrade that is ending keeps an older release from joining")(
     "an upgrade admits an older release during its commit",
-    "server/src/metadata/SharedStore.ts",
+    "server/src/metadata/Forwarder.ts",
     "this.#raises > 0",
     "false"
   ),

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest"
-import { drawOptions } from "../../kernel/Options.ts"
+import { drawOptions } from "../../kernel/DrawOptions.ts"
 import { runSimulation } from "../ServerSimulation.ts"
 
 it("cloned clusters keep their records while their forks crash", () => {

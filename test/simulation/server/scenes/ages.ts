@@ -82,7 +82,7 @@ const interruptedCopy = (scene: Scene): void => {
   volumes.swap(2, "empty")
   scene.until("the log is copied", () => scene.partition(2, TOPIC)?.store.logEndOffset === MANY.length + 1)
   const { store } = scene.partition(2, TOPIC)!
-  scene.cluster.node(2).process!.call(() => store.saveProducers())
+  scene.cluster.node(2).process!.call(() => store.storedProducers.save())
   scene.part(2, [1, 3])
   scene.pass(500)
   scene.must("a snapshot has the estimates", store.manifest.state.snapshot?.stored !== undefined)

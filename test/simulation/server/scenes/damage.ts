@@ -254,7 +254,7 @@ const lastCopies =
   (scene: Scene): void => {
     const paths = fill(scene, replicas)
     // Producer state that is rebuilt from damaged batches is partial until the next restart.
-    scene.cluster.node(1).process!.call(() => scene.partition(1, TOPIC)!.store.saveProducers())
+    scene.cluster.node(1).process!.call(() => scene.partition(1, TOPIC)!.store.storedProducers.save())
     scene.pass(10)
     // All at once, and before any scrub: otherwise the first to be found is replaced.
     for (const node of replicas) {

@@ -82,7 +82,7 @@ export const runCleanPass = Effect.fnUntraced(function* (
   const pass: Pass = { ...parts, ...due, nowMillis, work, bytesRead: 0, bytesWritten: 0, filesReplaced: 0 }
   const cleanedBefore = state.cleanedOffset
   // Compaction removes batches that recovery would need to rebuild the producer state, so a snapshot must cover them.
-  if (state.unsavedFrom < plan.filesEndOffset) yield* store.writeProducers()
+  if (state.unsavedFrom < plan.filesEndOffset) yield* store.storedProducers.write()
   const files = store.segments.files.filter(
     (file) => file.endOffset <= plan.filesEndOffset && file.baseOffset < plan.endOffset
   )

@@ -128,10 +128,10 @@ export const giveUpDamage = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, Failure | WalFailed> {
   store.closeFile()
   // The producer state in memory may know the lost batches, and a restart could not read them again.
-  yield* store.writeProducers()
+  yield* store.storedProducers.write()
   for (const file of files) yield* rewrite(store, file)
-  yield* attempt(() => store.completeProducers())
+  yield* attempt(() => store.storedProducers.complete())
   yield* store.context.journal.proven
   yield* attempt(() => files.map((file) => keepAside(store, file)))
-  if (store.failure?.kind === "damaged" && !store.hasPartialProducers) store.repaired()
+  if (store.failure?.kind === "damaged" && !store.storedProducers.isPartial) store.repaired()
 })

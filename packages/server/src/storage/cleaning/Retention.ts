@@ -182,8 +182,8 @@ export const applyRetention = (store: PartitionStore, nowMillis: number, jumps?:
   if (store.deleted) return false
   const { listener } = store
   listener.expireProducers(nowMillis)
-  if (store.manifest.awaitsSnapshot) store.saveProducers()
-  else store.saveAges(nowMillis)
+  if (store.manifest.awaitsSnapshot) store.storedProducers.save()
+  else store.storedProducers.saveAges(nowMillis)
   if (!hasLimits(store) || store.identity.settings().isTiered) return false
   const start = plannedStart(store, nowMillis, jumps, store.logStartOffset, [], hold)
   if (start <= store.logStartOffset) return false

@@ -125,7 +125,7 @@ const verifyRest = Effect.fnUntraced(function* (scrubber: Scrubber, store: Parti
  * aborted records and store retries twice. Only a restart rebuilds that state.
  */
 const repair = (store: PartitionStore): void =>
-  store.hasPartialProducers
+  store.storedProducers.isPartial
     ? store.context.warn(
         `${store.segments.directory} is readable again. Restart the node to rebuild its producer state.`
       )

@@ -383,7 +383,7 @@ const doPendingWork = Effect.fnUntraced(function* (parts: Parts) {
     const store = stores.find(logId)
     if (store === undefined) continue
     for (const file of store.segments.files) file.saveIndexes()
-    yield* tolerantly(store, store.writeProducers())
+    yield* tolerantly(store, store.storedProducers.write())
   }
 })
 

@@ -93,7 +93,7 @@ export const flushBelow = Effect.fnUntraced(function* (
   }
   if (bytes > 0 && store.identity.settings().compacts) pending.uncleaned.add(store.logId)
   // Keep the snapshot ahead of the files, so that recovery need not read them and retention can always delete them.
-  if (store.manifest.state.unsavedFrom < store.segments.endOffset) store.saveProducers()
+  if (store.manifest.state.unsavedFrom < store.segments.endOffset) store.storedProducers.save()
   return bytes
 })
 

@@ -64,12 +64,12 @@ export const openStore = (context: StoreContext, identity: PartitionIdentity, st
   // A write that looked torn in a damaged log may have been acknowledged, so other replicas must not rely on this one.
   const kind = startup.hasPeers && startup.torn.has(identity.logId) ? "incomplete" : "damaged"
   if (problem !== undefined) store.fail({ kind, reason: problem })
-  const producerProblem = store.recoverProducers(startup.headers)
+  const producerProblem = store.storedProducers.recover(startup.headers)
   if (producerProblem !== undefined) store.fail({ kind, reason: producerProblem })
 
   if (startup.directories.has(name) || state.files.length > 0) clearFiles(store, [...names])
   for (const [file, size] of sizes) clearTail(store, file, size)
-  if (store.manifest.awaitsSnapshot) store.saveProducers()
+  if (store.manifest.awaitsSnapshot) store.storedProducers.save()
   if (store.logEndOffset > 0 && identity.settings().compacts) context.pending.uncleaned.add(identity.logId)
   return store
 }

@@ -10,7 +10,7 @@
  * pooled buffers. They stay unchanged until the read's leases (its holds on that memory) are released.
  */
 import { assert, costlyAssertions } from "@chronik-effect/core/base/Assert.ts"
-import type { Edit, SnapshotEntry } from "@chronik-effect/core/log/Edit.ts"
+import type { Edit } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
@@ -18,25 +18,16 @@ import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { isWorse, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Queue } from "effect"
-import { DiskError } from "../../io/disk/Disk.ts"
-import type { ReplayedHeaders } from "../manifest/ReplayedHeaders.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { Segments } from "../segment/Segments.ts"
-import { damageIn, isDiskFull, StorageError } from "../segment/StorageError.ts"
+import { damageIn, StorageError } from "../segment/StorageError.ts"
 import { NOT_DIRECT, writeDirect } from "./DirectWrites.ts"
 import { saveFailure } from "./FailureMarker.ts"
 import { type ColdRead, type Read, readCold, readWarm } from "./LogReader.ts"
 import { LogRolls } from "./LogRolls.ts"
-import { rebuildProducers, replayProducers, rewindProducers } from "./ProducerRecovery.ts"
-import {
-  emptySnapshot,
-  inlineSnapshot,
-  loadSnapshot,
-  snapshotPath,
-  writeSnapshot,
-  writeSnapshotNow
-} from "./ProducerSnapshots.ts"
+import { emptySnapshot, snapshotPath } from "./ProducerSnapshots.ts"
 import { askFlusher, type LogView, type PartitionIdentity, type StoreContext } from "./StoreContext.ts"
+import { StoredProducers } from "./StoredProducers.ts"
 import { maxTimestampOf, offsetForTimestamp, type TimestampedOffset } from "./TimeSearch.ts"
 
 /** Direct writes bypass the flusher, so it is asked to save their producer state and indexes after this many bytes. */
@@ -68,17 +59,13 @@ export class PartitionStore implements LogView {
   readonly manifest: ReadonlyLogManifest
   readonly segments: Segments
   readonly producers: ProducerState
+  readonly storedProducers: StoredProducers = new StoredProducers(this, (edit) => this.#record(edit))
   readonly rolls: LogRolls = new LogRolls(this)
   #listener: StoreListener | undefined
   #failure: ReplicaFailure | undefined
   /** Whether the flusher is appending to the files. Only one writer may do that at a time. */
   #isFlushing = false
-  /** The producer state lacks unreadable batches below this offset. */
-  #partialBelow = 0
   #unsavedDirectBytes = 0
-  /** `producers.agings` as of the latest snapshot, and the time of the latest `saveAges`. */
-  #savedAgings = 0
-  #agesSavedMillis = Number.NEGATIVE_INFINITY
   /** The page cache's mark at the last read, not counting those that verify the log. */
   #readMark = -1
 
@@ -117,12 +104,6 @@ export class PartitionStore implements LogView {
   get isUnread(): boolean {
     if (this.listener.isLeader() || this.identity.settings().compacts) return false
     return !this.context.pageCache.holds(this.#readMark, 0)
-  }
-  get hasUnsavedAges(): boolean {
-    return this.producers.agings !== this.#savedAgings
-  }
-  get hasPartialProducers(): boolean {
-    return this.#partialBelow > 0
   }
   /** Where a reader starts who wants the oldest records: after the oldest files, if those have been deleted by hand. */
   get firstPresentOffset(): number {
@@ -225,7 +206,7 @@ export class PartitionStore implements LogView {
   #releaseDeletedBatches(): void {
     const offset = this.logStartOffset
     if (offset !== this.logEndOffset || !this.manifest.awaitsSnapshot) return
-    this.#record({ _tag: "Snapshot", snapshot: this.#snapshotNow(offset) ?? emptySnapshot(offset) })
+    this.#record({ _tag: "Snapshot", snapshot: this.storedProducers.snapshotNow(offset) ?? emptySnapshot(offset) })
   }
 
   #appendDirect(batch: Uint8Array, epoch: number, writeSequence: number): number {
@@ -239,7 +220,7 @@ export class PartitionStore implements LogView {
       return at
     })
     if (address >= 0) this.#unsavedDirectBytes += batch.length
-    const isInline = this.#needsSnapshot && this.manifest.state.snapshot?.stored === undefined
+    const isInline = this.storedProducers.needsSnapshot && this.manifest.state.snapshot?.stored === undefined
     if (this.#unsavedDirectBytes >= (isInline ? UNSAVED_INLINE_BYTES_MAX : UNSAVED_BYTES_MAX)) {
       this.#unsavedDirectBytes = 0
       askFlusher(this.context.pending, "unsaved", this.logId)
@@ -298,8 +279,8 @@ export class PartitionStore implements LogView {
     this.#record({ _tag: "Truncate", offset: cut, epoch, file: rest })
     assert(this.logEndOffset <= at, "a truncation must leave nothing at or above its offset")
     if (rest !== undefined) this.context.garbage.trim(file!.logPath, rest.size)
-    this.#notePartial(rewindProducers(this, this.logEndOffset))
-    if (this.manifest.awaitsSnapshot) this.saveProducers()
+    this.storedProducers.rewind()
+    if (this.manifest.awaitsSnapshot) this.storedProducers.save()
   }
 
   /**
@@ -308,13 +289,12 @@ export class PartitionStore implements LogView {
    */
   startAt(offset: number): void {
     if (offset > this.logStartOffset) {
-      if (offset > this.logEndOffset) this.#clearProducers()
+      if (offset > this.logEndOffset) this.storedProducers.clear()
       this.#record({ _tag: "AdvanceStart", offset })
-      this.producers.transactions.startAt(offset)
-      if (offset >= this.#partialBelow) this.completeProducers()
+      this.storedProducers.startAt(offset)
       Queue.offerUnsafe(this.context.pending.deletions, undefined)
     }
-    if (this.manifest.awaitsSnapshot) this.saveProducers()
+    if (this.manifest.awaitsSnapshot) this.storedProducers.save()
   }
 
   /**
@@ -323,10 +303,10 @@ export class PartitionStore implements LogView {
    */
   reset(offset: number, epoch: number, isUnclean: boolean, state: Uint8Array | undefined): void {
     if (state === undefined && offset === this.logStartOffset) this.producers.truncateTo(offset)
-    else this.#clearProducers()
+    else this.storedProducers.clear()
     if (state !== undefined) this.producers.decode(state)
     // Reset even without a snapshot, because the reset may be what frees space.
-    this.#record({ _tag: "Reset", offset, epoch, isUnclean, snapshot: this.#snapshotNow(offset) })
+    this.#record({ _tag: "Reset", offset, epoch, isUnclean, snapshot: this.storedProducers.snapshotNow(offset) })
     Queue.offerUnsafe(this.context.pending.deletions, undefined)
   }
 
@@ -379,124 +359,6 @@ export class PartitionStore implements LogView {
     this.#record({ _tag: "CloseFile" })
   }
 
-  // --- producer state
-
-  /** Loads the producer state. Call it once, before anything else. Returns the damage that it finds. */
-  recoverProducers(headers: ReplayedHeaders): string | undefined {
-    const { snapshot, rewoundTo, unsavedFrom } = this.manifest.state
-    if (snapshot === undefined && unsavedFrom === Number.POSITIVE_INFINITY) return undefined
-    try {
-      if (snapshot !== undefined) loadSnapshot(this, snapshot)
-    } catch (error) {
-      const damage = damageIn(this.segments.directory, error)
-      // Keep a snapshot that may become readable again, because the log cannot replace it for deleted records.
-      const isLost = !(error instanceof DiskError) || error.code === "ENOENT"
-      if (!isLost) this.#notePartial(damage)
-      // Give up the snapshot only if the log is readable. Otherwise the next startup can try both again.
-      if (this.#notePartial(replayProducers(this, 0)) === undefined && isLost) {
-        this.#record({ _tag: "Snapshot", snapshot: emptySnapshot(0) })
-      }
-      return damage
-    }
-    const isRewound = rewoundTo < Number.POSITIVE_INFINITY
-    return this.#notePartial(
-      isRewound ? rewindProducers(this, rewoundTo, snapshot?.fromOffset) : replayProducers(this, unsavedFrom, headers)
-    )
-  }
-
-  /** Rebuilds a partial producer state, once the unreadable batches have left the log. */
-  completeProducers(): void {
-    if (!this.hasPartialProducers) return
-    this.#partialBelow = 0
-    this.#notePartial(rebuildProducers(this))
-  }
-
-  /** Takes a snapshot if one is missing: now if the state is small, or else in the flusher. */
-  saveProducers(): void {
-    if (!this.#needsSnapshot) return
-    const snapshot = inlineSnapshot(this, this.logEndOffset)
-    if (snapshot === undefined) return askFlusher(this.context.pending, "unsaved", this.logId)
-    this.#record({ _tag: "Snapshot", snapshot })
-    this.#savedAgings = this.producers.agings
-  }
-
-  /** Takes a snapshot now and then, because a quiet log's batches can stay in the WAL for weeks, without their times. */
-  saveAges(nowMillis: number): void {
-    if (!this.#needsSnapshot || Math.abs(nowMillis - this.#agesSavedMillis) < this.producers.toleranceMs) return
-    this.#agesSavedMillis = nowMillis
-    this.saveProducers()
-  }
-
-  /** Takes a snapshot of any size if one is missing. It fails only if its file cannot be written. */
-  writeProducers(): Effect.Effect<void, DiskError> {
-    if (!this.#needsSnapshot || inlineSnapshot(this, this.logEndOffset) !== undefined) {
-      return Effect.sync(() => this.saveProducers())
-    }
-    const { generation } = this.manifest
-    const { agings } = this.producers
-    const replaced = this.manifest.state.snapshot
-    const id = this.context.nextFileId()
-    const discard = () => this.context.garbage.remove(snapshotPath(this, id))
-    const offer = (snapshot: SnapshotEntry): void => {
-      // A newer snapshot may have overtaken this one, and the batches between the two may be deleted.
-      const { snapshot: current, unsavedFrom } = this.manifest.state
-      const isOutdated = current !== replaced && snapshot.fromOffset < unsavedFrom
-      if (isOutdated || !this.offer({ _tag: "Snapshot", snapshot }, generation)) discard()
-      else this.#savedAgings = agings
-    }
-    return writeSnapshot(this, id).pipe(
-      Effect.onError(() => Effect.sync(discard)),
-      Effect.map(offer),
-      Effect.tapError((error) => Effect.sync(() => this.#releaseDeletedFiles(error)))
-    )
-  }
-
-  /** Takes a snapshot of any size on the calling thread. Logs an error and returns undefined if that fails. */
-  #snapshotNow(offset: number): SnapshotEntry | undefined {
-    try {
-      return inlineSnapshot(this, offset) ?? writeSnapshotNow(this, offset)
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.#reportUnsaved(error, offset)
-      return undefined
-    }
-  }
-
-  /** On a full disk, deleted files cannot wait for a snapshot, because the snapshot waits for their space. */
-  #releaseDeletedFiles(error: DiskError): void {
-    const first = this.segments.files[0]
-    if (!isDiskFull(error) || !this.#needsSnapshot || first === undefined || first.endOffset > this.logStartOffset)
-      return
-    this.#reportUnsaved(error, this.logStartOffset)
-    this.#record({ _tag: "Snapshot", snapshot: emptySnapshot(this.logStartOffset) })
-  }
-
-  #reportUnsaved({ message }: DiskError, offset: number): void {
-    this.context.report(
-      `Cannot save the producer state in ${this.segments.directory}. ${message} If the node restarts before ` +
-        `more records arrive, retries of records below offset ${offset} may be stored twice.`
-    )
-  }
-
-  /** A partial state is not saved while the unreadable batches are in the log, so that the next startup tries again. */
-  get #needsSnapshot(): boolean {
-    return (
-      (this.hasUnsavedAges || this.manifest.state.unsavedFrom < Number.POSITIVE_INFINITY) && !this.hasPartialProducers
-    )
-  }
-
-  #notePartial(problem: string | undefined): string | undefined {
-    if (problem === undefined) return undefined
-    this.#partialBelow = this.logEndOffset
-    this.fail({ kind: "damaged", reason: problem })
-    return problem
-  }
-
-  #clearProducers(): void {
-    this.producers.clear()
-    this.#partialBelow = 0
-  }
-
   // --- failures
 
   /** Fails the replica: logs the failure, saves it on disk and notifies the partition. */
@@ -521,7 +383,10 @@ export class PartitionStore implements LogView {
   /** Clears the failure after every file of a damaged log has been read without error. */
   repaired(): void {
     if (this.deleted) return
-    assert(this.#failure?.kind === "damaged" && !this.hasPartialProducers, "only damage to batches can be repaired")
+    assert(
+      this.#failure?.kind === "damaged" && !this.storedProducers.isPartial,
+      "only damage to batches can be repaired"
+    )
     this.#failure = undefined
     saveFailure(this, undefined)
     this.#listener?.failureChanged()

@@ -218,7 +218,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
   const stores = new Stores(context, { ...recovered, directories, hasPeers })
   const saveAll = Effect.suspend(() => {
     for (const store of stores.all()) {
-      store.saveProducers()
+      store.storedProducers.save()
       for (const file of store.segments.files) file.saveIndexes()
     }
     context.claims.save()

@@ -158,7 +158,7 @@ it.each([true, false])(
         for (const batch of [batchOf(1, 0), marker, ...others]) yield* appendWaiting(world, store, batch)
         world.flusher.start()
         yield* world.flusher.flushNow(store)
-        yield* store.writeProducers()
+        yield* store.storedProducers.write()
         store.producers.transactions.firstUnstable(store.logEndOffset)
         store.startAt(1)
         const cleaner = yield* cleanerOf(world)

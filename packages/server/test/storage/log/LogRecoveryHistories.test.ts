@@ -260,7 +260,7 @@ it.live("a producer snapshot has no effect before the truncation that it follows
     disk.onOperation = () => void images.push(disk.snapshot("uneven", images.length))
     store.truncateTo(1)
     append(store, record("new", by(8, 0)))
-    yield* store.writeProducers()
+    yield* store.storedProducers.write()
     yield* world.wal.awaitDurable
     disk.onOperation = () => {}
     const found = new Set<string>()

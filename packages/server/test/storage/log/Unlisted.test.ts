@@ -93,7 +93,7 @@ it.live("a producer snapshot that has a truncated batch", () =>
     const from = (id: number) => makeBatch({ records: 1, bytes: 10, producer: { id, epoch: 0, sequence: 0 } })
     for (const id of [1, 2]) add(from(id))
     replaceAfterSync(".snapshot", 1, [from(3)])
-    yield* store.writeProducers()
+    yield* store.storedProducers.write()
     const { producers } = yield* verified
     expect([1, 2, 3].map((id) => producers.check(from(id), 0, Date.now()).duplicate?.baseOffset)).toEqual([
       0,

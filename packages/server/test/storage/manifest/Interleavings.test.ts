@@ -120,13 +120,13 @@ it("a slow producer snapshot does not replace a newer one", () =>
       yield* putFrom(1)
       const isSnapshot = ({ path }: { readonly path: string }) => path.endsWith(".snapshot")
       disk.manualSyncs = true
-      const slow = yield* Effect.forkChild(store.writeProducers())
+      const slow = yield* Effect.forkChild(store.storedProducers.write())
       yield* until("the snapshot is written", () => disk.pendingSyncs.some(isSnapshot))
       const [held] = disk.pendingSyncs.splice(disk.pendingSyncs.findIndex(isSnapshot), 1)
       disk.manualSyncs = false
       while (disk.pendingSyncs.length > 0) disk.finishSync()
       yield* putFrom(2)
-      yield* store.writeProducers()
+      yield* store.storedProducers.write()
       store.startAt(2)
       disk.finishSync(disk.pendingSyncs.push(held!) - 1)
       yield* Fiber.join(slow)
