@@ -1,8 +1,6 @@
 /**
  * Connects a node to the controller, and drives the controller itself while this node leads the metadata log. It
- * handles registration, heartbeats, leadership transfers, admin requests and promise requests. In a promise request,
- * the controller asks a replica to reject older leader epochs and report its log position. The driver makes no
- * decisions of its own; it only routes messages between the state machines.
+ * sends the registration and the heartbeats, and routes messages between the state machines. It makes no decisions of its own.
  *
  * **Usage** Call `applied` after each metadata entry, and `termOpened` once the first entry of this node's term is
  * applied. Call `pump` after any input, and `tick` at `nextDeadline`.
@@ -10,13 +8,7 @@
 import type { Prng } from "../base/Prng.ts"
 import { Controller } from "../controller/Controller.ts"
 import type { ControllerOptions } from "../controller/ControllerOptions.ts"
-import type {
-  ControllerReady,
-  HeartbeatResponse,
-  PartitionReport,
-  PromiseRequest,
-  PromiseResponse
-} from "../controller/Messages.ts"
+import type { ControllerReady, HeartbeatResponse, PartitionReport } from "../controller/Messages.ts"
 import type { Command, RegisterNode } from "../metadata/Command.ts"
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
@@ -32,6 +24,7 @@ import type { PromiseReply } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
 import { OwnDisk } from "./OwnDisk.ts"
 import type { DiscoveryMessage } from "./PeerDiscovery.ts"
+import { PromiseRequests } from "./PromiseRequests.ts"
 import { TopicWatch } from "./TopicWatch.ts"
 
 export type { QuorumRequest } from "./AdminRequests.ts"
@@ -83,15 +76,8 @@ export interface DriverOptions {
   readonly firstId: number
 }
 
-interface WaitingPromise {
-  readonly from: number
-  readonly request: PromiseRequest
-  readonly expiresMs: number
-}
-
 type HeartbeatResponseMessage = Extract<ControllerMessage, { readonly _tag: "HeartbeatAnswer" }>
 
-const WAITING_MAX = 64
 /**
  * A registration is repeated with each heartbeat at first, in case it was lost. Later attempts back off, because each
  * one adds an entry to a metadata log that may only be slow.
@@ -120,8 +106,7 @@ export class ControllerDriver {
   /** The number of registrations that were sent to the current controller without a result. */
   #registrations = 0
   #nextRegistrationMs = Number.NEGATIVE_INFINITY
-  #waiting: Array<WaitingPromise> = []
-  readonly #responses = new Map<number, Array<PromiseResponse>>()
+  readonly #promises: PromiseRequests
   readonly #adminRequests: AdminRequests
   readonly #topics: TopicWatch
   /** Whether the node must exit, because another process has its id or its disk is an old copy (rule 20). */
@@ -141,6 +126,7 @@ export class ControllerDriver {
     this.#contact = new ControllerContact(options.sessionMs, options.disconnectedMs, host.nowMs())
     this.#disk = new OwnDisk(host.node, options.sessionMs / 2, ports.image)
     this.#nextHeartbeatMs = host.nowMs()
+    this.#promises = new PromiseRequests(host, options.promiseWaitMs, this.#disk, ports)
     this.#adminRequests = new AdminRequests(host, this.controller, options.firstId, ports)
     this.#topics = new TopicWatch(host, options.firstId, { image: ports.image, leads: ports.replicas.leads })
   }
@@ -182,7 +168,7 @@ export class ControllerDriver {
   /** Whether the replicas' latest work may have given `pump` something to do. */
   get hasReplicaWork(): boolean {
     const hasReports = this.#isAccepted && this.#ports.replicas.hasUrgentReports
-    return hasReports || this.#responses.size > 0 || this.#topics.isWaiting
+    return hasReports || this.#promises.hasResponses || this.#topics.isWaiting
   }
 
   /** See `TopicWatch.oldest`. */
@@ -205,10 +191,7 @@ export class ControllerDriver {
   /** Handles the promise requests that were waiting for the image to advance this far. */
   onImageAdvanced(image: MetadataImage): void {
     this.#topics.recheck()
-    if (this.#waiting.length === 0) return
-    const ready = this.#waiting.filter(({ request }) => request.metadataOffset <= image.offset)
-    this.#waiting = this.#waiting.filter(({ request }) => request.metadataOffset > image.offset)
-    for (const { from, request } of ready) this.#makePromises(from, request)
+    this.#promises.onImageAdvanced(image)
   }
 
   /**
@@ -225,9 +208,7 @@ export class ControllerDriver {
     }
     this.#adminRequests.completeStarted()
     this.#topics.recheck()
-    for (const [to, responses] of this.#responses) this.#send(to, { _tag: "Promised", answers: responses })
-    didWork ||= this.#responses.size > 0
-    this.#responses.clear()
+    if (this.#promises.sendResponses()) didWork = true
     const leader = this.#ports.leader()?.node ?? this.#heartbeatTarget
     if ((this.#isAccepted && this.#ports.replicas.hasUrgentReports) || leader !== this.#heartbeatTarget) {
       didWork ||= this.#sendHeartbeat()
@@ -282,7 +263,7 @@ export class ControllerDriver {
       case "HeartbeatAnswer":
         return this.#onHeartbeatResponse(message)
       case "Promise":
-        return this.#onPromiseRequest(from, message.request)
+        return this.#promises.receive(from, message.request)
       case "Promised":
         if (this.controller.active) this.controller.onPromiseResponses(nowMs, from, message.answers)
         return
@@ -329,7 +310,7 @@ export class ControllerDriver {
       // A fenced node does not count as in contact, because other nodes have taken over its partitions.
       if (!response.fenced) this.#contact.onResponse(nowMs, askedMs ?? nowMs, metadataOffset, extension.ms)
       this.#disk.onHeartbeatAccepted(nowMs, metadataOffset, knowsDisks)
-      if (this.cannotFollow) for (const one of this.#disk.movable) this.#resign(one, one.epoch + 1)
+      if (this.cannotFollow) for (const one of this.#disk.movable) this.#promises.resign(one, one.epoch + 1)
       this.mayStop = response.mayStop && this.wantsToStop
       this.#isAccepted = true
       return
@@ -342,51 +323,6 @@ export class ControllerDriver {
     // Retry soon: the metadata leader is about to activate its controller, which knows nothing from this node until
     // then.
     this.#nextHeartbeatMs = Math.min(this.#nextHeartbeatMs, nowMs + this.#options.heartbeatMs / 4)
-  }
-
-  // --- promises
-
-  /**
-   * Handles a promise request. The node promises only once it has applied all the metadata that the controller had
-   * (rule 11).
-   */
-  #onPromiseRequest(from: number, request: PromiseRequest): void {
-    if (request.metadataOffset <= this.#ports.image().offset) return this.#makePromises(from, request)
-    this.#host.cover("promise waits for metadata")
-    if (this.#disk.problem !== undefined) for (const one of request.partitions) this.#resign(one, one.epoch)
-    const expiresMs = this.#host.nowMs() + this.#options.promiseWaitMs
-    if (this.#waiting.length < WAITING_MAX) this.#waiting.push({ from, request, expiresMs })
-  }
-
-  /**
-   * Gives up leadership of a partition by promising a higher epoch, which takes effect before the promise is durable.
-   * This is always safe, because no election counts this promise.
-   */
-  #resign({ topicId, partition }: Pick<PartitionReport, "topicId" | "partition">, epoch: number): void {
-    const { replicas } = this.#ports
-    if (replicas.leads(topicId, partition)) replicas.promise(topicId, partition, epoch, () => {})
-  }
-
-  #makePromises(from: number, { partitions }: PromiseRequest): void {
-    for (const { topicId, partition, epoch } of partitions) {
-      const reply = (response: PromiseResponse["answer"]) => this.#respond(from, topicId, partition, epoch, response)
-      if (!this.#ports.replicas.promise(topicId, partition, epoch, reply)) reply({ _tag: "NotHosted" })
-    }
-  }
-
-  #respond(to: number, topicId: string, partition: number, epoch: number, response: PromiseResponse["answer"]): void {
-    const responses = this.#responses.get(to) ?? []
-    responses.push({ topicId, partition, epoch, directoryId: this.#host.directoryId, answer: response })
-    this.#responses.set(to, responses)
-  }
-
-  #expire(nowMs: number): void {
-    for (const { from, request } of this.#waiting.filter(({ expiresMs }) => expiresMs <= nowMs)) {
-      for (const { topicId, partition, epoch } of request.partitions) {
-        this.#respond(from, topicId, partition, epoch, { _tag: "NotYet" })
-      }
-    }
-    this.#waiting = this.#waiting.filter(({ expiresMs }) => expiresMs > nowMs)
   }
 
   // --- heartbeats
@@ -491,7 +427,7 @@ export class ControllerDriver {
   tick(): void {
     const nowMs = this.#host.nowMs()
     this.controller.tick(nowMs)
-    this.#expire(nowMs)
+    this.#promises.expire(nowMs)
     this.#adminRequests.tick(nowMs)
     this.#topics.tick(nowMs)
     if (nowMs >= this.#nextHeartbeatMs) {
@@ -502,13 +438,12 @@ export class ControllerDriver {
   }
 
   nextDeadline(): number {
-    const waiting = this.#waiting.reduce((next, { expiresMs }) => Math.min(next, expiresMs), Number.POSITIVE_INFINITY)
     return Math.min(
       this.controller.active ? this.controller.nextDeadline() : Number.POSITIVE_INFINITY,
       this.#nextHeartbeatMs,
       this.#adminRequests.nextDeadline(),
       this.#topics.nextDeadline(),
-      waiting
+      this.#promises.nextDeadline()
     )
   }
 }

@@ -58,12 +58,12 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     what:
       "A node responds before it has caught up with the controller's metadata, and a missing replica counts as " +
       "an empty log.",
-    file: `${NODE}/ControllerDriver.ts`,
+    file: `${NODE}/PromiseRequests.ts`,
     find: "if (request.metadataOffset <= this.#ports.image().offset) return this.#makePromises(from, request)",
     replace: "if (request.metadataOffset >= 0) return this.#makePromises(from, request)",
     also: [
       {
-        file: `${NODE}/ControllerDriver.ts`,
+        file: `${NODE}/PromiseRequests.ts`,
         find: `reply({ _tag: "NotHosted" })`,
         replace: `reply({ _tag: "Position", position: { epoch: 0, offset: 0 } })`
       }

@@ -1,155 +1,29 @@
 /** Scenarios in which nodes move between two releases with different formats. */
 import { gunzipSync } from "node:zlib"
-import { clusterHealth } from "@chronik-effect/client/health/ClusterHealth.ts"
 import { ARCHIVE_FORMAT } from "@chronik-effect/core/archive/Format.ts"
 import { TIMELINES } from "@chronik-effect/core/archive/Names.ts"
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import { mayRegister, raisedFormat } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { FORMATS, type Format } from "@chronik-effect/core/metadata/Formats.ts"
-import type { UpgradeStatus } from "@chronik-effect/core/metadata/Upgrade.ts"
 import { Archive } from "@chronik-effect/server/archive/service/Archive.ts"
-import { Upgrade } from "@chronik-effect/server/cluster/Upgrade.ts"
-import { Release } from "@chronik-effect/server/config/Release.ts"
+import type { Release } from "@chronik-effect/server/config/Release.ts"
 import { writeWhole } from "@chronik-effect/server/io/disk/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { verifyArchive } from "@chronik-effect/transfer/archive/Verify.ts"
-import { Context, Effect, Exit } from "effect"
+import { Context, Effect } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
 import { SimObjectStore } from "../archive/SimObjectStore.ts"
 import { identityOn } from "../operators/Volume.ts"
-import type { Services } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
-import { statusClient } from "../StatusWatch.ts"
-import type { Begun, Play, Scene } from "./Scene.ts"
-import { Volumes } from "./Volumes.ts"
+import { FINISH, NEW, OLD, Rollout, SETTLE_MS } from "./Rollout.ts"
+import type { Play, Scene } from "./Scene.ts"
+import type { Volumes } from "./Volumes.ts"
 
-const OLD = FORMAT
-const NEW = FORMAT + 1
-/** Longer than the controller's longest pause between two surveys. */
-const SETTLE_MS = 6_000
 const LOSSES = ["lost", "some", "torn"] as const
 const STOPS_AT_THE_END = "The cluster has ended its upgrade"
 
-/** Describes a release in which the command `SetFeature` and archive format 2 come with `NEW`. */
-const releaseWith = (newest: number): Release => ({
-  version: `${newest}.0.0`,
-  formats: [
-    ...FORMATS.map(({ format, commands }) => ({ format, archive: 1, commands: { ...commands, SetFeature: 0 } })),
-    ...Array.from({ length: newest - OLD }, (_, i) => ({ format: NEW + i, archive: 2, commands: { SetFeature: 1 } }))
-  ]
-})
-
-const FINISH = Upgrade.use(({ finish }) => finish)
 const SNAPSHOT = MetadataStore.use((store) => store.releaseSegment({ endAddress: Number.MAX_SAFE_INTEGER }))
-
-interface Install {
-  readonly holds?: boolean
-  readonly volume?: SimulatedDisk | "empty"
-}
-
-/** The steps of an operator. The cluster starts on the old release, with one record. */
-class Rollout {
-  readonly scene: Scene
-  readonly volumes: Volumes
-  readonly all: ReadonlyArray<number>
-  readonly #releaseOf: (format: number) => Release
-
-  constructor(scene: Scene, first: number = OLD, releaseOf = releaseWith) {
-    this.#releaseOf = releaseOf
-    this.scene = scene
-    this.all = scene.cluster.nodes.map(({ node }) => node)
-    for (const node of scene.cluster.nodes) node.release = releaseOf(first)
-    scene.begin()
-    this.mustReach(first)
-    this.volumes = new Volumes(scene, this.all)
-    this.volumes.write()
-  }
-
-  start(id: number, format: number, { holds, volume }: Install = {}): void {
-    const node = this.scene.cluster.node(id)
-    node.release = this.#releaseOf(format)
-    node.settings = { ...node.settings, holdsUpgrade: holds }
-    this.volumes.swap(id, volume ?? this.volumes.stop(id))
-  }
-
-  install(ids: ReadonlyArray<number>, format: number, options?: Install): void {
-    for (const id of ids) {
-      this.start(id, format, options)
-      this.volumes.mustServe(id)
-      this.volumes.mustCatchUp(id)
-    }
-  }
-
-  begin<A, E>(id: number, effect: Effect.Effect<A, E, Services>): Begun<A, E> {
-    const { cluster } = this.scene
-    const { process, services, release } = cluster.node(id)
-    const begun: { exit: Exit.Exit<A, E> | undefined } = { exit: undefined }
-    process!.call(() =>
-      cluster.network
-        .run(process!, Effect.provide(effect, Context.add(services!, Release, release!)))
-        .addObserver((exit) => {
-          begun.exit = exit
-        })
-    )
-    return begun
-  }
-
-  run<A, E>(id: number, effect: Effect.Effect<A, E, Services>): A {
-    const exit = this.scene.ended(`a call on node ${id}`, this.begin(id, effect))
-    this.scene.must(`a call on node ${id} succeeds, but ends with ${exit}`, Exit.isSuccess(exit))
-    return Effect.runSync(exit)
-  }
-
-  /** Runs `between` after the node's next survey, and before its proposal. Returns the attempt. */
-  finishAround(id: number, between: () => void): Begun<unknown, unknown> {
-    const store = Context.get(this.scene.cluster.node(id).services!, MetadataStore)
-    const { propose } = store
-    let resume: (() => void) | undefined
-    const delayed: typeof propose = (command, timeoutMs) =>
-      Effect.callback((done) => {
-        Object.assign(store, { propose })
-        resume = () => done(propose(command, timeoutMs))
-      })
-    Object.assign(store, { propose: delayed })
-    const attempt = this.begin(id, FINISH)
-    this.scene.until("the survey is complete", () => resume !== undefined)
-    between()
-    this.scene.cluster.node(id).process!.call(resume!)
-    this.scene.ended("the attempt", attempt)
-    return attempt
-  }
-
-  formatOn(id: number): number | undefined {
-    return identityOn(this.scene.cluster.node(id).disk)?.format
-  }
-
-  mustReach(format: number, ids = this.all): void {
-    for (const id of ids) {
-      const node = this.scene.cluster.node(id)
-      this.scene.until(`node ${id} applies format ${format}`, () => imageAt(node)?.format === format)
-      this.scene.must(`node ${id} has marked its directory by then`, this.formatOn(id) === format)
-    }
-  }
-
-  /** Checks that time alone changes no directory, and that `cluster status` gives the reason. */
-  mustStay(expected: Pick<UpgradeStatus, "state"> & Partial<UpgradeStatus>): void {
-    const { scene } = this
-    scene.pass(SETTLE_MS)
-    for (const id of this.all) scene.must(`node ${id} keeps format ${OLD}`, this.formatOn(id) === OLD)
-    const health = Effect.flatMap(statusClient(scene.cluster.bootstrap, 5_000), clusterHealth)
-    const found = JSON.stringify(scene.finish("the status", health).upgrade)
-    const { state, ...rest } = expected
-    const wanted = { state, format: OLD, targetFormat: NEW, older: [], unknown: [], heldBy: [], ...rest }
-    scene.must(`the status is ${JSON.stringify(wanted)}, not ${found}`, found === JSON.stringify(wanted))
-  }
-
-  mustRejectOldRelease(id: number): void {
-    this.start(id, OLD)
-    this.volumes.mustExit(id, `it has format ${NEW}`)
-    this.install([id], NEW)
-  }
-}
 
 const abandoned = (rollout: Rollout): void => {
   const { scene, volumes } = rollout
