@@ -18,8 +18,8 @@ const OPENED = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.
 const blockOf = ({ source, target }: Pair, words: string): string =>
   MANUAL.split(/```(?:sh)?\n/)
     .find((block) => block.startsWith(`npx chronik-effect ${words}`))!
-    .replaceAll("kafka:9092", source.bootstrap)
-    .replaceAll("new:9092", target.bootstrap)
+    .replaceAll("$SOURCE", source.bootstrap)
+    .replaceAll("$TARGET", target.bootstrap)
 
 function scratch(): string {
   const directory = mkdtempSync(join(tmpdir(), "mirror-"))
@@ -129,7 +129,7 @@ it("copies only the new records back", async () => {
   await mirror()
   await succeeds(cutover())
   await write(pair.target, "orders", "c")
-  await succeeds(paste(blockOf(pair, "consume orders -b new").replace("--from 249", "--from 2")))
+  await succeeds(paste(blockOf(pair, "consume orders -b $TARGET").replace("--from 3", "--from 2")))
   await expectSame(pair, "orders")
   expect(await offsets("source", "billing")).toEqual([3])
 })
@@ -137,7 +137,7 @@ it("copies only the new records back", async () => {
 it("opens a copy without its source", async () => {
   const { pair, mirror } = await start()
   await mirror()
-  await succeeds(paste(blockOf(pair, "topic alter")))
+  await succeeds(paste(blockOf(pair, "topic alter").replace("emails", "orders")))
   await write(pair.target, "orders", "c")
 })
 
@@ -226,7 +226,7 @@ it("produces late records again", async () => {
   await succeeds(cutover())
   await write(pair.source, "orders", "late")
   expect(await fails(cutover())).toContain("partition 0 from offset 2")
-  await succeeds(paste(blockOf(pair, "consume orders -b kafka").replace("--from 249", "--from 2")))
+  await succeeds(paste(blockOf(pair, "consume orders -b $SOURCE").replace("--from 3", "--from 2")))
   await expectSame(pair, "orders")
 })
 
