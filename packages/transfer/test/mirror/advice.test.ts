@@ -11,7 +11,7 @@ import { contents, expectSame, write } from "./Commands.ts"
 import { fails, operatorOf, paste, succeeds } from "./Operator.ts"
 import { type Pair, run, startPair } from "./Pair.ts"
 
-const MANUAL = readFileSync(join(import.meta.dirname, "../../docs/mirror.md"), "utf8")
+const MANUAL = readFileSync(join(import.meta.dirname, "../../../../docs/mirror.md"), "utf8")
 const CLOSED = { "authorizer.class.name": "standard", "super.users": "User:ANONYMOUS" }
 const OPENED = { "authorizer.class.name": "standard", "allow.everyone.if.no.acl.found": true }
 
