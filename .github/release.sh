@@ -64,7 +64,9 @@ case ${1-} in
   npm)
     # If someone else has published this name and version, npm reports the conflict.
     [[ $(npm view "chronik-effect@$version" repository.url) == "git+$source.git" ]] ||
-      npm publish "./dist/npm/$archive" --provenance --access public --tag "$(channel)"
+      npm publish "./dist/npm/$archive" --provenance --access public --tag "$(channel)" ||
+      fail "npm did not publish $archive. A first version must be published by hand, and later ones need a trusted publisher.
+See \"The first publication\" in CONTRIBUTING.md, and then rerun this job."
     ;;
   *) fail "Usage: .github/release.sh channel|prepare|pack|image|chart|npm" ;;
 esac

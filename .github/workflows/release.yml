@@ -70,6 +70,5 @@ jobs:
         with: { name: release, path: dist }
       - uses: actions/setup-node@v6
         with: { node-version: 26, registry-url: "https://registry.npmjs.org" }
+      # npm trusts this workflow by its file name, so the job needs no token.
       - run: .github/release.sh npm
-        env:
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -10,10 +10,15 @@ import { servicesOf } from "./image/Engine.ts"
 
 const cwd = mkdtempSync(join(tmpdir(), "chronik-release-"))
 const read = (path: string): string => readFileSync(join(cwd, path), "utf8")
-const release = (step: string, tag: string): Promise<string> =>
+const release = (step: string, tag: string, variables: Record<string, string> = {}): Promise<string> =>
   run(join(REPOSITORY, ".github/release.sh"), [step], {
     cwd,
-    variables: { GITHUB_REF_NAME: tag, GITHUB_SERVER_URL: "https://example.com", GITHUB_REPOSITORY: "Owner/Name" }
+    variables: {
+      GITHUB_REF_NAME: tag,
+      GITHUB_SERVER_URL: "https://example.com",
+      GITHUB_REPOSITORY: "Owner/Name",
+      ...variables
+    }
   })
 
 beforeEach(() => {
@@ -46,6 +51,16 @@ it("makes only the highest stable version the latest", async () => {
   const create = tags.map((tag) => `git update-ref refs/tags/${tag} $(git hash-object -w package.json)`)
   await run("sh", ["-ec", ["git init", ...create].join("\n")], { cwd })
   expect(await Promise.all(tags.map((tag) => release("channel", tag)))).toEqual(["previous\n", "latest\n", "next\n"])
+})
+
+it("asks for a first publication by hand, and passes once that version exists", async () => {
+  // This npm never reaches a registry. It rejects every publication, and shows the repository that the test names.
+  writeFileSync(join(cwd, "npm"), '#!/bin/sh\n[ "$1" = view ] && echo "$PUBLISHED_FROM"\n', { mode: 0o755 })
+  const publish = (from: string): Promise<string> =>
+    release("npm", "v1.0.0-rc.1", { PATH: `${cwd}:/usr/bin:/bin`, PUBLISHED_FROM: from })
+  await expect(publish("")).rejects.toThrow("A first version must be published by hand")
+  await expect(publish("git+https://example.com/Other/Name.git")).rejects.toThrow("npm did not publish")
+  await expect(publish("git+https://example.com/Owner/Name.git")).resolves.toBe("")
 })
 
 it.each(["compose.yaml", "compose.cluster.yaml"])("%s publishes Kafka and the console only on loopback", (file) => {
