@@ -62,7 +62,7 @@ export const planOf = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   change: NoInfer<C>
-): Effect.fn.Return<Prepared<Result, E, C>, E | ClientError> {
+): Effect.fn.Return<Prepared<Result, E, C, Seen>, E | ClientError> {
   if (target instanceof KafkaClient) yield* target.atAny(() => target.metadata([]))
   return yield* prepare(kind, target, change)
 })

@@ -1,20 +1,18 @@
 /**
  * Client calls for the membership of a chronik-effect cluster, its metadata quorum and its controller.
  *
- * Only membership is specific to chronik-effect. It is set through the broker config `cluster.standing`, which any node
- * accepts. The controller role is transferred like a partition's leadership, by reassigning partition 0 of
- * `__cluster_metadata`.
+ * Only membership is specific to chronik-effect. The controller role is transferred like a partition's leadership, by
+ * reassigning partition 0 of `__cluster_metadata`.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
 import { type ClusterStatus, type Rejected, reassign } from "./ClusterAdmin.ts"
+import * as PrivateCalls from "./PrivateCalls.ts"
 
-const BROKER = 4
-const SET = 0
 const METADATA_TOPIC = "__cluster_metadata"
 
 export type DesiredMembership = "member" | "voter" | "observer" | "leaving"
@@ -28,12 +26,9 @@ export const setDesiredMembership = (
 ): Effect.Effect<void, ClientError> =>
   client.atAny((connection) =>
     Effect.gen(function* () {
-      const configs = [{ name: "cluster.standing", configOperation: SET, value: membership }]
-      const resources = [{ resourceType: BROKER, resourceName: String(node), configs }]
-      const response = yield* connection.request(IncrementalAlterConfigsApi, { resources, validateOnly })
-      const result = response.responses[0]
-      const errorCode = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, result?.errorMessage)
+      const request = { nodeId: node, membership, validateOnly }
+      const { errorCode, errorMessage } = yield* PrivateCalls.alterMembership(connection, request)
+      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, errorMessage)
     })
   )
 

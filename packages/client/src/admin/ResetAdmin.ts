@@ -1,20 +1,22 @@
 /** Resets a partition that has no intact replica. Only chronik-effect supports this request. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
-import { ResetElection } from "@chronik-effect/core/protocol/ResetElection.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "../connection/ClientError.ts"
 import type { Connection } from "../connection/Connection.ts"
 import type { KafkaClient } from "../connection/KafkaClient.ts"
+import * as PrivateCalls from "./PrivateCalls.ts"
 
 export interface ResetOutcome {
   /** Whether the cluster accepted the request. */
   readonly accepted: boolean
   /** A description of the data that is lost, or the reason for the rejection. */
   readonly message: string
+  /** Whether the only replica is repaired instead, and keeps its intact records. */
+  readonly isRepair: boolean
+  /** The offset at which the empty log restarts. There is none if the partition continues from an incomplete copy. */
+  readonly restartOffset: number | undefined
 }
-
-const UNSUPPORTED = "This broker cannot reset a partition. Upgrade all nodes to the current chronik-effect."
 
 /**
  * Resets a partition, or repairs its only replica. Without `execute`, it only describes the result. A repair needs the
@@ -27,17 +29,12 @@ export const resetPartition = Effect.fnUntraced(function* (
   execute: boolean
 ): Effect.fn.Return<ResetOutcome, ClientError> {
   const ask = Effect.fnUntraced(function* (connection: Connection): Effect.fn.Return<ResetOutcome, ClientError> {
-    const electionType = execute ? ResetElection.EXECUTE : ResetElection.PLAN
-    const topicPartitions = [{ topic, partitions: [partition] }]
-    const request = { electionType, topicPartitions, timeoutMs: client.timeoutMs }
-    const response = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
-    if (response.errorCode === ErrorCode.INVALID_REQUEST) return { accepted: false, message: UNSUPPORTED }
-    const result = response.replicaElectionResults[0]?.partitionResult[0]
-    if (response.errorCode !== ErrorCode.NONE || result?.errorMessage == null) {
-      const errorCode = response.errorCode || result?.errorCode || ErrorCode.UNKNOWN_SERVER_ERROR
-      return yield* brokerError(errorCode, `Resetting ${topic}-${partition}`)
-    }
-    return { accepted: result.errorCode === ErrorCode.NONE, message: result.errorMessage }
+    const response = yield* PrivateCalls.resetPartition(connection, { topic, partition, execute }, client.timeoutMs)
+    const { errorCode, description: message, isRepair } = response
+    if (message === null)
+      return yield* brokerError(errorCode || ErrorCode.UNKNOWN_SERVER_ERROR, `Resetting ${topic}-${partition}`)
+    const restartOffset = response.restartOffset < 0 ? undefined : response.restartOffset
+    return { accepted: errorCode === ErrorCode.NONE, message, isRepair, restartOffset }
   })
   const { topics, brokers } = yield* client.atAny(() => client.metadata([topic]))
   const found = topics[0]?.partitions.find(({ partitionIndex }) => partitionIndex === partition)

@@ -20,8 +20,12 @@ import { ProtocolError } from "@chronik-effect/core/protocol/codec/ProtocolError
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { decodingList, hasLongList } from "@chronik-effect/core/protocol/LongLists.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"
-import { ApiVersionsApi, type ApiVersionsResponse } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
+import {
+  type Announcement,
+  AnnouncementApi,
+  OWN_SOFTWARE_NAME
+} from "@chronik-effect/core/protocol/private/Announcement.ts"
 import {
   type ClientSocket,
   type ClientTls,
@@ -88,7 +92,7 @@ export interface VersionBounds {
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
 /** A connection that receives this much per timeout is slow, not dead. A retry would only start its downloads over. */
 const PROGRESS_BYTES = 64 * 1024
-export const SOFTWARE = { clientSoftwareName: "chronik-effect", clientSoftwareVersion: manifest.version }
+export const SOFTWARE = { clientSoftwareName: OWN_SOFTWARE_NAME, clientSoftwareVersion: manifest.version }
 /** The ApiVersions version to try first. A broker that does not support it responds in version 0. */
 const API_VERSIONS_FIRST = 3
 
@@ -97,6 +101,8 @@ export class Connection {
   readonly clientId: string
   /** The versions that the broker supports, by API key. Empty until they are negotiated. */
   offered: ReadonlyMap<number, VersionBounds> = new Map()
+  /** The same for the private calls. Empty for Apache Kafka, and for an older release. */
+  offeredPrivately: ReadonlyMap<number, VersionBounds> = new Map()
   /** The number of requests that wait for their responses. */
   inFlight = 0
   /** The bytes received since `watch` last looked. */
@@ -146,7 +152,7 @@ export class Connection {
 
   /** Returns the newest version that both sides support, or an error that says what is missing. */
   versionOf(api: Pick<Api<unknown, unknown>, "key" | "name" | "maxVersion" | "serves">): number | ClientError {
-    const bounds = this.offered.get(api.key)
+    const bounds = this.offered.get(api.key) ?? this.offeredPrivately.get(api.key)
     if (bounds === undefined)
       return clientError("unsupported", `The broker ${this.address} does not support ${api.name}.`)
     const version = Math.min(bounds.maxVersion, api.maxVersion)
@@ -361,9 +367,11 @@ export const connect = Effect.fnUntraced(function* (
     connection.close(error)
     return Effect.fail(error)
   }
-  connection.offered = yield* openMs < options.timeoutMs
+  const { apiKeys, privateApiKeys } = yield* openMs < options.timeoutMs
     ? Effect.timeoutOrElse(negotiate(connection), { duration: openMs, orElse: giveUp })
     : negotiate(connection)
+  connection.offered = boundsByKey(apiKeys)
+  connection.offeredPrivately = boundsByKey(privateApiKeys)
   if (options.login !== undefined) yield* logIn(connection, options.login, options.timeoutMs)
   return connection
 })
@@ -401,8 +409,11 @@ const negotiate = Effect.fnUntraced(function* (connection: Connection) {
     )
   }
   if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "ApiVersions")
-  return new Map(response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]))
+  return response
 })
+
+const boundsByKey = (apiKeys: Announcement["apiKeys"]): ReadonlyMap<number, VersionBounds> =>
+  new Map(apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]))
 
 /**
  * Sends ApiVersions, and returns undefined if the broker does not support the version. The broker then responds in
@@ -412,10 +423,10 @@ const apiVersions = (
   connection: Connection,
   version: number,
   value: { readonly clientSoftwareName?: string; readonly clientSoftwareVersion?: string }
-): Effect.Effect<ApiVersionsResponse | undefined, ClientError> =>
+): Effect.Effect<Announcement | undefined, ClientError> =>
   Effect.callback((resume) => {
     const correlationId = connection.allocateCorrelationId()
-    const parts = encodeRequestFrame(ApiVersionsApi, version, correlationId, connection.clientId, value)
+    const parts = encodeRequestFrame(AnnouncementApi, version, correlationId, connection.clientId, value)
     connection.submit(parts, correlationId, 0, {
       received: (bytes, start, end) => {
         const code = end - start >= 6 ? (bytes[start + 4]! << 8) | bytes[start + 5]! : 0
@@ -425,7 +436,7 @@ const apiVersions = (
         }
         resume(
           Effect.try({
-            try: () => decodeResponse(ApiVersionsApi, version, bytes, start, end).value,
+            try: () => decodeResponse(AnnouncementApi, version, bytes, start, end).value,
             catch: (error) => {
               rethrowAssertion(error)
               return clientError("protocol", `${connection.address} is not a Kafka broker: ${String(error)}`)

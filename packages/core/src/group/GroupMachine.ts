@@ -59,7 +59,7 @@ import { isShareRecord } from "./model/ShareRecord.ts"
 import { planCommit, validateCommit } from "./offsets/CommitOffsets.ts"
 import { planGroupDeletion, planOffsetDeletion } from "./offsets/Deletion.ts"
 import { planExpiry } from "./offsets/Expiry.ts"
-import { isMirrorCommit, planMirrorCommit } from "./offsets/MirrorCommit.ts"
+import { planMirrorCommit } from "./offsets/MirrorCommit.ts"
 import { OffsetTransactions } from "./offsets/OffsetTransactions.ts"
 import { deleteShareGroup } from "./share/Administration.ts"
 import { decideShare, rejectOtherProtocol } from "./share/ShareDispatch.ts"
@@ -370,12 +370,12 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   #commit(builder: GroupDecisionBuilder, ticket: Ticket, command: CommitCommand): void {
     const entry = this.#groups.get(command.groupId)
     const group = entry?.group
-    const isMirror = isMirrorCommit(command.generationId, command.memberId) && command.producer === undefined
+    const { mirror } = command
     const allowed =
       group?.type === "consumer"
         ? validateConsumerCommit(group, this.environment.topics(), command)
         : validateCommit(group, command)
-    if (typeof allowed === "number" && allowed !== ErrorCode.NONE && !isMirror) {
+    if (typeof allowed === "number" && allowed !== ErrorCode.NONE && mirror === undefined) {
       builder.respond(ticket, rejection(command, allowed))
       return
     }
@@ -387,8 +387,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     // gets here is alive.
     if (group?.type === "classic") recordHeartbeat(this.#context, builder, group, command.memberId)
     const check = typeof allowed === "number" ? undefined : allowed
-    const { records, errorCodes } = isMirror
-      ? planMirrorCommit(this.#config, command, builder.now, entry, this.environment.topics())
+    const { records, errorCodes } = mirror
+      ? planMirrorCommit(this.#config, command, mirror, builder.now, entry, this.environment.topics())
       : planCommit(this.#config, command, builder.now, check)
     for (const record of records) builder.append(record)
     if (entry === undefined && records.length > 0) this.#creating.add(command.groupId)

@@ -14,7 +14,7 @@ import { type AlterConfigs, type ConfigChange, ConfigOp, ConfigResource } from "
 import { configFormatProblem, isTooNew } from "./ConfigFormats.ts"
 import { type ConfigTarget, targetOf } from "./ConfigTarget.ts"
 import { type Decision, type Rejection, reject } from "./Decide.ts"
-import { DESIRED_MEMBERSHIPS, isLeaving, MEMBERSHIP_CONFIG, membershipCommand } from "./DesiredMembership.ts"
+import { DESIRED_MEMBERSHIPS, isLeaving, membershipCommand } from "./DesiredMembership.ts"
 import { importSupportProblem, swapOf } from "./ImportSupport.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 import { changedConfigs } from "./ReplayConfigs.ts"
@@ -45,8 +45,6 @@ export const decideAlterConfigs = (
   image: MetadataImage,
   broker: BrokerConfig
 ): Decision<AlterConfigs> => {
-  const membership = requestedMembership(request)
-  if (membership !== undefined) return decideMembership(image, Number(request.resourceName), membership)
   const problem = keysProblem(request.changes)
   if (problem !== undefined) return Result.fail(problem)
   return Result.flatMap(targetOf(request, image, broker), (target) =>
@@ -54,18 +52,13 @@ export const decideAlterConfigs = (
   )
 }
 
-/**
- * Returns the requested membership if the request sets only `MEMBERSHIP_CONFIG`. Unlike other per-broker configs, any
- * node may handle this change, because the broker concerned may be down for good.
- */
-const requestedMembership = ({ resourceType, resourceName, changes }: ConfigsRequest): string | undefined => {
-  const [only, ...others] = changes
-  if (resourceType !== ConfigResource.BROKER || !/^\d{1,9}$/.test(resourceName) || others.length > 0) return undefined
-  return only?.name === MEMBERSHIP_CONFIG && only.op === ConfigOp.SET ? (only.value ?? undefined) : undefined
-}
+const NODE_ID_MAX = 999_999_999
 
 /** Validates an operator's membership request. Only the controller may mark a node as gone. */
-const decideMembership = (image: MetadataImage, node: number, wanted: string): Decision<AlterConfigs> => {
+export const decideMembership = (image: MetadataImage, node: number, wanted: string): Decision<AlterConfigs> => {
+  if (node < 0 || node > NODE_ID_MAX) {
+    return reject(ErrorCode.INVALID_REQUEST, `A node id must be between 0 and ${NODE_ID_MAX}, but is ${node}.`)
+  }
   const membership = DESIRED_MEMBERSHIPS.find((known) => known === wanted)
   if (membership === undefined || membership === "gone") {
     return reject(

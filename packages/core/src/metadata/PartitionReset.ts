@@ -24,6 +24,8 @@ export interface ResetPlan {
   readonly command: ResetPartition
   /** A message for the operator that explains the data loss and what happens next. */
   readonly description: string
+  /** The offset at which the empty log restarts, or -1 if the partition continues from an incomplete copy. */
+  readonly restartOffset: number
 }
 
 const isRemoved = (image: MetadataImage, node: number): boolean => {
@@ -100,9 +102,10 @@ export const decideReset = (
   )
   const tier = tierOf(image, topic.topicId, partition.partition)
   const loss = hasRecords(tier) ? "All records that are not in tiered storage" : "All records"
+  const restartOffset = learner === undefined ? (tier?.endOffset ?? 0) : -1
   const outcome =
     learner === undefined
-      ? `${loss} are lost. The partition restarts at offset ${tier?.endOffset ?? 0} on node ${node}.`
+      ? `${loss} are lost. The partition restarts at offset ${restartOffset} on node ${node}.`
       : `Node ${node} has an incomplete copy from a reassignment. The partition continues from it, and later records are lost.`
   return Result.succeed({
     command: {
@@ -113,7 +116,8 @@ export const decideReset = (
       node,
       directoryId: image.brokers.get(node)!.directoryId
     },
-    description: `No complete replica is left: ${causes.join(", ")}. ${outcome}`
+    description: `No complete replica is left: ${causes.join(", ")}. ${outcome}`,
+    restartOffset
   })
 }
 

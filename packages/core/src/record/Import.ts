@@ -11,10 +11,6 @@ import * as RecordBatch from "./RecordBatch.ts"
 import { openRecords } from "./Records.ts"
 import type { Decompression } from "./Validation.ts"
 
-/** A Produce request with this value of `acks` is an import request. Other brokers reject it. */
-export const IMPORT_ACKS = -1_000
-/** An import request with this source asks a node whether a restore must wait for the archiver. */
-export const BACKLOG_SOURCE = "backlog"
 export const IMPORT_BATCHES_MAX = 4_096
 /** Each 2^31 offsets of a gap take a batch and a file, and offsets must stay far from 2^53. */
 const END_OFFSET_MAX = 2 ** 48

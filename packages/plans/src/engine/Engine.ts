@@ -39,8 +39,10 @@ const isMissing = (error: unknown): boolean =>
     : Predicate.hasProperty(error, "kind") && error.kind === "missing"
 
 /** A plan, with the means to apply it. `apply` and `perform` together act at most once. */
-export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"]> {
+export interface Prepared<Result = unknown, E = ClientError, C = Plan["change"], Seen = unknown> {
   readonly plan: Plan<C>
+  /** The observation on which the plan rests. */
+  readonly seen: Seen
   /** Observes again, and makes the change unless the plan is stale. */
   readonly apply: Effect.Effect<Result, E | ClientError>
   /** Makes the change without a second observation, for a caller that has not waited since the plan was made. */
@@ -69,7 +71,7 @@ const decideNow = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
       )
     )
   const seen = yield* kind.observe(target, change, look)
-  return { ...kind.decide(seen, change), unknowns: [...unknowns].sort() }
+  return { ...kind.decide(seen, change), seen, unknowns: [...unknowns].sort() }
 })
 
 /** Fails unless the plan's basis still holds. The error of a stale plan has the kind `stale`. */
@@ -99,15 +101,24 @@ export const prepare = Effect.fnUntraced(function* <C, Seen, Result, Target, E>(
   kind: Kind<C, Seen, Result, Target, E>,
   target: Target,
   asked: NoInfer<C>
-): Effect.fn.Return<Prepared<Result, E, C>, E> {
+): Effect.fn.Return<Prepared<Result, E, C, Seen>, E> {
   if (kind.validate) yield* kind.validate(target, asked)
-  const { change, shown = change, effects, warnings, unknowns, basis: facts } = yield* decideNow(kind, target, asked)
+  const {
+    change,
+    shown = change,
+    effects,
+    warnings,
+    unknowns,
+    basis: facts,
+    seen
+  } = yield* decideNow(kind, target, asked)
   const basis = Object.fromEntries(
     Object.entries(facts).flatMap(([fact, value]) => (value === undefined ? [] : [[fact, value] as const]))
   )
   const perform = yield* Effect.cached(Effect.suspend(() => kind.perform(target, change)))
   return {
     plan: { id: makeUuid(runtime.randomBytes(16)), change: shown, effects, warnings, unknowns, basis },
+    seen,
     apply: Effect.andThen(checkPlan(kind, target, { change, basis }), perform),
     perform
   }

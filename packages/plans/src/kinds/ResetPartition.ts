@@ -14,7 +14,6 @@ import * as ResetAdmin from "@chronik-effect/client/admin/ResetAdmin.ts"
 import { EARLIEST, findTopic, listOffset } from "@chronik-effect/client/admin/TopicAdmin.ts"
 import { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { REPAIR_PREFIX, restartOffsetIn } from "@chronik-effect/core/protocol/ResetElection.ts"
 import * as Effect from "effect/Effect"
 import { type ChangeOf, fingerprint, type Kind, type Look, type PlanEffect } from "../engine/Plan.ts"
 
@@ -26,8 +25,7 @@ interface Reader {
   readonly isActive: boolean
 }
 
-interface Seen {
-  readonly message: string
+interface Seen extends ResetAdmin.ResetOutcome {
   readonly topicId: string | undefined
   readonly readers: ReadonlyArray<Reader>
   /** Whether the offsets of all groups could be read. */
@@ -48,9 +46,6 @@ export class ResetRejected extends ClientError {
   }
 }
 
-/** The fact in a plan's basis that holds the cluster's description of the loss. */
-export const LOSS = "the loss"
-
 const GROUPS_AT_ONCE = { concurrency: 16 }
 
 const INTERNAL: ReadonlyMap<string, string> = new Map([
@@ -66,9 +61,13 @@ const LOST_DISK =
 const remedy = ({ topic, partition }: Reset, group: string): string =>
   `run "group reset ${group} --topic ${topic}:${partition} --to-earliest --execute"`
 
-const request = (client: KafkaClient, change: Reset, execute: boolean): Effect.Effect<string, ClientError> =>
-  Effect.flatMap(ResetAdmin.resetPartition(client, change.topic, change.partition, execute), ({ accepted, message }) =>
-    accepted ? Effect.succeed(message) : Effect.fail(new ResetRejected(change, message))
+const request = (
+  client: KafkaClient,
+  change: Reset,
+  execute: boolean
+): Effect.Effect<ResetAdmin.ResetOutcome, ClientError> =>
+  Effect.flatMap(ResetAdmin.resetPartition(client, change.topic, change.partition, execute), (outcome) =>
+    outcome.accepted ? Effect.succeed(outcome) : Effect.fail(new ResetRejected(change, outcome.message))
   )
 
 const offsetOf = (client: KafkaClient, group: GroupRef, change: Reset): Effect.Effect<number, ClientError> =>
@@ -93,9 +92,14 @@ const readersOf = Effect.fnUntraced(function* (client: KafkaClient, change: Rese
   return { readers: found.flatMap((one) => one ?? []), isComplete: groups !== undefined && !found.includes(undefined) }
 })
 
-const rewind = Effect.fnUntraced(function* (client: KafkaClient, change: Reset, message: string, groupId: string) {
+const rewind = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  change: Reset,
+  restartOffset: number | undefined,
+  groupId: string
+) {
   const { topic, partition } = change
-  const offset = restartOffsetIn(message) ?? (yield* listOffset(client, topic, partition, EARLIEST))
+  const offset = restartOffset ?? (yield* listOffset(client, topic, partition, EARLIEST))
   const group = yield* resolveGroup(client, groupId, false)
   if ((yield* offsetOf(client, group, change)) > offset)
     yield* storeOffsets(client, group, [{ topic, partition, offset }])
@@ -104,15 +108,13 @@ const rewind = Effect.fnUntraced(function* (client: KafkaClient, change: Reset, 
 export const resetPartition: Kind<Reset, Seen, ResetResult> = {
   observe: Effect.fnUntraced(function* (client, change, look) {
     const topicId = (yield* look(`topic ${change.topic}`, findTopic(client, change.topic)))?.topicId
-    const message = yield* request(client, change, false)
-    if (message.startsWith(REPAIR_PREFIX) || INTERNAL.has(change.topic))
-      return { message, topicId, readers: [], isComplete: true }
-    return { message, topicId, ...(yield* readersOf(client, change, restartOffsetIn(message) ?? 0, look)) }
+    const outcome = yield* request(client, change, false)
+    if (outcome.isRepair || INTERNAL.has(change.topic)) return { ...outcome, topicId, readers: [], isComplete: true }
+    return { ...outcome, topicId, ...(yield* readersOf(client, change, outcome.restartOffset ?? 0, look)) }
   }),
-  decide: ({ message, topicId, readers, isComplete }, change) => {
+  decide: ({ message, isRepair, restartOffset: to, topicId, readers, isComplete }, change) => {
     const { topic, partition } = change
-    const notes = message.startsWith(REPAIR_PREFIX) ? [] : [INTERNAL.get(topic) ?? [], LOST_DISK].flat()
-    const to = restartOffsetIn(message)
+    const notes = isRepair ? [] : [INTERNAL.get(topic) ?? [], LOST_DISK].flat()
     const moves = readers.map(({ group, offset: from }): PlanEffect => {
       const text = `Group ${group} will move from offset ${from} to ${to ?? "the start"}, so that it skips no new records.`
       return { kind: "offsets", topic, partition, group, from, to, text }
@@ -133,17 +135,17 @@ export const resetPartition: Kind<Reset, Seen, ResetResult> = {
       ],
       basis: {
         [`the id of topic ${topic}`]: topicId,
-        [LOSS]: message,
+        "the loss": message,
         "the set of groups to move": isComplete ? fingerprint(groups) : undefined
       }
     }
   },
   perform: Effect.fnUntraced(function* (client, change) {
-    const message = yield* request(client, change, true)
+    const { message, isRepair, restartOffset } = yield* request(client, change, true)
     const failures = yield* Effect.forEach(
-      message.startsWith(REPAIR_PREFIX) ? [] : (change.groups ?? []),
+      isRepair ? [] : (change.groups ?? []),
       (group) =>
-        Effect.match(rewind(client, change, message, group), {
+        Effect.match(rewind(client, change, restartOffset, group), {
           onSuccess: () => [],
           onFailure: (error) => [
             `Group ${group} was not moved, and may skip new records (${error.message}). Stop it, and ${remedy(change, group)}.`

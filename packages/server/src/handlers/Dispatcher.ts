@@ -68,22 +68,38 @@ const make = Effect.fnUntraced(function* <E, R>(handlers: Effect.Effect<Handlers
   const run = (effect: Effect.Effect<void>, startImmediately: boolean) =>
     void runFork(Scope.provide(Effect.forkScoped(effect, { startImmediately }), scope))
   const hotByKey: Array<HotHandler | undefined> = []
-  for (const handler of hot) hotByKey[handler.api.key] = handler
   const byKey: Array<AnyHandler | undefined> = []
-  for (const handler of [...forked, apiVersions]) byKey[handler.api.key] = handler
+  // The keys of the private calls are large, and would make the arrays sparse and slow.
+  const privateByKey = new Map<number, HotHandler | AnyHandler>()
+  for (const handler of [...hot, ...forked, apiVersions]) {
+    if (handler.api.reportedAs !== undefined) privateByKey.set(handler.api.key, handler)
+    else if ("handleHot" in handler) hotByKey[handler.api.key] = handler
+    else byKey[handler.api.key] = handler
+  }
 
+  const handlePrivate = (request: Request): void => {
+    const { apiKey, apiVersion } = request
+    const handler = privateByKey.get(apiKey)
+    if (handler === undefined) return request.close(unsupportedMessage(request, `API key ${apiKey}`))
+    const { api } = handler
+    if (!api.serves(apiVersion))
+      return request.close(unsupportedMessage(request, `version ${apiVersion} of ${api.name}`))
+    request.apiKey = api.reportedAs!.key
+    const work = "handleHot" in handler ? handler.handleHot : () => run(runHandler(handler, request, services), false)
+    attempt(request, apiKey, work)
+  }
   const handle = (request: Request): void => {
     request.stalledMicros = loopWatch.lateMicros(request.receivedAtMicros)
     loopWatch.touch()
     const { apiKey, apiVersion } = request
     const hotHandler = hotByKey[apiKey]
-    if (hotHandler?.api.serves(apiVersion) === true) return attempt(request, hotHandler.handleHot)
+    if (hotHandler?.api.serves(apiVersion) === true) return attempt(request, apiKey, hotHandler.handleHot)
     const handler = byKey[apiKey]
     const known = hotHandler ?? handler
-    if (known === undefined) return request.close(unsupportedMessage(request, `API key ${apiKey}`))
+    if (known === undefined) return handlePrivate(request)
     if (handler !== undefined && (handler === apiVersions || handler.api.serves(apiVersion))) {
       // A Metadata response can be large, so the connection must see it before it takes the next request.
-      return attempt(request, () => run(runHandler(handler, request, services), apiKey === MetadataApi.key))
+      return attempt(request, apiKey, () => run(runHandler(handler, request, services), apiKey === MetadataApi.key))
     }
     request.close(
       unsupportedMessage(request, `version ${apiVersion} of ${known.api.name}`) + oldVersionHint(known.api, apiVersion)
@@ -122,14 +138,12 @@ const oldVersionHint = (api: AnyHandler["api"], version: number): string =>
  * Runs `work`, and closes the connection if the body cannot be parsed. Any other exception is a broker bug and is
  * rethrown, which also closes only this connection.
  */
-const attempt = (request: Request, work: (request: Request) => void): void => {
+const attempt = (request: Request, apiKey: number, work: (request: Request) => void): void => {
   try {
     work(request)
   } catch (cause) {
     if (!(cause instanceof ProtocolError)) throw cause
-    request.close(
-      `cannot parse a request with API key ${request.apiKey}, version ${request.apiVersion}: ${cause.message}`
-    )
+    request.close(`cannot parse a request with API key ${apiKey}, version ${request.apiVersion}: ${cause.message}`)
   }
 }
 
@@ -162,8 +176,8 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
     const errorCode = firstErrorIn(response)
     const now = monotonicMicros()
     const { calledMicros, returnedMicros, dependency } = stages
-    measures.rejected(handler.api.key, errorCode)
-    measures.responded(handler.api.key, now - request.receivedAtMicros)
+    measures.rejected(request.apiKey, errorCode)
+    measures.responded(request.apiKey, now - request.receivedAtMicros)
     recorder.responded(request, now, errorCode, begunMicros, calledMicros, returnedMicros, dependency, 0, -1, -1, -1)
     return span?.sampled === true ? requestSpans.complete(span) : Effect.void
   }
@@ -171,7 +185,7 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
   const span =
     spans === noSpans
       ? undefined
-      : spans.start(handler.api.name, {
+      : spans.start((handler.api.reportedAs ?? handler.api).name, {
           kind: "server",
           ageMicros: monotonicMicros() - request.receivedAtMicros + request.stalledMicros,
           attributes: requestAttributes(body, context)

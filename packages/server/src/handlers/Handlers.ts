@@ -17,6 +17,8 @@ import * as DescribeCluster from "./cluster/60_DescribeCluster.ts"
 import * as UnregisterBroker from "./cluster/64_UnregisterBroker.ts"
 import * as AddRaftVoter from "./cluster/80_AddRaftVoter.ts"
 import * as RemoveRaftVoter from "./cluster/81_RemoveRaftVoter.ts"
+import * as AlterMembership from "./cluster/AlterMembership.ts"
+import * as ResetPartition from "./cluster/ResetPartition.ts"
 import * as DescribeConfigs from "./configs/32_DescribeConfigs.ts"
 import * as AlterConfigs from "./configs/33_AlterConfigs.ts"
 import * as IncrementalAlterConfigs from "./configs/44_IncrementalAlterConfigs.ts"
@@ -40,7 +42,11 @@ import * as DeleteGroups from "./groups/42_DeleteGroups.ts"
 import * as OffsetDelete from "./groups/47_OffsetDelete.ts"
 import * as ConsumerGroupHeartbeat from "./groups/68_ConsumerGroupHeartbeat.ts"
 import * as ConsumerGroupDescribe from "./groups/69_ConsumerGroupDescribe.ts"
+import * as CommitMirrorOffsets from "./groups/CommitMirrorOffsets.ts"
 import * as Produce from "./produce/00_Produce.ts"
+import * as CheckImportBacklog from "./produce/CheckImportBacklog.ts"
+import * as ImportBatches from "./produce/ImportBatches.ts"
+import { makeProduceServices } from "./produce/ProduceServices.ts"
 import type { AnyHandler } from "./request/Handler.ts"
 import { afterFailover, retryOnUnknownTopic, withCurrentMetadata } from "./request/MetadataCatchUp.ts"
 import * as SaslHandshake from "./security/17_SaslHandshake.ts"
@@ -114,11 +120,27 @@ const wrapAll = <E, R>(
 const metadataWaits = (handler: AnyHandler): Effect.Effect<AnyHandler, never, MetadataStore> =>
   Effect.flatMap(afterFailover(handler), withCurrentMetadata(METADATA_WAIT_MS))
 
+const hotHandlers = Effect.gen(function* () {
+  const services = yield* makeProduceServices
+  const writes = [Produce.make(services), ImportBatches.make(services), CheckImportBacklog.make(services)]
+  return [...writes, yield* Fetch.make, yield* ShareFetch.make, yield* ShareAcknowledge.make]
+})
+
+const clusterHandlers = Effect.all([
+  ElectLeaders.make,
+  ResetPartition.make,
+  AlterMembership.make,
+  UnregisterBroker.make,
+  AddRaftVoter.make,
+  RemoveRaftVoter.make
+])
+
 const handlers = Effect.gen(function* () {
-  const hot = [yield* Produce.make, yield* Fetch.make, yield* ShareFetch.make, yield* ShareAcknowledge.make]
+  const hot = yield* hotHandlers
   const records = [
     yield* ListOffsets.make,
     yield* OffsetCommit.make,
+    yield* CommitMirrorOffsets.make,
     yield* OffsetFetch.make,
     yield* DeleteRecords.make,
     yield* OffsetForLeaderEpoch.make,
@@ -130,7 +152,6 @@ const handlers = Effect.gen(function* () {
     yield* DescribeConfigs.make,
     yield* AlterConfigs.make,
     yield* CreatePartitions.make,
-    yield* ElectLeaders.make,
     yield* IncrementalAlterConfigs.make,
     yield* AlterPartitionReassignments.make,
     yield* ListPartitionReassignments.make,
@@ -138,12 +159,10 @@ const handlers = Effect.gen(function* () {
     yield* AlterClientQuotas.make,
     yield* DescribeCluster.make,
     yield* UpdateFeatures.make(),
-    yield* UnregisterBroker.make,
     yield* ListConfigResources.make,
     yield* DescribeTopicPartitions.make,
     ...(yield* Effect.all([DescribeShareGroupOffsets.make, AlterShareGroupOffsets.make, DeleteShareGroupOffsets.make])),
-    yield* AddRaftVoter.make,
-    yield* RemoveRaftVoter.make
+    ...(yield* clusterHandlers)
   ]
   const others = [
     yield* afterFailover(yield* FindCoordinator.make),

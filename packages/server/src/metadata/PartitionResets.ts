@@ -6,13 +6,17 @@ import { Effect, Result } from "effect"
 import type { MetadataStore } from "./MetadataStore.ts"
 import { rejectionOf } from "./TopicCreation.ts"
 
+export interface ResetResult extends Rejection {
+  readonly restartOffset?: number
+}
+
 /** Plans the reset, and executes it if `execute` is set. On success the message describes the data loss. */
 export const resetPartition = Effect.fnUntraced(function* (
   store: MetadataStore["Service"],
   name: string,
   number: number,
   execute: boolean
-): Effect.fn.Return<Rejection> {
+): Effect.fn.Return<ResetResult> {
   const image = store.image()
   const topic = image.topic(name)
   const partition = topic?.partitions[number]
@@ -21,12 +25,12 @@ export const resetPartition = Effect.fnUntraced(function* (
   }
   const decision = decideReset(image, topic, partition)
   if (Result.isFailure(decision)) return decision.failure
-  const { command, description } = decision.success
+  const { command, description, restartOffset } = decision.success
   if (execute) {
     const result = yield* Effect.result(store.propose(command))
     if (Result.isFailure(result)) return rejectionOf(result.failure)
     if (result.success._tag === "Rejected") return result.success
     yield* Effect.logWarning(`Partition ${name}-${number} was reset on request. ${description}`)
   }
-  return { errorCode: ErrorCode.NONE, message: description }
+  return { errorCode: ErrorCode.NONE, message: description, restartOffset }
 })

@@ -33,7 +33,7 @@ const NO_PARTS: ReadonlyArray<Uint8Array> = []
 
 export class IncomingRequest implements Request {
   readonly connection: RequestOwner
-  readonly apiKey: number
+  apiKey: number
   readonly apiVersion: number
   readonly correlationId: number
   readonly clientId: string | null

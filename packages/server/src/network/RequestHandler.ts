@@ -68,7 +68,8 @@ export interface Connection {
 /** One request. It must be ended by exactly one call of `respond`, `respondNothing` or `close`. */
 export interface Request {
   readonly connection: Connection
-  readonly apiKey: number
+  /** The dispatcher replaces the key of a private call with the key under which it is reported (`Api.reportedAs`). */
+  apiKey: number
   readonly apiVersion: number
   readonly correlationId: number
   readonly clientId: string | null

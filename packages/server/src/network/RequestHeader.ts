@@ -9,6 +9,7 @@
 import { readUnsignedVarint } from "@chronik-effect/core/base/Varint.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
+import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 
 const KEYS = 128
 const NEVER = 0x7fff
@@ -25,12 +26,11 @@ for (const [key, api] of apis) {
   }
 }
 
+/** All versions of the private calls are flexible. */
 const hasTags = (key: number, version: number): boolean =>
-  key >= 0 &&
-  key < KEYS &&
-  version >= flexibleFrom[key]! &&
-  version >= firstVersion[key]! &&
-  version <= lastVersion[key]!
+  key < KEYS
+    ? key >= 0 && version >= flexibleFrom[key]! && version >= firstVersion[key]! && version <= lastVersion[key]!
+    : privateApis.get(key)?.serves(version) === true
 
 /**
  * Parses the headers of one connection into its own fields. A client sends the same client id with every request, so

@@ -1,7 +1,6 @@
 /** The request to give up the damaged batches of a partition's only replica (`storage/cleaning/Repair`). */
 import type { Rejection } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { REPAIR_PREFIX } from "@chronik-effect/core/protocol/ResetElection.ts"
 import { Effect } from "effect"
 import { findDamage, giveUpDamage, type OffsetRange } from "../storage/cleaning/Repair.ts"
 import type { Partition } from "./Partition.ts"
@@ -19,6 +18,7 @@ const CONSEQUENCES: ReadonlyMap<string, string> = new Map([
   ],
   ["_schemas", "Register the lost schemas again under their old ids, before any new schema takes those ids."]
 ])
+const DAMAGED = "The only replica is damaged."
 const COMPACTED = "A key whose latest record is lost has its previous value again, or none."
 const TRANSACTIONS = 'If a transaction marker is among them, see "transaction find-hanging".'
 const NOT_TRIMMED = "The leader has changed, or cannot write to its disk. Try again."
@@ -29,13 +29,13 @@ const rangesFrom = (offset: number, ranges: ReadonlyArray<OffsetRange>): Readonl
   )
 
 const describe = ({ topic, settings }: Partition, lost: ReadonlyArray<OffsetRange>): string => {
-  if (lost.length === 0) return `${REPAIR_PREFIX} No record is lost.`
+  if (lost.length === 0) return `${DAMAGED} No record is lost.`
   const count = lost.reduce((sum, { baseOffset, endOffset }) => sum + endOffset - baseOffset, 0)
   const ranges = lost.slice(0, RANGES_SHOWN_MAX).map(({ baseOffset, endOffset }) => `${baseOffset} to ${endOffset - 1}`)
   const more = lost.length > ranges.length ? `, and ${lost.length - ranges.length} more ranges` : ""
   const consequence = CONSEQUENCES.get(topic) ?? (settings.compacts ? `${COMPACTED} ${TRANSACTIONS}` : TRANSACTIONS)
   return (
-    `${REPAIR_PREFIX} The records at offsets ${ranges.join(", ")}${more} are lost (${count} in total). All other ` +
+    `${DAMAGED} The records at offsets ${ranges.join(", ")}${more} are lost (${count} in total). All other ` +
     `records keep their offsets. ${consequence}`
   )
 }

@@ -1,4 +1,5 @@
 /** Writes the batches of another log to a partition, at the same offsets. It knows nothing about archives. */
+import * as PrivateCalls from "@chronik-effect/client/admin/PrivateCalls.ts"
 import { brokerError, ClientError, clientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
@@ -6,10 +7,9 @@ import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { concatBytes, EMPTY_BYTES, writeInt16, writeInt32, writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { markerRecord } from "@chronik-effect/core/record/ControlRecord.ts"
-import { IMPORT_ACKS, IMPORT_BATCHES_MAX } from "@chronik-effect/core/record/Import.ts"
+import { IMPORT_BATCHES_MAX } from "@chronik-effect/core/record/Import.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 
@@ -69,13 +69,11 @@ export const requestImport = Effect.fnUntraced(function* (
   timeoutMs: number
 ): Effect.fn.Return<number, ClientError> {
   const records = joined(batches)
-  const topicData = [{ name: topic, topicId, partitionData: [{ index: partition, records }] }]
   // A leader that cannot commit must leave time for a retry at its successor.
-  const request = { transactionalId: source, acks: IMPORT_ACKS, timeoutMs: Math.ceil(timeoutMs / 3), topicData }
-  const response = (yield* connection.request(ProduceApi, request)).responses[0]?.partitionResponses[0]
-  if (response?.errorCode === ErrorCode.NONE) return response.baseOffset
-  const code = response?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-  const { message, retriable } = brokerError(code, `Writing to ${topic}-${partition}`, response?.errorMessage)
+  const request = { topic, topicId, partition, source, records, timeoutMs: Math.ceil(timeoutMs / 3) }
+  const { errorCode: code, errorMessage, endOffset } = yield* PrivateCalls.importBatches(connection, request)
+  if (code === ErrorCode.NONE) return endOffset
+  const { message, retriable } = brokerError(code, `Writing to ${topic}-${partition}`, errorMessage)
   const isOvertaken = code === ErrorCode.OFFSET_OUT_OF_RANGE
   return yield* new ClientError({ kind: "broker", code, message, retriable: retriable || isOvertaken })
 })

@@ -1,10 +1,9 @@
 /** Keeps the restore of a tiered topic from outrunning the archiver (docs/internals/restore.md). */
+import * as PrivateCalls from "@chronik-effect/client/admin/PrivateCalls.ts"
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
 import type { ProduceTarget } from "@chronik-effect/client/produce/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
-import { BACKLOG_SOURCE, IMPORT_ACKS } from "@chronik-effect/core/record/Import.ts"
 import { Effect, Semaphore } from "effect"
 
 const CHECK_BYTES = 4 * 1024 * 1024
@@ -24,18 +23,14 @@ export const makePace = (
   { topic: name, topicId }: Omit<ProduceTarget, "partition">,
   warn: (message: string) => void
 ): Pace => {
-  const topicData = [{ name, topicId, partitionData: [{ index: 0, records: null }] }]
-  const request = { transactionalId: BACKLOG_SOURCE, acks: IMPORT_ACKS, timeoutMs: client.timeoutMs, topicData }
-  const ask = client.atEach((at) =>
-    Effect.map(at.request(ProduceApi, request), ({ responses }) => responses[0]?.partitionResponses[0])
-  )
+  const ask = client.atEach((at) => PrivateCalls.checkImportBacklog(at, { topic: name, topicId }))
   const turn = Semaphore.makeUnsafe(1)
   let allowedBytes = 0
   const awaitRoom = Effect.fnUntraced(function* (bytes: number) {
     for (let [waitedMs, warningMs] = [0, FIRST_WARNING_MS]; allowedBytes <= 0; ) {
       const responses = yield* ask
-      const busy = responses.find((one) => one?.errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED)
-      if (responses.some((one) => one?.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)) {
+      const busy = responses.find((one) => one.errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED)
+      if (responses.some((one) => one.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)) {
         warn(`Topic ${name} may fill the disks. To wait for the archive, the restore needs Alter on the cluster.`)
         allowedBytes = Number.POSITIVE_INFINITY
       } else if (busy === undefined) allowedBytes = CHECK_BYTES

@@ -2,9 +2,8 @@
 
 import type { ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/client/connection/KafkaClient.ts"
-import { REPAIR_PREFIX } from "@chronik-effect/core/protocol/ResetElection.ts"
 import type { ChangeOf } from "@chronik-effect/plans/engine/Plan.ts"
-import { LOSS, ResetRejected, resetPartition } from "@chronik-effect/plans/kinds/ResetPartition.ts"
+import { ResetRejected, resetPartition } from "@chronik-effect/plans/kinds/ResetPartition.ts"
 import { readInt } from "@chronik-effect/platform/input/Values.ts"
 import { type CliFailure, EXIT_FAILED, usage } from "@chronik-effect/platform/terminal/CliFailure.ts"
 import { print, type Text, warn } from "@chronik-effect/platform/terminal/Output.ts"
@@ -32,8 +31,7 @@ const run = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Outcome, ClientError | CliFailure> {
   const prepared = yield* planOf(resetPartition, client, change)
   const { plan } = prepared
-  const loss = plan.basis[LOSS]!
-  const isRepair = loss.startsWith(REPAIR_PREFIX)
+  const { message: loss, isRepair } = prepared.seen
   const step = isSet(parsed, "execute") ? yield* confirm(parsed, [plan]) : undefined
   if (step === undefined) {
     warnAbout([plan])

@@ -94,6 +94,17 @@ export interface CommitCommand {
   readonly offsets: ReadonlyArray<OffsetToCommit>
   /** Set for TxnOffsetCommit. The offsets take effect when this producer's transaction commits. */
   readonly producer?: ProducerIdentity
+  /** Set for CommitMirrorOffsets. The conditions replace the check of the member and its generation. */
+  readonly mirror?: MirrorConditions | undefined
+}
+
+export interface MirrorConditions {
+  /** Each topic's `import.source` must start with this text. */
+  readonly sourcePrefix: string
+  /** For each offset of the commit, the offset that it replaces, or -1 for none. */
+  readonly expectedOffsets: ReadonlyArray<number>
+  /** Set if the expected offsets are known only modulo this number. */
+  readonly offsetModulus?: number
 }
 
 /** Ends a producer's transaction in this partition of `__consumer_offsets`. */

@@ -40,13 +40,13 @@ export const planCommit = (
   config: GroupConfig,
   command: CommitCommand,
   now: number,
-  check: (offset: OffsetToCommit) => ErrorCode = () => ErrorCode.NONE
+  check: (offset: OffsetToCommit, index: number) => ErrorCode = () => ErrorCode.NONE
 ): { readonly records: ReadonlyArray<GroupRecord>; readonly errorCodes: ReadonlyArray<ErrorCode> } => {
   const records: Array<GroupRecord> = []
   const expireTimestamp = command.retentionTimeMs < 0 ? -1 : now + command.retentionTimeMs
-  const errorCodes = command.offsets.map((asked) => {
+  const errorCodes = command.offsets.map((asked, index) => {
     const { topic, partition, topicId, offset, leaderEpoch, metadata } = asked
-    const rejected = check(asked)
+    const rejected = check(asked, index)
     if (rejected !== ErrorCode.NONE) return rejected
     if (isLongerThan(metadata, config.offsetMetadataBytesMax)) return ErrorCode.OFFSET_METADATA_TOO_LARGE
     const value = { offset, leaderEpoch, metadata, commitTimestamp: now, expireTimestamp, topicId }

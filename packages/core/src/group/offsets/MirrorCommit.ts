@@ -1,10 +1,6 @@
-/**
- * The OffsetCommit that copies offsets from another cluster (docs/internals/mirror.md). Its member id is the start of the
- * topics' `import.source`, its leader epochs name the offsets that it replaces, and the offset -1 deletes.
- */
-import { mirrorPhase } from "../../config/MirrorSource.ts"
+/** The commit that copies offsets from another cluster (docs/internals/mirror.md). The offset -1 deletes. */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import type { CommitCommand } from "../model/Commands.ts"
+import type { CommitCommand, MirrorConditions } from "../model/Commands.ts"
 import type { GroupConfig } from "../model/GroupConfig.ts"
 import type { GroupRecord } from "../model/GroupRecord.ts"
 import type { TopicsView } from "../state/ConsumerEnvironment.ts"
@@ -12,29 +8,23 @@ import type { GroupEntry } from "../state/GroupTable.ts"
 import { planCommit } from "./CommitOffsets.ts"
 import { subscribedTo } from "./Deletion.ts"
 
-export const MIRROR_GENERATION = -1000
-
-export const isMirrorCommit = (generation: number, memberId: string): boolean =>
-  generation === MIRROR_GENERATION && mirrorPhase(memberId) !== undefined
-
-/** Shortens an offset to the 32 bits of the leader epoch field. */
-export const replacedOffset = (offset: number): number => offset % 2 ** 31
-
 export const planMirrorCommit = (
   config: GroupConfig,
   command: CommitCommand,
+  { sourcePrefix, expectedOffsets, offsetModulus = Number.POSITIVE_INFINITY }: MirrorConditions,
   now: number,
   entry: GroupEntry | undefined,
   topics: TopicsView
 ): ReturnType<typeof planCommit> => {
   const isEmpty = entry === undefined || entry.group.state === "Empty"
   const subscribed = isEmpty ? new Set<string>() : subscribedTo(entry.group)
-  const plan = planCommit(config, command, now, ({ topic, partition, offset, leaderEpoch }) => {
-    if (!topics.topic(topic)?.importSource?.startsWith(command.memberId)) return ErrorCode.INVALID_TOPIC_EXCEPTION
+  const plan = planCommit(config, command, now, ({ topic, partition, offset }, index) => {
+    if (!topics.topic(topic)?.importSource?.startsWith(sourcePrefix)) return ErrorCode.INVALID_TOPIC_EXCEPTION
     if (subscribed === undefined || subscribed.has(topic) || entry?.offsets.isUnstable(topic, partition))
       return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
     const current = Math.max(-1, entry?.offsets.get(topic, partition)?.offset ?? -1)
-    return current === offset || replacedOffset(current) === leaderEpoch ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH
+    const isExpected = current % offsetModulus === expectedOffsets[index]
+    return current === offset || isExpected ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH
   })
   const records = plan.records.map(
     (record): GroupRecord =>

@@ -23,6 +23,8 @@ export interface Api<out Req = unknown, out Res = unknown> {
   readonly requestHeaderVersion: (version: number) => 1 | 2
   /** 1 = with a tag section, 0 = correlation id only. */
   readonly responseHeaderVersion: (version: number) => 0 | 1
+  /** Only for a private call: the Kafka API under which metrics, traces and the audit log report it. */
+  readonly reportedAs?: Api
 }
 
 export interface ApiOptions {

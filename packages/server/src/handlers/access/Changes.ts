@@ -1,5 +1,6 @@
 /** Describes requests that change something, for the audit log. Descriptions contain names but never values. */
 import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { MEMBERSHIP_CONFIG } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import type { Api } from "@chronik-effect/core/protocol/codec/Api.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
@@ -26,6 +27,9 @@ import { AddRaftVoterApi } from "@chronik-effect/core/protocol/messages/80_AddRa
 import { RemoveRaftVoterApi } from "@chronik-effect/core/protocol/messages/81_RemoveRaftVoter.ts"
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { DeleteShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/92_DeleteShareGroupOffsets.ts"
+import { AlterMembershipApi } from "@chronik-effect/core/protocol/private/AlterMembership.ts"
+import { CommitMirrorOffsetsApi } from "@chronik-effect/core/protocol/private/CommitMirrorOffsets.ts"
+import { ResetPartitionApi } from "@chronik-effect/core/protocol/private/ResetPartition.ts"
 import { nameOf, Operation, Permission, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 
 type TopicName = (id: string) => string | undefined
@@ -126,7 +130,10 @@ const CHANGES: ReadonlyArray<Change> = [
   change(DeleteShareGroupOffsetsApi, ({ groupId, topics }) => [
     `group ${groupId}`,
     ...topics.map((one) => one.topicName)
-  ])
+  ]),
+  change(CommitMirrorOffsetsApi, ({ groupId, topics }) => [`group ${groupId}`, ...names(topics)]),
+  change(ResetPartitionApi, ({ topic }) => [topic]),
+  change(AlterMembershipApi, ({ nodeId }) => [`broker ${nodeId} (${MEMBERSHIP_CONFIG})`])
 ]
 
 const BY_KEY: ReadonlyMap<number, Change> = new Map(CHANGES.map((one) => [one.key, one]))

@@ -16,6 +16,8 @@ import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_De
 import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_UnregisterBroker.ts"
 import { AddRaftVoterApi } from "@chronik-effect/core/protocol/messages/80_AddRaftVoter.ts"
 import { RemoveRaftVoterApi } from "@chronik-effect/core/protocol/messages/81_RemoveRaftVoter.ts"
+import { AlterMembershipApi } from "@chronik-effect/core/protocol/private/AlterMembership.ts"
+import { ResetPartitionApi } from "@chronik-effect/core/protocol/private/ResetPartition.ts"
 import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { dataGuard, failure, type Guard, guard } from "./Guard.ts"
 import { clusterBits } from "./TopicGuards.ts"
@@ -141,6 +143,14 @@ const removeRaftVoter = guard(RemoveRaftVoterApi, (_request, access) =>
   access.mayCluster(Operation.ALTER) ? undefined : { response: REJECTED }
 )
 
+const resetPartition = guard(ResetPartitionApi, (_request, access) =>
+  access.mayCluster(Operation.ALTER) ? undefined : { response: { errorCode } }
+)
+
+const alterMembership = guard(AlterMembershipApi, (_request, access) =>
+  access.mayCluster(Operation.ALTER_CONFIGS) ? undefined : { response: REJECTED }
+)
+
 export const CLUSTER_GUARDS: ReadonlyArray<Guard> = [
   describeAcls,
   createAcls,
@@ -157,5 +167,7 @@ export const CLUSTER_GUARDS: ReadonlyArray<Guard> = [
   describeCluster,
   unregisterBroker,
   addRaftVoter,
-  removeRaftVoter
+  removeRaftVoter,
+  resetPartition,
+  alterMembership
 ]

@@ -2,10 +2,9 @@
 
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { filtering } from "@chronik-effect/core/base/Work.ts"
-import { isMirrorCommit } from "@chronik-effect/core/group/offsets/MirrorCommit.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
-import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
+import { OffsetCommitApi, type OffsetCommitResponse } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import {
   OffsetFetchApi,
   type OffsetFetchRequest,
@@ -26,20 +25,22 @@ import {
 } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
 import { ShareGroupDescribeApi } from "@chronik-effect/core/protocol/messages/77_ShareGroupDescribe.ts"
+import { CommitMirrorOffsetsApi } from "@chronik-effect/core/protocol/private/CommitMirrorOffsets.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
+import { isMirrorCommit } from "../../compatibility/OverloadedRequests.ts"
 import type { Access } from "./Access.ts"
-import { dataGuard, type Guard, guard, partition } from "./Guard.ts"
+import { dataGuard, type Guard, guard, partition, type Verdict } from "./Guard.ts"
 import { SHARE_OFFSET_GUARDS } from "./ShareOffsetGuards.ts"
 
 const { GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED } = ErrorCode
 
 interface NamedTopic {
   readonly name: string
-  readonly topicId: string
+  readonly topicId?: string
 }
 
 /** Returns the topic's name. Returns undefined for an unknown id, which the handler rejects. */
-export const topicNameOf = ({ name, topicId }: NamedTopic, access: Access): string | undefined =>
+export const topicNameOf = ({ name, topicId = ZERO_UUID }: NamedTopic, access: Access): string | undefined =>
   topicId === ZERO_UUID ? name : access.image.topicById(topicId)?.name
 
 export const mayUseTopic = (operation: Operation, topic: NamedTopic, access: Access): boolean => {
@@ -47,19 +48,27 @@ export const mayUseTopic = (operation: Operation, topic: NamedTopic, access: Acc
   return name === undefined || access.mayTopic(operation, name)
 }
 
+interface Commit {
+  readonly groupId: string
+  readonly topics: ReadonlyArray<
+    NamedTopic & { readonly partitions: ReadonlyArray<{ readonly partitionIndex: number }> }
+  >
+}
+
 /** Returns the same error for every partition of an offset commit. */
-export const commitErrors = (
-  topics: ReadonlyArray<NamedTopic & { readonly partitions: ReadonlyArray<{ readonly partitionIndex: number }> }>,
-  errorCode: ErrorCode
-) =>
+export const commitErrors = (topics: Commit["topics"], errorCode: ErrorCode) =>
   topics.map(({ name, topicId, partitions }) => ({
     name,
     topicId,
     partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode }))
   }))
 
-const offsetCommit = guard(OffsetCommitApi, (request, access) => {
-  if (isMirrorCommit(request.generationIdOrMemberEpoch, request.memberId) && !access.mayCluster(Operation.ALTER)) {
+const checkCommit = <Req extends Commit>(
+  request: Req,
+  access: Access,
+  isMirror: boolean
+): Verdict<Req, OffsetCommitResponse> => {
+  if (isMirror && !access.mayCluster(Operation.ALTER)) {
     return { response: { topics: commitErrors(request.topics, ErrorCode.CLUSTER_AUTHORIZATION_FAILED) } }
   }
   if (!access.mayGroup(Operation.READ, request.groupId)) {
@@ -73,7 +82,11 @@ const offsetCommit = guard(OffsetCommitApi, (request, access) => {
     request: { ...request, topics },
     finish: (response) => ({ ...response, topics: [...(response.topics ?? []), ...responses] })
   }
-})
+}
+
+const offsetCommit = guard(OffsetCommitApi, (request, access) => checkCommit(request, access, isMirrorCommit(request)))
+
+const commitMirrorOffsets = guard(CommitMirrorOffsetsApi, (request, access) => checkCommit(request, access, true))
 
 // --- OffsetFetch
 
@@ -306,6 +319,7 @@ const offsetDelete = guard(OffsetDeleteApi, (request, access) => {
 
 export const GROUP_GUARDS: ReadonlyArray<Guard> = [
   offsetCommit,
+  commitMirrorOffsets,
   offsetFetch,
   joinGroup,
   heartbeat,

@@ -43,7 +43,9 @@ export const UNGUARDED: ReadonlyMap<number, string> = new Map([
   [40, "ExpireDelegationToken: a token's owner and renewers may expire it"],
   [41, "DescribeDelegationToken: every user may see their own tokens"],
   [78, "ShareFetch authorizes the group, and the topics of its session, itself"],
-  [79, "ShareAcknowledge uses the same checks as ShareFetch"]
+  [79, "ShareAcknowledge uses the same checks as ShareFetch"],
+  [30_000, "ImportBatches works on raw bytes and authorizes the cluster and the topic itself"],
+  [30_001, "CheckImportBacklog uses the same checks as ImportBatches"]
 ])
 
 /** Wraps a handler in its guard, and logs its changes in the audit log. */
@@ -64,6 +66,7 @@ const withGuard = (
   audit: Audit | undefined,
   { image, brokerConfig }: MetadataStore["Service"]
 ): AnyHandler => {
+  const { key } = handler.api.reportedAs ?? handler.api
   /** Any change of the metadata counts, because a topic id that was unknown may now name a hidden topic. */
   const isRevoked = (request: never, earlier: Access): boolean => {
     if (image() === earlier.image) return false
@@ -74,7 +77,7 @@ const withGuard = (
   const handle: AnyHandler["handle"] = (request, context) => {
     const access = new Access(authorizer, context, image(), brokerConfig())
     const verdict = guard.check(request, access) ?? { request, finish: (response: unknown) => response }
-    for (const rejection of access.denials) audit?.logDenial(context, handler.api.key, rejection)
+    for (const rejection of access.denials) audit?.logDenial(context, key, rejection)
     if ("response" in verdict) return Effect.succeed(verdict.response)
     const finish = (response: never) =>
       "finish" in verdict ? Effect.succeed(verdict.finish(response)) : inSlices(verdict.finishing(response))
@@ -89,6 +92,7 @@ const withAudit = (handler: AnyHandler, audit: Audit, topicName: (id: string) =>
   const { api, handle } = handler
   const describe = describeChange(api.key, topicName)
   if (describe === undefined) return handler
+  const { key, name } = api.reportedAs ?? api
   return {
     ...handler,
     handle: (request, context) => {
@@ -100,7 +104,7 @@ const withAudit = (handler: AnyHandler, audit: Audit, topicName: (id: string) =>
         Effect.sync(() => {
           const errorCode = firstErrorIn(response)
           const outcome = errorCode === ErrorCode.NONE ? success : errorName(errorCode)
-          audit.logChange(context, api.name, what, outcome, isFrequentChange(api.key))
+          audit.logChange(context, name, what, outcome, isFrequentChange(key))
         })
       )
     }

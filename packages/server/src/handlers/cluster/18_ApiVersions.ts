@@ -9,6 +9,7 @@
  *   itself. The request body is ignored (the dispatcher passes an empty one).
  * - v3 omits a supported feature whose minimum is 0, because old Java clients cannot parse it (KAFKA-17492).
  * - The epoch of the finalized features never decreases.
+ * - The private calls have a list of their own, which only chronik-effect's client gets.
  */
 
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -20,6 +21,12 @@ import {
   type ApiVersionsRequest,
   type ApiVersionsResponse
 } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
+import {
+  type Announcement,
+  AnnouncementApi,
+  OWN_SOFTWARE_NAME
+} from "@chronik-effect/core/protocol/private/Announcement.ts"
+import { privateApis } from "@chronik-effect/core/protocol/private/PrivateApis.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
@@ -55,10 +62,12 @@ export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature
     const store = yield* MetadataStore
     const { nodeId } = yield* NodeConfig
     const byKey = new Map([...served, ApiVersionsApi].map((api) => [api.key, api]))
-    const apiKeys = [...byKey.values()].sort((a, b) => a.key - b.key).map(rangeOf)
+    const sorted = [...byKey.values()].sort((a, b) => a.key - b.key)
+    const apiKeys = sorted.filter(({ key }) => !privateApis.has(key)).map(rangeOf)
+    const privateApiKeys = sorted.filter(({ key }) => privateApis.has(key)).map(rangeOf)
 
-    const handler: Handler<ApiVersionsRequest, ApiVersionsResponse> = {
-      api: ApiVersionsApi,
+    const handler: Handler<ApiVersionsRequest, Announcement> = {
+      api: AnnouncementApi,
       handle: (request, context) =>
         Effect.sync(() => {
           if (!ApiVersionsApi.serves(context.apiVersion)) {
@@ -70,7 +79,8 @@ export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature
             ...empty(ErrorCode.NONE, apiKeys),
             supportedFeatures: supported(features, context.apiVersion),
             finalizedFeaturesEpoch: store.image().offset,
-            finalizedFeatures: finalized(features, store.image())
+            finalizedFeatures: finalized(features, store.image()),
+            privateApiKeys: request.clientSoftwareName === OWN_SOFTWARE_NAME ? privateApiKeys : undefined
           }
         })
     }

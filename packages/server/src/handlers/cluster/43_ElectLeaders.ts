@@ -10,9 +10,6 @@
  * partition to the best replica that is up, regardless of `unclean.leader.election.enable`. The response waits until
  * the new leader is in place or the request times out. A standalone node leads all of its partitions and returns
  * ELECTION_NOT_NEEDED.
- *
- * The election types in `ResetElection` reset the listed partitions instead, or repair a damaged only replica that is
- * on this node.
  * @see KIP-183, KIP-460
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -22,14 +19,12 @@ import {
   type ElectLeadersRequest,
   type ElectLeadersResponse
 } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
-import { ResetElection } from "@chronik-effect/core/protocol/ResetElection.ts"
 import { Effect } from "effect"
+import { resetIn } from "../../compatibility/OverloadedRequests.ts"
 import { ControllerRequests, REQUESTS_AT_ONCE } from "../../metadata/ControllerRequests.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { resetPartition } from "../../metadata/PartitionResets.ts"
-import { repairLastReplica } from "../../replication/LastReplicaRepair.ts"
-import { Partitions } from "../../replication/Partitions.ts"
 import type { Handler } from "../request/Handler.ts"
+import * as ResetPartition from "./ResetPartition.ts"
 
 type TopicResult = ElectLeadersResponse["replicaElectionResults"][number]
 type PartitionResult = TopicResult["partitionResult"][number]
@@ -37,23 +32,16 @@ type PartitionResult = TopicResult["partitionResult"][number]
 const PREFERRED = 0
 const UNCLEAN = 1
 
-const isReset = (type: number): boolean => type === ResetElection.PLAN || type === ResetElection.EXECUTE
-
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const controller = yield* Effect.serviceOption(ControllerRequests)
-  const local = yield* Effect.serviceOption(Partitions)
-  const repairOrReset = Effect.fnUntraced(function* (topic: string, number: number, execute: boolean) {
-    const partition = local._tag === "Some" ? local.value.find(topic, number) : undefined
-    const repair = partition === undefined ? undefined : yield* repairLastReplica(partition, execute)
-    return repair ?? (yield* resetPartition(store, topic, number, execute))
-  })
+  const resets = yield* ResetPartition.make
+  const reset = (topic: string, partition: number, execute: boolean) =>
+    Effect.map(resets.handle({ topic, partition, execute }), ({ errorCode, description }) =>
+      result(partition, errorCode, description)
+    )
   const elect = (topic: string, partition: number, electionType: number, timeoutMs: number) =>
     Effect.suspend(() => {
-      if (isReset(electionType)) {
-        const reset = repairOrReset(topic, partition, electionType === ResetElection.EXECUTE)
-        return Effect.map(reset, ({ errorCode, message }) => result(partition, errorCode as ErrorCode, message))
-      }
       const checked = precheck(store.image(), topic, partition, electionType)
       const isWanted =
         checked.errorCode === ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE ||
@@ -64,16 +52,18 @@ export const make = Effect.gen(function* () {
     })
   const handler: Handler<ElectLeadersRequest, ElectLeadersResponse> = {
     api: ElectLeadersApi,
-    handle: ({ electionType, topicPartitions, timeoutMs }) =>
+    handle: (request) =>
       Effect.gen(function* () {
-        const isKnown = isReset(electionType) ? topicPartitions !== null : [PREFERRED, UNCLEAN].includes(electionType)
+        const { electionType, topicPartitions, timeoutMs } = request
+        const older = resetIn(request)
+        const run = (topic: string, partition: number) =>
+          older ? reset(topic, partition, older.execute) : elect(topic, partition, electionType, timeoutMs)
+        const isKnown = older !== undefined || [PREFERRED, UNCLEAN].includes(electionType)
         if (!isKnown) return unknownType(electionType, topicPartitions)
         const requested = topicPartitions ?? everything(store.image())
         const replicaElectionResults = yield* Effect.forEach(requested, ({ topic, partitions }) =>
           Effect.map(
-            Effect.forEach(partitions, (partition) => elect(topic, partition, electionType, timeoutMs), {
-              concurrency: REQUESTS_AT_ONCE
-            }),
+            Effect.forEach(partitions, (partition) => run(topic, partition), { concurrency: REQUESTS_AT_ONCE }),
             (results) => ({
               topic,
               partitionResult:
@@ -198,7 +188,7 @@ const unclean = ({ partition, leader }: PartitionImage): PartitionResult =>
     ? result(partition, ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "This node cannot make any replica the leader.")
     : result(partition, ErrorCode.ELECTION_NOT_NEEDED, "The partition already has a leader.")
 
-const result = (partitionId: number, errorCode: ErrorCode, errorMessage: string | null): PartitionResult => ({
+const result = (partitionId: number, errorCode: number, errorMessage: string | null): PartitionResult => ({
   partitionId,
   errorCode,
   errorMessage

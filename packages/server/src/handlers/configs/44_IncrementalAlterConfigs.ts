@@ -10,13 +10,18 @@
  * - APPEND skips values that the list already has.
  * - `validateOnly` changes nothing.
  */
-import { type ConfigsRequest, decideAlterConfigs } from "@chronik-effect/core/metadata/DecideConfigs.ts"
+import {
+  type ConfigsRequest,
+  decideAlterConfigs,
+  decideMembership
+} from "@chronik-effect/core/metadata/DecideConfigs.ts"
 import {
   IncrementalAlterConfigsApi,
   type IncrementalAlterConfigsRequest,
   type IncrementalAlterConfigsResponse
 } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { Effect } from "effect"
+import { membershipIn } from "../../compatibility/OverloadedRequests.ts"
 import { LogLevels } from "../../config/LogLevels.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import { alterEach, tooManyResources } from "../../metadata/ConfigChanges.ts"
@@ -34,6 +39,13 @@ export const make = Effect.gen(function* () {
   const levels = yield* LogLevels
   const { nodeId, liveStores } = yield* NodeConfig
 
+  const decide = (request: ConfigsRequest) => {
+    const older = membershipIn(request)
+    if (older !== undefined) return decideMembership(store.image(), older.nodeId, older.membership)
+    const broker = store.brokerConfig()
+    return withUsableStores(decideAlterConfigs(request, store.image(), broker), broker, liveStores)
+  }
+
   const handler: Handler<IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse> = {
     api: IncrementalAlterConfigsApi,
     handle: ({ resources, validateOnly }) => {
@@ -42,11 +54,7 @@ export const make = Effect.gen(function* () {
       return alterEach(store, resources, validateOnly, (resource) =>
         resource.resourceType === BROKER_LOGGER
           ? changeLevels(requestOf(resource), nodeId, levels, validateOnly)
-          : withUsableStores(
-              decideAlterConfigs(requestOf(resource), store.image(), store.brokerConfig()),
-              store.brokerConfig(),
-              liveStores
-            )
+          : decide(requestOf(resource))
       ).pipe(Effect.map((responses) => ({ throttleTimeMs: 0, responses })))
     }
   }

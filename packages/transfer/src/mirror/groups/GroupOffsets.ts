@@ -3,15 +3,14 @@
  * after a crash, the state gets the old and the new offset before each commit.
  */
 
-import { BY_NAME_MAX, type CommittedOffset, type TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import type { CommittedOffset, TopicPartition } from "@chronik-effect/client/admin/GroupAdmin.ts"
+import * as PrivateCalls from "@chronik-effect/client/admin/PrivateCalls.ts"
 import { setShareOffsets } from "@chronik-effect/client/admin/ShareGroupAdmin.ts"
 import { brokerError, type ClientError } from "@chronik-effect/client/connection/ClientError.ts"
 import type { Connection } from "@chronik-effect/client/connection/Connection.ts"
 import { isRefusal } from "@chronik-effect/client/connection/Refusal.ts"
-import { type MirrorPhase, mirrorSource } from "@chronik-effect/core/config/MirrorSource.ts"
-import { MIRROR_GENERATION, replacedOffset } from "@chronik-effect/core/group/offsets/MirrorCommit.ts"
+import type { MirrorPhase } from "@chronik-effect/core/config/MirrorSource.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { quoted } from "@chronik-effect/core/text/Quoted.ts"
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
@@ -110,17 +109,17 @@ const commit = Effect.fnUntraced(function* (
   { here: { groupId }, writes }: Change,
   connection: Connection
 ): Effect.fn.Return<void, ClientError> {
-  const response = yield* connection.requestIn(OffsetCommitApi, BY_NAME_MAX, {
+  const response = yield* PrivateCalls.commitMirrorOffsets(connection, {
     groupId,
-    generationIdOrMemberEpoch: MIRROR_GENERATION,
-    memberId: mirrorSource(phase, mirror.clusterId, ""),
+    phase,
+    sourceClusterId: mirror.clusterId,
     topics: Array.from(byTopic(writes), ([name, partitions]) => ({
       name,
       partitions: partitions.map(({ partition, offset, metadata, old }) => ({
         partitionIndex: partition,
-        committedOffset: offset,
-        committedLeaderEpoch: replacedOffset(old),
-        committedMetadata: metadata
+        offset,
+        expectedOffset: old,
+        metadata
       }))
     }))
   })

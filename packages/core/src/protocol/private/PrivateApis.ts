@@ -1,0 +1,19 @@
+/** The calls on the Kafka port that only chronik-effect has (docs/internals/private-calls.md). */
+import type { Api } from "../codec/Api.ts"
+import { AlterMembershipApi } from "./AlterMembership.ts"
+import { CheckImportBacklogApi } from "./CheckImportBacklog.ts"
+import { CommitMirrorOffsetsApi } from "./CommitMirrorOffsets.ts"
+import { ImportBatchesApi } from "./ImportBatches.ts"
+import { ResetPartitionApi } from "./ResetPartition.ts"
+
+const all = [
+  ImportBatchesApi,
+  CheckImportBacklogApi,
+  CommitMirrorOffsetsApi,
+  ResetPartitionApi,
+  AlterMembershipApi
+] as const
+
+export type PrivateApi = (typeof all)[number]
+
+export const privateApis: ReadonlyMap<number, Api> = new Map(all.map((api) => [api.key, api]))

@@ -1,0 +1,507 @@
+/**
+ * One Produce request in progress. It waits for all appends, and retains the request's bytes until they are copied.
+ * `#respond` is the only place that completes a request, and runs once, triggered by the last partition or the timeout.
+ */
+import { importingMessage } from "@chronik-effect/core/config/MirrorSource.ts"
+import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Partially } from "@chronik-effect/core/protocol/codec/Descriptor.ts"
+import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
+import {
+  ProduceApi,
+  type ProduceRequest,
+  type ProduceResponse
+} from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { Effect } from "effect"
+import type { Deadline } from "../../actor/Deadlines.ts"
+import type { VerificationResult } from "../../coordinator/TransactionVerification.ts"
+import { afterNextPoll, monotonicMicros } from "../../io/process/EventLoopTick.ts"
+import type { AcceptJob, CodecResult } from "../../io/threads/CodecJobs.ts"
+import type { CodecThreadFailed } from "../../io/threads/CodecThread.ts"
+import { NO_REGISTRY, type SchemaVerdict } from "../../network/RegistryPort.ts"
+import type { Request } from "../../network/RequestHandler.ts"
+import { RequestStages, Stages } from "../../observe/RequestStages.ts"
+import { METADATA_CATCH_UP } from "../../observe/Waits.ts"
+import { Append, type AppendWaiter } from "../../replication/Append.ts"
+import type { Partition } from "../../replication/Partition.ts"
+import { hasLingered } from "../../storage/wal/CommitPacing.ts"
+import { type TopicAccessCheck, writeAccessCheck } from "../access/RecordAccess.ts"
+import { CurrentLeaders } from "../request/CurrentLeaders.ts"
+import { isUnknownTopic } from "../request/MetadataCatchUp.ts"
+import {
+  acceptBatch,
+  type DecompressionBudget,
+  finishOffThread,
+  REQUEST_DECOMPRESSED_BYTES_MAX,
+  type RejectedBatch,
+  TICK_DECOMPRESSED_BYTES_MAX
+} from "./IncomingBatch.ts"
+import {
+  addLeaders,
+  describeRejection,
+  isPending,
+  type PartitionResponse,
+  PENDING,
+  pendingResponse,
+  setError,
+  type TopicResponse,
+  toProduceError,
+  VERIFICATION_MESSAGES
+} from "./ProduceResponses.ts"
+import type { ProduceServices } from "./ProduceServices.ts"
+import { startedTransaction } from "./ProduceTransaction.ts"
+import { ProduceWaits, VALIDATION, VERIFICATION } from "./ProduceWaits.ts"
+
+/** The first version that supports TRANSACTION_ABORTABLE (KIP-890). */
+const ABORTABLE_FROM = 11
+const IMPLICIT_ADD_FROM = 12
+/** The first version whose errors include the current leader (KIP-951). */
+const LEADERS_FROM = 10
+
+/** A batch that waits for an earlier batch to be processed. */
+interface QueuedBatch {
+  readonly partition: Partition
+  readonly records: Uint8Array | null
+  readonly response: PartitionResponse
+}
+
+export class PendingProduce implements AppendWaiter, DecompressionBudget {
+  inlineBytes = TICK_DECOMPRESSED_BYTES_MAX
+  bytes = REQUEST_DECOMPRESSED_BYTES_MAX
+  hasTimedOut = false
+  readonly #services: ProduceServices
+  readonly #request: Request
+  readonly #acks: number
+  readonly #transactionalId: string | null
+  readonly #timeoutMs: number
+  #nowMillis = 0
+  /** The batches that wait, in order, while the request is suspended. Undefined if the request was never suspended. */
+  #queued: Array<QueuedBatch> | undefined
+  #nextQueued = 0
+  /** The coordinator's verification result for each partition in which this request starts the transaction. */
+  #verified: ReadonlyMap<Partition, VerificationResult> | undefined
+  #suspended = false
+  /** Whether the request's bytes are retained for the batches that wait. */
+  #retainsQueued = false
+  #topics: ReadonlyArray<TopicResponse> = []
+  #outstanding = 1
+  #hasLingered = false
+  #responded = false
+  /** Whether a request with acks=0 has left its connection's queue. */
+  #isEnded = false
+  #deadline: Deadline | undefined
+  #failed: ErrorCode = ErrorCode.NONE
+  #needsLeaderHints = false
+  #throttleMs = 0
+  /** The append that completed last. */
+  #last: Append | undefined
+  /** The append that the trace follows: the last one to complete or fail, or the one that timed out. */
+  #traced: Append | undefined
+  readonly #waits = new ProduceWaits(isPending)
+  /**
+   * The check that returns the error for a topic that the client may not write. Undefined if the client may write all
+   * topics.
+   */
+  #rejection: TopicAccessCheck | undefined
+
+  constructor(services: ProduceServices, request: Request, body: ProduceRequest) {
+    this.#services = services
+    this.#request = request
+    request.handling = this.#waits
+    this.#acks = body.acks
+    this.#transactionalId = body.transactionalId
+    this.#timeoutMs = Math.max(0, body.timeoutMs)
+  }
+
+  /**
+   * Starts the request. If a topic is unknown, it first catches up with the metadata, because another node may have
+   * just created the topic. The connection's later requests wait meanwhile, or they would overtake this one.
+   */
+  begin(body: ProduceRequest): void {
+    const { catchUp } = this.#services
+    if (catchUp === undefined || !this.#hasUnknownPartition(body)) return this.start(body)
+    this.#suspend()
+    this.#waits.suspended(METADATA_CATCH_UP)
+    catchUp(() =>
+      this.#afterWait(() => {
+        this.#suspended = false
+        this.start(body)
+        if (!this.#suspended) this.#resume()
+      })
+    )
+  }
+
+  #hasUnknownPartition({ topicData }: ProduceRequest): boolean {
+    for (const { name, topicId, partitionData } of topicData) {
+      for (const { index } of partitionData) if (isUnknownTopic(this.#find(name, topicId, index))) return true
+    }
+    return false
+  }
+
+  #find(name: string, topicId: string, index: number): Partition | ErrorCode {
+    const { partitions } = this.#services
+    return this.#request.apiVersion >= 13 ? partitions.servingById(topicId, index) : partitions.serving(name, index)
+  }
+
+  start(body: ProduceRequest): void {
+    const { quotas, access } = this.#services
+    if (access !== undefined) this.#rejection = writeAccessCheck(access, this.#request.connection, body)
+    if (quotas.active.produce)
+      this.#throttleMs = quotas.produced(this.#request, this.#request.end - this.#request.start)
+    this.#nowMillis = this.#services.nowMillis()
+    if (this.#transactionalId !== null) this.#verifyTransaction(this.#transactionalId, body)
+    this.#topics = body.topicData.map((topic) => ({
+      name: topic.name,
+      topicId: topic.topicId,
+      partitionResponses: topic.partitionData.map((data) => {
+        const response = pendingResponse(data.index)
+        this.#partition(topic.name, topic.topicId, data.index, data.records, response)
+        return response
+      })
+    }))
+    if (this.#acks === 0) return this.#finishWithoutResponse()
+    if (this.#queued === undefined) this.#allSubmitted()
+  }
+
+  /**
+   * Asks the coordinator to verify the transaction. The transaction's first batch in a partition waits for the
+   * coordinator's response, and so does every later batch in the request.
+   */
+  #verifyTransaction(transactionalId: string, body: ProduceRequest): void {
+    const started = startedTransaction(
+      body,
+      (name, topicId) => this.#accessError(name, topicId) === ErrorCode.NONE,
+      (name, topicId, index) => this.#find(name, topicId, index)
+    )
+    if (started === undefined) return
+    if (started === "mixed") return this.#rejectMixedProducers()
+    const { producer, partitions } = started
+    this.#suspend()
+    const stages = new Stages()
+    this.#waits.suspended(VERIFICATION, stages)
+    const { apiVersion } = this.#request
+    const { verification, runFork } = this.#services
+    const options = { joins: apiVersion >= IMPLICIT_ADD_FROM, knowsAbortable: apiVersion >= ABORTABLE_FROM }
+    const verify = Effect.map(verification.ask(transactionalId, producer, partitions, options), (verified) =>
+      this.#afterWait(() => {
+        this.#verified = new Map(partitions.map((partition, i) => [partition, verified[i]!]))
+        this.#resume()
+      })
+    )
+    // Yield first, so that all batches of the request are queued before the result arrives.
+    runFork(Effect.andThen(Effect.yieldNow, Effect.provideService(verify, RequestStages, stages)))
+  }
+
+  /** Rejects every batch of the request, as Kafka does. An authorization error takes precedence. */
+  #rejectMixedProducers(): void {
+    const unauthorized = this.#rejection
+    this.#rejection = (topic) => {
+      const errorCode = unauthorized?.(topic) ?? ErrorCode.NONE
+      return errorCode === ErrorCode.NONE ? ErrorCode.INVALID_PRODUCER_ID_MAPPING : errorCode
+    }
+  }
+
+  /** Called when every batch has been appended or rejected. Only the wait for the commit remains. */
+  #allSubmitted(): void {
+    if (--this.#outstanding === 0) return this.#respond()
+    this.#services.wal.countRequest(this.#hasLingered, this.#request.connection.id)
+    this.#deadline = this.#services.deadlines.add(this.#timeoutMs, () => this.#timedOut())
+  }
+
+  copied(append: Append): void {
+    this.#request.release()
+    // With acks=0, an append is complete once it is in the log's memory. No further callback follows.
+    if (this.#acks === 0 && append.address >= 0) this.appended(append, ErrorCode.NONE)
+  }
+
+  appended(append: Append, errorCode: ErrorCode): void {
+    const response = append.tag as PartitionResponse
+    this.#traced = append
+    if (errorCode === ErrorCode.NONE) {
+      response.baseOffset = append.baseOffset
+      if (append.storedTime >= 0) response.logAppendTimeMs = append.storedTime
+      this.#last = append
+    } else {
+      this.#reject(response, errorCode)
+      if (errorCode === ErrorCode.POLICY_VIOLATION) response.errorMessage = TOO_MANY_PRODUCERS
+      if (errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION) response.errorMessage = importingMessage(append.importSource)
+      if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID) response.errorMessage = SEQUENCE_OF_ENDED_TRANSACTION
+    }
+    this.#outstanding--
+    if (this.#acks === 0) return this.#endWithoutResponse()
+    if (this.#outstanding === 0) this.#respond()
+  }
+
+  #accessError(topic: string, topicId: string): ErrorCode {
+    return this.#rejection === undefined ? ErrorCode.NONE : this.#rejection({ topic, topicId })
+  }
+
+  #partition(
+    name: string,
+    topicId: string,
+    index: number,
+    records: Uint8Array | null,
+    response: PartitionResponse
+  ): void {
+    const rejected = this.#accessError(name, topicId)
+    if (rejected !== ErrorCode.NONE) return this.#reject(response, rejected)
+    const partition = this.#find(name, topicId, index)
+    if (typeof partition === "number") {
+      const { early, image } = this.#services
+      const topic = this.#request.apiVersion >= 13 ? topicId : (image().topic(name)?.topicId ?? name)
+      if (records !== null) early.recordRejection(topic, index, records, monotonicMicros() / 1000)
+      return this.#reject(response, partition)
+    }
+    if (partition.internal && this.#request.clientId !== "__admin_client") {
+      return this.#reject(response, ErrorCode.INVALID_TOPIC_EXCEPTION)
+    }
+    response.logStartOffset = partition.logStartOffset
+    if (this.#suspended) this.#queued!.push({ partition, records, response })
+    else this.#validate(partition, records, response)
+  }
+
+  #validate(partition: Partition, records: Uint8Array | null, response: PartitionResponse): void {
+    const { apiVersion } = this.#request
+    const accepted = acceptBatch(records, partition.settings, apiVersion, this.#nowMillis, this.#transactionalId, this)
+    if (!(accepted instanceof Uint8Array) && "kind" in accepted) {
+      this.#suspend()
+      this.#waits.suspended(VALIDATION)
+      return this.#services.codecs.submit(accepted, (result) =>
+        this.#afterWait(() => this.#validatedOffThread(partition, response, accepted, result))
+      )
+    }
+    this.#validated(partition, response, accepted)
+    if (this.inlineBytes > 0 || this.#suspended) return
+    this.#suspend()
+    afterNextPoll(() => this.#afterWait(() => this.#resume()))
+  }
+
+  #validated(partition: Partition, response: PartitionResponse, accepted: Uint8Array | RejectedBatch): void {
+    if (!(accepted instanceof Uint8Array)) return this.#rejectBatch(response, accepted)
+    const { settings } = partition
+    if (settings.timestampType === "LogAppendTime") response.logAppendTimeMs = this.#nowMillis
+    else this.#services.checkExpiry(partition, accepted, this.#nowMillis)
+    if (settings.validatesKeys || settings.validatesValues) this.#checkSchemas(partition, response, accepted)
+    else this.#append(partition, accepted, response)
+  }
+
+  #checkSchemas(partition: Partition, response: PartitionResponse, batch: Uint8Array): void {
+    const { registry, runFork } = this.#services
+    const finish = (verdict: SchemaVerdict): void => {
+      if (verdict === undefined) return this.#append(partition, batch, response)
+      if (verdict.errorCode === ErrorCode.INVALID_RECORD) this.#reject(response, verdict.errorCode)
+      else this.#rejectRetriable(partition, batch, response, verdict.errorCode)
+      describeRejection(response, { ...verdict, beforeLog: false })
+    }
+    const verdict =
+      registry === undefined ? NO_REGISTRY : registry.validate(partition.topic, partition.settings, batch, this)
+    if (!Effect.isEffect(verdict)) return finish(verdict)
+    this.#suspend()
+    this.#waits.suspended(VALIDATION)
+    runFork(
+      Effect.map(verdict, (late) =>
+        this.#afterWait(() => {
+          finish(late)
+          this.#resume()
+        })
+      )
+    )
+  }
+
+  #validatedOffThread(
+    partition: Partition,
+    response: PartitionResponse,
+    job: AcceptJob,
+    result: CodecResult | CodecThreadFailed
+  ): void {
+    this.#nowMillis = this.#services.nowMillis()
+    this.#suspended = false
+    this.#validated(partition, response, finishOffThread(job, result, partition.settings, this.#nowMillis, this))
+    if (!this.#suspended) this.#resume()
+  }
+
+  /** Pauses the rest of this request, and the connection's later requests, until `#resume` is called. */
+  #suspend(): void {
+    this.#suspended = true
+    if (this.#queued !== undefined) return
+    this.#queued = []
+    this.#retainsQueued = true
+    this.#request.retain()
+    this.#request.connection.hold()
+  }
+
+  /** Continues a suspended request. An exception closes the connection, as it does in the socket callback. */
+  #afterWait(step: () => void): void {
+    try {
+      this.#waits.resumed()
+      step()
+    } catch (cause) {
+      this.#releaseQueued()
+      const text = cause instanceof Error ? cause.stack : cause
+      this.#request.close(`an internal error occurred in a produce request: ${String(text)}`)
+    }
+  }
+
+  #resume(): void {
+    const queued = this.#queued!
+    this.#suspended = false
+    this.inlineBytes = TICK_DECOMPRESSED_BYTES_MAX
+    this.#nowMillis = this.#services.nowMillis()
+    while (this.#nextQueued < queued.length) {
+      const { partition, records, response } = queued[this.#nextQueued++]!
+      this.#validate(partition, records, response)
+      if (this.#suspended) return
+    }
+    this.#releaseQueued()
+    if (this.#acks !== 0) this.#allSubmitted()
+    this.#request.connection.unhold()
+  }
+
+  #releaseQueued(): void {
+    if (this.#retainsQueued) this.#request.release()
+    this.#retainsQueued = false
+  }
+
+  #append(partition: Partition, batch: Uint8Array, response: PartitionResponse): void {
+    if (this.#services.early.size > 0) this.#expectEarlyBatch(partition, batch)
+    if (partition.lacksReplicas && this.#acks === -1) return this.#rejectRetriable(partition, batch, response)
+    const verified = this.#verified?.get(partition)
+    if (verified !== undefined && verified.errorCode !== ErrorCode.NONE) {
+      const errorCode = toProduceError(verified.errorCode, this.#request.apiVersion >= IMPLICIT_ADD_FROM)
+      this.#rejectRetriable(partition, batch, response, errorCode)
+      response.logStartOffset = -1
+      response.errorMessage = VERIFICATION_MESSAGES.get(errorCode) ?? null
+      return
+    }
+    this.#outstanding++
+    this.#hasLingered ||= hasLingered(batch, this.#nowMillis)
+    this.#request.retain()
+    const append = new Append(this, response, batch, 0, batch.length, this.#acks)
+    if (verified !== undefined) append.verification = verified.verification
+    this.#waits.submitted(partition, append)
+    partition.append(append)
+  }
+
+  /** Tells the partition if this node rejected the producer's first batch before it led the partition. */
+  #expectEarlyBatch(partition: Partition, batch: Uint8Array): void {
+    for (const topic of [partition.topic, partition.topicId]) {
+      const first = this.#services.early.take(topic, partition.partition, batch, monotonicMicros() / 1000)
+      if (first !== undefined) partition.noteRejected(first.header, first.atMs)
+    }
+  }
+
+  /** Rejects a batch with a retriable error. The producer will send it again. */
+  #rejectRetriable(
+    partition: Partition,
+    batch: Uint8Array,
+    response: PartitionResponse,
+    errorCode: ErrorCode = ErrorCode.NOT_ENOUGH_REPLICAS
+  ): void {
+    partition.noteRejected(batch)
+    this.#reject(response, errorCode)
+  }
+
+  #reject(response: PartitionResponse, errorCode: ErrorCode): void {
+    setError(response, errorCode)
+    this.#failed = errorCode
+    if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#needsLeaderHints = true
+    if (this.#acks === 0 && this.#responded) this.#closeOnError()
+  }
+
+  #leaders(): Partially<ProduceResponse>["nodeEndpoints"] {
+    if (this.#request.apiVersion < LEADERS_FROM) return undefined
+    return addLeaders(this.#topics, new CurrentLeaders(this.#services.image(), this.#request.connection.listener))
+  }
+
+  #rejectBatch(response: PartitionResponse, rejected: RejectedBatch): void {
+    this.#reject(response, rejected.errorCode)
+    describeRejection(response, rejected)
+  }
+
+  #timedOut(): void {
+    this.hasTimedOut = true
+    this.#traced = this.#waits.timedOut()
+    for (const { partitionResponses } of this.#topics) {
+      for (const response of partitionResponses) {
+        if (response.baseOffset === PENDING) this.#reject(response, ErrorCode.REQUEST_TIMED_OUT)
+      }
+    }
+    this.#respond()
+  }
+
+  /**
+   * Finishes a request with acks=0. The client expects no response, so a closed connection is its only sign of failure.
+   */
+  #finishWithoutResponse(): void {
+    this.#responded = true
+    if (this.#failed !== ErrorCode.NONE) return this.#closeOnError()
+    this.#endWithoutResponse()
+  }
+
+  /**
+   * Ends a request with acks=0 once all of its batches are in the log's memory. Until then it counts as in flight, so a
+   * client that outruns the disk is slowed down before it can fill a partition's mailbox.
+   */
+  #endWithoutResponse(): void {
+    if (!this.#responded || this.#outstanding !== 1) return
+    if (!this.#isEnded) this.#request.respondNothing()
+    this.#isEnded = true
+    this.#record(monotonicMicros())
+  }
+
+  #closeOnError(): void {
+    const { clientId, connection } = this.#request
+    connection.close(
+      `a produce request with acks=0 from client ${clientId ?? "(unnamed)"} failed with ` +
+        `${errorName(this.#failed)}; closing the connection is the only way to notify the client`
+    )
+  }
+
+  #respond(): void {
+    if (this.#responded) return
+    this.#responded = true
+    const { measures, proposer, deadlines, quotas } = this.#services
+    const request = this.#request
+    if (quotas.active.time) this.#throttleMs = Math.max(this.#throttleMs, quotas.timeThrottleMs(request))
+    if (this.#deadline !== undefined) deadlines.remove(this.#deadline)
+    request.respond(
+      encodeResponseFrame(ProduceApi, request.apiVersion, request.correlationId, {
+        responses: this.#topics,
+        throttleTimeMs: this.#throttleMs,
+        nodeEndpoints: this.#needsLeaderHints ? this.#leaders() : undefined
+      })
+    )
+    const { writtenMicros, durableMicros } = proposer.times
+    // Use the commit time that the proposer recorded only if that commit completed the request. In a cluster, an append
+    // is committed by the followers' acknowledgments, not by the local write.
+    const isCommit = this.#failed === ErrorCode.NONE && this.#last !== undefined && this.#last.address >= 0
+    const isStandalone = this.#services.partitions.replication === undefined
+    const committedMicros = isStandalone && isCommit ? proposer.times.committedMicros : monotonicMicros()
+    this.#record(committedMicros)
+    const appendedMicros = this.#last === undefined ? 0 : this.#last.appendedMicros
+    measures.produced(request.receivedAtMicros, appendedMicros, writtenMicros, durableMicros, committedMicros)
+  }
+
+  #record(doneMicros: number): void {
+    const { recorder, measures } = this.#services
+    const last = this.#traced
+    if (last !== undefined && last.queuedMicros !== 0) this.#waits.dequeued(last)
+    // Pass only the WAL address. The flight recorder looks up the WAL block later, when the trace is requested.
+    recorder.responded(
+      this.#request,
+      doneMicros,
+      this.#failed,
+      last === undefined ? 0 : last.appendedMicros,
+      0,
+      0,
+      last === undefined || last.endOffset < 0 || this.#acks === 0 ? 0 : doneMicros,
+      0,
+      this.#waits.logIdOf(last),
+      last === undefined ? -1 : last.endOffset,
+      last === undefined ? -1 : last.address,
+      this.#topics
+    )
+    measures.responded(ProduceApi.key, doneMicros - this.#request.receivedAtMicros)
+    measures.rejected(ProduceApi.key, this.#failed)
+  }
+}

@@ -1,0 +1,13 @@
+/**
+ * Tests written for 4fcd69e see a restore as Produce requests and a mirror's commits as OffsetCommit requests, in their
+ * faults and in the request log. A test node therefore announces no private calls to the clients that it intercepts.
+ */
+import { OWN_SOFTWARE_NAME } from "@chronik-effect/core/protocol/private/Announcement.ts"
+import type { ApiName } from "../rules/LoggedRequest.ts"
+import type { Struct } from "../rules/Parts.ts"
+
+/** Returns the request to handle instead. The node treats its sender like any other Kafka client. */
+export const withoutPrivateCalls = (api: ApiName, body: Struct): Struct =>
+  api === "ApiVersions" && body.clientSoftwareName === OWN_SOFTWARE_NAME
+    ? { ...body, clientSoftwareName: "intercepted" }
+    : body
